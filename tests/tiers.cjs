@@ -46,6 +46,7 @@ const GATE = [
   ...CORE_END_TO_END,
   "tests/chaos/first-round.spec.ts",
   "tests/faults-shim/power-loss.spec.ts",
+  "tests/fuzz/doors.spec.ts",
   "tests/released/",
   ...["released-data", "earlier-records", "earlier-client", "last-release"].map(
     (name) => `tests/upgrade/${name}.spec.ts`,

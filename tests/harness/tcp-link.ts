@@ -26,6 +26,8 @@ export class TcpLink implements AsyncDisposable {
   readonly #shapes: Record<LinkDirection, LinkShape> = { forth: OPEN, back: OPEN };
   #refused: RegExp | undefined;
   #isCut = false;
+  /** The bytes that the accepting side has sent on all connections. */
+  bytesBack = 0;
   #isRefused: ((port: number) => Promise<boolean>) | undefined;
 
   private constructor(
@@ -103,9 +105,11 @@ export class TcpLink implements AsyncDisposable {
     const isRefused =
       this.#isRefused !== undefined && (await this.#isRefused(near.remotePort ?? 0).catch(() => true));
     if (isRefused || this.#isCut || near.destroyed) return void near.destroy();
-    const connection = new Connection(near, connect(this.targetPort, "127.0.0.1"), { ...this.#shapes }, () =>
+    const far = connect(this.targetPort, "127.0.0.1");
+    const connection = new Connection(near, far, { ...this.#shapes }, () =>
       this.#connections.delete(connection),
     );
+    far.prependListener("data", ({ length }: Buffer) => (this.bytesBack += length));
     this.#connections.add(connection);
     near.prependListener("data", (bytes: Buffer) => {
       if (connection.greeting.length >= GREETING_BYTES) return;

@@ -6,8 +6,8 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
     name: "read-without-index",
     breaks: "a linearizable read waits for a read index",
     file: "services/raft-node/src/consensus/raft-actor.ts",
-    find: "if (serializable) return this.#reads.serializable(",
-    replace: "if (serializable || !serializable) return this.#reads.serializable(",
+    find: "if (serializable && minRevision",
+    replace: "if (!serializable || minRevision",
     suites: ["simulation"],
   },
   {

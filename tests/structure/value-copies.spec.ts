@@ -176,7 +176,7 @@ function watchedMember() {
       ...shared,
       transport: connect(),
       answerAs: () => undefined,
-      newest: stateMachine.position,
+      newest: { ...stateMachine.position, note: () => undefined },
     } as unknown as WatchApiDependencies,
   ).open(
     { write: () => true, writeShared: (messages) => writer.writeShared(messages), fail: () => undefined },

@@ -3,6 +3,7 @@ import {
   afterPrefix,
   binaryString,
   bytesOfBinaryString,
+  compactLast,
   compareBytes,
   concatBytes,
   copyOf,
@@ -83,5 +84,25 @@ describe("bytes", () => {
     expect(equalBytes(utf8("ä"), Uint8Array.of(0xc3, 0xa4))).toBe(true);
     expect(equalBytes(utf8("a"), utf8("ab"))).toBe(false);
     expect(textOf(utf8("grüße"))).toBe("grüße");
+  });
+});
+
+describe("compactLast", () => {
+  it("keeps the bytes, in few pieces that hold little other memory", () => {
+    const chunk = new Uint8Array(65_536).map((_, at) => at % 251);
+    fc.assert(
+      fc.property(fc.array(fc.oneof(fc.nat(3), fc.nat(20_000)), { maxLength: 300 }), (lengths) => {
+        const sent = lengths.map((length) => chunk.subarray(length, 2 * length));
+        const pieces: Uint8Array[] = [];
+        for (const piece of sent) {
+          pieces.push(piece);
+          compactLast(pieces);
+        }
+        const whole = Buffer.concat(pieces);
+        expect(whole.equals(Buffer.concat(sent))).toBe(true);
+        expect(pieces.length).toBeLessThanOrEqual(1 + whole.length / 512);
+        expect(pieces.filter(({ buffer, length }) => buffer.byteLength > 8 * length)).toEqual([]);
+      }),
+    );
   });
 });

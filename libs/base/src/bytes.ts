@@ -76,3 +76,22 @@ export function bytesOfBinaryString(text: string): Uint8Array {
 export function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
 }
+
+/** Smaller pieces cost more as objects than as bytes. */
+const SMALL_PIECE_BYTES = 1024;
+
+/**
+ * Makes the last of `pieces` cheap to keep while the rest of a message is awaited. A sender chooses their sizes: a piece may be one
+ * byte, and may keep a whole chunk of its socket in memory.
+ */
+export function compactLast(pieces: Uint8Array[]): void {
+  const [before, last] = [pieces.at(-2), pieces.at(-1)];
+  if (last === undefined) return;
+  const joins = before !== undefined && before.length + last.length <= SMALL_PIECE_BYTES;
+  if (!joins && last.buffer.byteLength <= 8 * last.length) return;
+  const copied = pieces.splice(joins ? -2 : -1);
+  const copy = Buffer.allocUnsafeSlow(last.length + (joins ? before.length : 0));
+  copy.set(copied[0]!);
+  if (joins) copy.set(last, before.length);
+  pieces.push(copy);
+}

@@ -1,5 +1,5 @@
 import { gunzipSync, inflateSync } from "node:zlib";
-import { messageOf } from "@quorate/base";
+import { compactLast, messageOf } from "@quorate/base";
 
 /** A message may be larger than the largest request by this much, as in etcd. Larger messages are answered RESOURCE_EXHAUSTED. */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
@@ -72,6 +72,11 @@ export class MessageReader {
   push(chunk: Uint8Array): void {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
+  }
+
+  /** Must be called if the rest of a message is awaited after a `push`. */
+  compact(): void {
+    compactLast(this.#chunks);
   }
 
   /** Returns a copy of the next message; `undefined` until it is complete. */

@@ -97,6 +97,8 @@ export interface MemoryFacts {
 export interface MachineFacts {
   /** Missing from earlier builds. */
   readonly process?: ProcessFacts | undefined;
+  /** The time of its answer, by its own clock. Missing from earlier builds. */
+  readonly time?: number | undefined;
   readonly memoryBytes: number;
   /** Missing from earlier builds. */
   readonly memory?: MemoryFacts | undefined;

@@ -200,3 +200,18 @@ describe("problemsOf", () => {
     ]);
   });
 });
+
+describe("the clocks of members", () => {
+  it.each([
+    [4000, []],
+    [600_000, [expect.stringMatching(/^the clock of \S+ is 10 ?m.* behind that of \S+$/)]],
+  ])("that are %d ms apart", (apartMs, texts) => {
+    const overview = cluster("Lff");
+    const members = overview.members.map((member, at) => ({
+      ...member,
+      state: { ...member.state!, machine: { ...member.state!.machine!, time: at === 0 ? 0 : apartMs } },
+    }));
+    const found = problemsOf({ ...overview, members }).filter(({ subject }) => subject === "clocks");
+    expect(found.map(({ text }) => text)).toEqual(texts);
+  });
+});

@@ -36,6 +36,8 @@ const FREE_BYTES_ENOUGH = 16 * 2 ** 30;
 /** A certificate that expires within this many days gets a warning. */
 export const CERTIFICATE_DAYS_MIN = 30;
 const WATCH_LAG_MAX = 10_000;
+/** The members' answers for one overview may be two seconds apart. */
+const CLOCKS_APART_MS_MAX = 5000;
 
 export interface Verdict {
   readonly state: "ok" | Problem["state"];
@@ -148,7 +150,7 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
   );
 }
 
-/** Returns the problems that don't depend on which members are up: space, disks, certificates, watch clients and settings. */
+/** Returns the problems that don't depend on which members are up: space, disks, certificates, watch clients, settings and clocks. */
 export function machineProblems({ members, details, time, watchFault }: Overview): Problem[] {
   return [
     ...twoClustersProblems(members),
@@ -161,6 +163,7 @@ export function machineProblems({ members, details, time, watchFault }: Overview
     ...members.flatMap(memoryProblems),
     ...(details?.gateways ?? []).flatMap((gateway) => gatewayProblems(gateway, time)),
     ...settingProblems(members),
+    ...clockProblems(members),
   ];
 }
 
@@ -281,4 +284,23 @@ function settingProblems(members: readonly MemberOverview[]): Problem[] {
       text: `the ${setting} differs: ${known.map(({ name, settings }) => `${name} has ${settings[setting]}`).join(", ")}`,
       remedy: "Give all members the same value, or the cluster behaves differently under each leader.",
     }));
+}
+
+function clockProblems(members: readonly MemberOverview[]): Problem[] {
+  const clocks = members
+    .flatMap(({ name, state }) =>
+      state?.machine?.time === undefined ? [] : { name, time: state.machine.time },
+    )
+    .sort((a, b) => a.time - b.time);
+  const [slow, fast] = [clocks[0], clocks.at(-1)];
+  if (slow === undefined || fast === undefined || fast.time - slow.time <= CLOCKS_APART_MS_MAX) return [];
+  return [
+    {
+      subject: "clocks",
+      state: "warning",
+      text: `the clock of ${slow.name} is ${durationText((fast.time - slow.time) / 1000)} behind that of ${fast.name}`,
+      remedy:
+        "Synchronise them with a time server. JSON Web Tokens, certificates and the times in logs depend on them.",
+    },
+  ];
 }

@@ -61,16 +61,23 @@ export {
 export { PageServer, pageServerOptions } from "./pages/page-server";
 export { healthPage, probePages, runChecks } from "./pages/probe-pages";
 export { ClientMemory } from "./memory/client-memory";
+export {
+  HEADERS_MS,
+  INCOMPLETE_REQUESTS,
+  IncompleteRequests,
+  type IncompleteRequest,
+} from "./memory/incomplete-requests";
+export { FIRST_BYTES, LargeRequests, RETRY_MS, type LargeRequest } from "./memory/large-requests";
 export { fatalBudget, memoryBudget, type MemoryBudget } from "./memory/memory-budget";
 export type { ThreadName } from "./memory/memory-cells";
 export { MEMORY_LIMIT_MIN, memoryLimitOf } from "./memory/memory-limit";
 export { NO_PRESSURE, type MemoryPressure } from "./memory/memory-pressure";
 export { MEMORY_SETTINGS } from "./memory/memory-settings";
-export { keepMemoryLimit, processMemory } from "./memory/process-memory";
+export { incompleteRequests, keepMemoryLimit, processMemory } from "./memory/process-memory";
 export { residentBytes } from "./memory/resident-bytes";
 export { tuneV8 } from "./memory/tune-v8";
 export { keepHeap } from "./memory/thread-heap";
-export { createLogger, SILENT_LOGGER, type LogFacts, type Logger } from "./telemetry/logger";
+export { createLogger, flushLogs, SILENT_LOGGER, type LogFacts, type Logger } from "./telemetry/logger";
 export { Histogram, LATENCY_SECONDS } from "@quorate/base";
 export {
   Counter,
@@ -82,7 +89,7 @@ export {
 export { registerMemberMetrics } from "./metrics/member-metrics";
 export { registerProcessMetrics } from "./metrics/process-metrics";
 export { runStateless, STATELESS_EXIT, type ProcessEnvironment, type RunningService } from "./run-stateless";
-export { onStopSignals, onUnexpectedError } from "./process-events";
+export { logRequestBug, onStopSignals, onUnexpectedError } from "./process-events";
 export { startTracing, type Tracing } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";
 export {

@@ -14,6 +14,11 @@ export function onUnexpectedError(end: (error: Error) => void): () => void {
   return () => void process.off("uncaughtException", report).off("unhandledRejection", report);
 }
 
+/** Logs an error that was caught while the request of a client was read. It ends only that request, or its connection. */
+export function logRequestBug(logger: Pick<Logger, "error">, error: unknown): void {
+  logger.error("a request has met a bug, and was ended", { error: asError(error) });
+}
+
 /**
  * A further signal within this time, in milliseconds, belongs to the first one. Ctrl-C reaches the whole process group, and the parent
  * process (npm, a supervisor) may pass it on as well.

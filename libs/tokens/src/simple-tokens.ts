@@ -51,7 +51,10 @@ export class SimpleTokens implements TokenProvider {
     const issuedAt = this.dependencies.now();
     const claims = [Buffer.from(name).toString("base64url"), issuedAt.toString(36), since.toString(36)];
     const text = `${claims.join(".")}-${clusterInTokens(this.dependencies)}`;
-    return { token: `${text}.${signatureOf(tokenKey, text).toString("base64url")}` };
+    const signature = signatureOf(tokenKey, text);
+    // The time of issue is by this machine's clock. The others learn the token's age, which holds on any clock.
+    this.#uses.noteIssue(idOf(signature), issuedAt);
+    return { token: `${text}.${signature.toString("base64url")}` };
   }
 
   /** Returns who the token belongs to; `undefined` if it is none of this cluster's, or has ended. */
@@ -102,8 +105,11 @@ function verifiedToken(tokenKey: string, ownCluster: string, token: string): Ver
     revision: undefined,
     since: parseInt(since, 36),
   };
-  const id = createHash("sha256").update(expected).digest("base64url").slice(0, ID_CHARACTERS);
-  return { caller, tokenKey, id, issuedAt: parseInt(issuedAt, 36) };
+  return { caller, tokenKey, id: idOf(expected), issuedAt: parseInt(issuedAt, 36) };
+}
+
+function idOf(signature: Buffer): string {
+  return createHash("sha256").update(signature).digest("base64url").slice(0, ID_CHARACTERS);
 }
 
 function signatureOf(key: string, text: string): Buffer {

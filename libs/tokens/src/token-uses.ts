@@ -36,6 +36,13 @@ export class TokenUses {
     this.#tellSoon([id]);
   }
 
+  /** Notes a new token, and tells the others before its owner can show it to them. */
+  noteIssue(id: string, now: number): void {
+    this.note(id, now);
+    this.#timer?.cancel();
+    if (this.#cluster !== undefined) this.#tell(this.#cluster);
+  }
+
   share(): Subscription {
     const cluster = (this.#cluster = this.dependencies.cluster);
     if (cluster === undefined) return { unsubscribe: () => undefined };

@@ -22,9 +22,12 @@ function broker() {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
-  const join = (id = 0xc1n, authToken = "simple"): TokenProvider => {
+  const join = (id = 0xc1n, authToken = "simple", skewMs = 0): TokenProvider => {
     const cluster = { id: () => id, transport: network.connect("gateway"), subjects, clock: time };
-    const tokens = newTokenProvider({ authToken, tokenTtlMs: 1000 }, { now: () => time.now(), cluster });
+    const tokens = newTokenProvider(
+      { authToken, tokenTtlMs: 1000 },
+      { now: () => time.now() + skewMs, cluster },
+    );
     tokens.shareUses?.();
     return tokens;
   };
@@ -39,6 +42,14 @@ const issuedBy = (tokens: TokenProvider): string =>
   (tokens.issue(state, ann) as { readonly token: string }).token;
 
 describe("a simple token", () => {
+  it("holds at a gateway whose clock is ten minutes ahead, for as long as at any other", () => {
+    const { time, join } = broker();
+    const [slow, fast] = [join(), join(0xc1n, "simple", 600_000)];
+    const token = issuedBy(slow);
+    const callers = [100, 1500].map((ms) => (time.advance(ms), fast.callerOf(state, token)));
+    expect(callers).toEqual([caller, undefined]);
+  });
+
   it("holds at every gateway, also at a new one, until nobody has used it for a while", () => {
     const { time, join, heard } = broker();
     const [first, second] = [join(), join()];

@@ -156,6 +156,20 @@ export function endpointStatsOf(service: Service, endpoint: string): EndpointSta
   return handlers?.find(({ name }) => name === endpoint)?.stats;
 }
 
+interface DiscoveryHandler {
+  readonly sub: { callback: (error: Error | null, message: Msg) => void };
+}
+
+/** Lets a service answer only some of the requests of discovery. The library would answer to any reply subject. */
+export function guardDiscovery(service: Service, accepts: (request: Msg) => boolean): void {
+  for (const { sub } of (service as Service & { readonly internal: readonly DiscoveryHandler[] }).internal) {
+    const answer = sub.callback;
+    sub.callback = (error, request) => {
+      if (error !== null || accepts(request)) answer(error, request);
+    };
+  }
+}
+
 interface RawMessage {
   /** `hdr`: the position where the headers end, or -1 if there are none. */
   readonly _msg: { readonly hdr: number };

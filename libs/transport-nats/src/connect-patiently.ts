@@ -105,6 +105,7 @@ class PermissionMonitor {
 
 /** The permissions that a process needs. Subjects may have wildcards. */
 export interface BrokerNeeds {
+  /** Must not match a subject that a client can choose. */
   readonly publish: readonly string[];
   /** Each subject as the process subscribes to it, or a wider pattern. */
   readonly subscribe: readonly string[];
@@ -122,7 +123,7 @@ export function isNeeded({ operation, subject }: Denial, needs: BrokerNeeds): bo
   const covers = (patterns: readonly string[]): boolean =>
     patterns.some((pattern) => pattern === subject || subjectMatches(pattern, subject));
   return (
-    (operation !== "subscription" && covers(needs.publish)) ||
+    (operation !== "subscription" && (covers(needs.publish) || needs.probes.includes(subject))) ||
     (operation !== "publish" && covers(needs.subscribe))
   );
 }

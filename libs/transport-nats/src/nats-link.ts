@@ -13,7 +13,7 @@ import {
 } from "@quorate/transport";
 import { createInbox, type Msg, type NatsConnection, type ServerInfo } from "nats";
 import { BrokerPings, type BrokerPingsOptions } from "./broker-pings";
-import { endpointStatsOf, type ClientInternals } from "./client-internals";
+import { endpointStatsOf, guardDiscovery, type ClientInternals } from "./client-internals";
 import { UnsendableSubjectError } from "./errors";
 import { leaveLameDuck, type LameDuckOptions } from "./lame-duck";
 import { natsHeaders, NatsMessage } from "./nats-message";
@@ -155,9 +155,11 @@ export class NatsLink implements BrokerLink {
     queue,
     metadata = {},
     endpoints,
+    acceptsReply,
   }: LinkServiceDefinition): Promise<LinkServiceHandle> {
     if (this.#unusable) throw new TransportClosedError(`serve ${name}`);
     const service = await this.#connection.services.add({ name, version, description, queue, metadata });
+    guardDiscovery(service, ({ reply = "", subject }) => acceptsReply?.(reply, subject) !== false);
     for (const { name: endpoint, subject, metadata: details = {}, receive } of endpoints) {
       service.addEndpoint(endpoint, {
         subject,

@@ -76,6 +76,8 @@ export interface LinkMessage extends InboundMessage {
 
 export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoints"> {
   readonly endpoints: readonly LinkEndpoint[];
+  /** For the requests of discovery, which the link answers itself. See `TransportCoreOptions`. */
+  readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
 export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler"> {

@@ -10,16 +10,17 @@ export function hasWildcard(pattern: string): boolean {
 /** The maximum size of the rest of a protocol line. The broker limits a line to 4096 bytes. */
 const LINE_REST_BYTES = 96;
 const SUBJECTS_BYTES_MAX = 4096 - LINE_REST_BYTES;
+const MALFORMED = /[\s\0]|^\.|\.\.|\.$/;
 
 /**
  * True if a message can be sent to `subject`. The subject becomes a word in a line of the broker's protocol. After a
  * space or a line break in it, the broker would read the rest as commands of this client. If it is too long, the
- * broker closes the connection.
+ * broker closes the connection. If a token is empty, the broker denies the message.
  *
  * @param reply The reply subject, which is in the same line.
  */
 export function isSendable(subject: string, reply = ""): boolean {
-  if (subject === "" || /[\s\0]/.test(subject) || /[\s\0]/.test(reply)) return false;
+  if (subject === "" || MALFORMED.test(subject) || MALFORMED.test(reply)) return false;
   const characters = subject.length + reply.length;
   if (characters * 3 <= SUBJECTS_BYTES_MAX) return true; // a character has at most 3 bytes in UTF-8
   return Buffer.byteLength(subject) + Buffer.byteLength(reply) <= SUBJECTS_BYTES_MAX;

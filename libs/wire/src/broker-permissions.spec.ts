@@ -114,6 +114,11 @@ describe("brokerPermissions", () => {
 });
 
 describe("brokerUserOptions", () => {
+  it.each(BROKER_ROLES)("lets no subject that a client chooses end a process with the role %s", (role) => {
+    const { needs } = brokerUserOptions(CLUSTER, userOf(role));
+    expect(needs.publish.filter((subject) => /inbox|^_R_|^quorate\.c\.event/i.test(subject))).toEqual([]);
+  });
+
   it("puts inboxes where the broker lets this user subscribe", () => {
     for (const role of BROKER_ROLES) {
       const { inboxPrefix } = brokerUserOptions(CLUSTER, userOf(role));

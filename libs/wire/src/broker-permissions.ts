@@ -247,6 +247,9 @@ export interface BrokerUserOptions {
   };
 }
 
+/** Clients choose inboxes, and their keys name the subjects of events. So a denial there must not end a process. The probes still check inboxes. */
+const CHOSEN_BY_CLIENTS = new RegExp(`^(?:${ANONYMOUS_INBOX}|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`);
+
 export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerUserOptions {
   const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, of);
   const subjects = new Subjects(cluster);
@@ -264,7 +267,7 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
     acceptsReply: (reply, subject) =>
       isReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
     needs: {
-      publish: publishing.filter(isNeeded),
+      publish: publishing.filter((subject) => isNeeded(subject) && !CHOSEN_BY_CLIENTS.test(subject)),
       subscribe: subscribing.map(({ subject }) => subject).filter(isNeeded),
       probes: probesOf(publishing.filter(isNeeded)),
     },

@@ -82,3 +82,4 @@ export * from "./watch-responses";
 export * from "./watch-stream";
 export { hasMarginMark, withMarginMark } from "./margin-mark";
 export { isHistoryToBlame, reserveBytesOf, type Room } from "./room";
+export * from "./list-entries";

@@ -1,3 +1,4 @@
+import { LIST_ENTRIES_MAX } from "./list-entries";
 import { decodeMessage } from "./protocol";
 import { findMessageType, type JsonValue } from "./json-schema";
 import { jsonOfMessage, type JsonOutputOptions } from "./json-output";
@@ -12,15 +13,20 @@ import { messageOfJson, type JsonInputOptions } from "./json-input";
  */
 export const JSON_NESTING_MAX = 1024;
 
+/** A JSON text has more entries than its reader allows. */
+export class TooManyEntriesError extends SyntaxError {}
+
 /**
  * `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without quotes.
  *
- * @throws {SyntaxError} `text` is not JSON, or is nested deeper than {@link JSON_NESTING_MAX}.
+ * @param entriesMax The most entries in all lists. All objects may have {@link FIELDS_PER_ENTRY} times as many fields.
+ * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many entries.
  */
-export function parseJson(text: string): JsonValue {
-  if (nestingOf(text) > JSON_NESTING_MAX) throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
+export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
+  const { hasLongNumber } = scan(text, entriesMax);
   try {
-    return JSON.parse(text, keepExact) as JsonValue;
+    // A reviver makes the parser ten times slower.
+    return JSON.parse(text, hasLongNumber ? keepExact : undefined) as JsonValue;
   } catch (error) {
     // V8 quotes the text around the fault, which may be a password.
     throw new SyntaxError(
@@ -59,21 +65,41 @@ export function messageToJson(
   return jsonOfMessage(schema, decodeMessage(type, schema, bytes), options);
 }
 
-/** Returns the maximum nesting of brackets, without checking that they match. */
-function nestingOf(text: string): number {
-  let deepest = 0;
-  let depth = 0;
-  let inString = false;
+/** An operation of a transaction usually has three or four. */
+const FIELDS_PER_ENTRY = 5;
+/** The digits of 2^53. */
+const LONG_NUMBER_DIGITS = 16;
+
+/** Checks the limits before anything is built. It doesn't check that the text is JSON. @throws {SyntaxError} */
+function scan(text: string, entriesMax: number): { readonly hasLongNumber: boolean } {
+  const fieldsMax = FIELDS_PER_ENTRY * entriesMax;
+  const open: number[] = [];
+  let [entries, fields, digits] = [0, 0, 0];
+  let [inString, hasLongNumber] = [false, false];
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) inString = !inString;
     else if (inString) at += code === BACKSLASH ? 1 : 0;
-    else if (code === OPEN_OBJECT || code === OPEN_LIST) deepest = Math.max(deepest, ++depth);
-    else if (code === CLOSE_OBJECT || code === CLOSE_LIST) depth -= 1;
+    else if (code === CLOSE_OBJECT || code === CLOSE_LIST) open.pop();
+    else if (code === OPEN_OBJECT || code === OPEN_LIST || code === COMMA) {
+      if (code !== COMMA && open.push(code) > JSON_NESTING_MAX)
+        throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
+      if (open.at(-1) === OPEN_LIST) entries += 1;
+      else fields += 1;
+      if (entries > entriesMax || fields > fieldsMax)
+        throw new TooManyEntriesError(
+          `more than ${entriesMax} entries in lists, or ${fieldsMax} fields in objects`,
+        );
+    }
+    digits = !inString && code >= ZERO && code <= NINE ? digits + 1 : 0;
+    hasLongNumber ||= digits === LONG_NUMBER_DIGITS;
   }
-  return deepest;
+  return { hasLongNumber };
 }
 
+const COMMA = 0x2c;
+const ZERO = 0x30;
+const NINE = 0x39;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const OPEN_OBJECT = 0x7b;

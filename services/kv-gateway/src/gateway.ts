@@ -4,7 +4,7 @@ import type { LeaseId } from "@quorate/lease";
 import { newTokenProvider, type TokenProvider } from "@quorate/tokens";
 import { ClientMemory, type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { Subscription, Transport } from "@quorate/transport";
-import type { Subjects } from "@quorate/wire";
+import { listEntriesMax, type Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import type { RequestAudit } from "./middleware/audit/request-audit";
 import { AuthView } from "./middleware/auth/auth-view";
@@ -92,6 +92,8 @@ export interface GatewayDependencies {
   readonly clientMemory?: ClientMemory | undefined;
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
+  /** See `FirstChecks`. Default: the error is thrown again. */
+  readonly metBug?: (error: unknown) => void;
 }
 
 /** Calls of locks and elections. Most of them wait for other clients. More are answered "too many requests". */
@@ -129,6 +131,9 @@ export class Gateway {
   readonly streamPacer: StreamPacer;
   readonly clientMemory: ClientMemory;
   readonly answers: AnswerBudget;
+  readonly delivery: LargeAnswerDelivery;
+  readonly entriesMax: number;
+  readonly metBug: (error: unknown) => void;
   readonly #routing: Routing;
   readonly #audit: RequestAudit | undefined;
   readonly users: AuthView;
@@ -141,6 +146,8 @@ export class Gateway {
     const { homeMember, electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     this.homeMember = homeMember;
     this.#audit = audit;
+    this.entriesMax = listEntriesMax(options.maxTxnOps);
+    this.metBug = dependencies.metBug ?? throwAgain;
     const routing = (this.#routing = new Routing(options, dependencies));
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const { memory = NO_PRESSURE } = dependencies;
@@ -148,12 +155,13 @@ export class Gateway {
     this.activity = new ActivityMeter(options, clock);
     const { limitReached = () => undefined } = dependencies;
     const history = new HistoryGuard(routing, clock, limitReached);
+    this.delivery = new LargeAnswerDelivery(answers, options.wholeAnswerBytes);
     const calls = new ApiCalls(options, {
       clock,
       tracker,
       newest: routing.newest,
       tracer,
-      answers: new LargeAnswerDelivery(answers, options.wholeAnswerBytes),
+      answers: this.delivery,
       listener: listenerOf(this.activity, history, () => this.quotaGuard),
     });
     const { users } = routing;
@@ -321,6 +329,10 @@ export class Gateway {
     this.snapshots.close();
     this.#routing.close();
   }
+}
+
+function throwAgain(error: unknown): never {
+  throw error;
 }
 
 function listenerOf(activity: ActivityMeter, history: HistoryGuard, quotas: () => QuotaGuard): CallListener {

@@ -14,6 +14,9 @@ import {
   memoryBudget,
   NO_PRESSURE,
   processMemory,
+  incompleteRequests,
+  logRequestBug,
+  LargeRequests,
 } from "@quorate/service";
 import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
@@ -35,14 +38,12 @@ import { loadThread } from "./threads/load-thread";
 import { bundledPage } from "./front/http/page-code";
 import type { CertificateFiles } from "./monitoring/certificates";
 import { startInspection } from "./monitoring/start-inspection";
-import { INCOMPLETE_REQUESTS, IncompleteRequests } from "./middleware/limits/incomplete-requests";
 import { LimitCounters } from "./middleware/limits/limit-counters";
 import { metered, CallMeters } from "./middleware/metrics/call-meters";
 import { natsMethods } from "./front/nats/api-methods";
 import { NatsApi } from "./front/nats/nats-api";
 import type { GatewayProcessOptions } from "./options";
 import { SlowReaders } from "./middleware/limits/slow-readers";
-import { LargeRequests } from "./middleware/limits/large-requests";
 
 /** Large bodies that are read at once. Parsing JSON holds up all other clients, so this is little even with much memory. */
 const LARGE_JSON_BYTES_MAX = 6 * 1024 * 1024;
@@ -146,13 +147,14 @@ async function startAudited(
   ]);
   const { history, binding = new HistoryBinding({ history }, { clock: systemClock, logger }) } = environment;
   const connection = { ...CONNECTION, scope: binding };
-  const transport = await connectService(options, connection, environment);
+  const budget = memoryBudget(options.memoryLimit);
+  const publicBytesMax = Math.max(budget.incompleteBytes, 4 * options.maxRequestBytes);
+  const transport = await connectService(options, { ...connection, publicBytesMax }, environment);
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
   const watchTransport = await connectService(options, { ...connection, purpose: "watch" }, environment);
   const subjects = new Subjects(parseClusterName(options.cluster));
   const historyWatch = await binding.watch(transport, subjects);
   const limits = new LimitCounters();
-  const budget = memoryBudget(options.memoryLimit);
   const gateway = new Gateway(
     {
       ...options,
@@ -182,6 +184,7 @@ async function startAudited(
       memory: processMemory(),
       clientMemory: processMemory()?.clients,
       audit: audit?.requests,
+      metBug: (error) => logRequestBug(logger, error),
     },
   );
   gateway.start();
@@ -242,14 +245,17 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const limitReached = parts.limits.reached;
   const budget = memoryBudget(options.memoryLimit);
   const turnBytes = budget.largeRequestBytes;
-  const memory = processMemory() ?? NO_PRESSURE;
-  const bytesMax = Math.max(budget.incompleteBytes, 4 * options.maxRequestBytes);
-  const incomplete = new IncompleteRequests(
-    { ...INCOMPLETE_REQUESTS, bytesMax, memory },
-    systemClock,
+  const governed = processMemory();
+  if (governed !== undefined) governed.limitReached = limitReached;
+  const memory = governed ?? NO_PRESSURE;
+  const incomplete = incompleteRequests();
+  incomplete.allow(options.maxRequestBytes);
+  const slowReaders = new SlowReaders({
+    memory,
+    answers: gateway.delivery,
+    clock: systemClock,
     limitReached,
-  );
-  const slowReaders = new SlowReaders({ memory, answers: gateway.answers, clock: systemClock, limitReached });
+  });
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   const { homeMember } = identity(options);
@@ -283,6 +289,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       failed,
       logger,
       limitReached,
+      metBug: gateway.metBug,
       incomplete,
       slowReaders,
       largeRequests: turnBytes === undefined ? undefined : new LargeRequests(turnBytes, systemClock, memory),

@@ -43,6 +43,7 @@ export interface SeenRead {
   readonly serializable: boolean;
   readonly reads: readonly RawRead[];
   readonly length?: "long" | "steps" | undefined;
+  readonly inParts?: boolean | undefined;
 }
 
 export interface SeenLeaseAsk {

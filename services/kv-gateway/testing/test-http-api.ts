@@ -1,12 +1,10 @@
 import { systemClock, systemScheduler } from "@quorate/base";
-import { MetricRegistry, StopNotice } from "@quorate/service";
+import { MetricRegistry, StopNotice, type LargeRequests, IncompleteRequests } from "@quorate/service";
 import { testMethods } from "./test-methods";
 import type { StreamMethod } from "../src/call/stream-method";
 import type { ClientPort, ClientPortOptions } from "../src/front/client-port/client-port";
 import { ClientPortServer } from "../src/front/client-port/client-ports";
 import { httpApi, type HttpApi } from "../src/front/http/http-api";
-import type { LargeRequests } from "../src/middleware/limits/large-requests";
-import { IncompleteRequests } from "../src/middleware/limits/incomplete-requests";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
 import { memberId } from "./bench";
 import { RawConnection } from "./http-client";

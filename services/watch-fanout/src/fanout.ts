@@ -10,6 +10,7 @@ import {
   type TraceContext,
   traceContextOf,
   type Tracer,
+  logRequestBug,
 } from "@quorate/service";
 import { tokenOf, WatcherQuotas, type TokenProvider } from "@quorate/tokens";
 import {
@@ -37,6 +38,10 @@ import {
   tryDecode,
   serviceOf,
   shareOfSender,
+  BATCH_SIZE,
+  hasMoreEntries,
+  LIST_ENTRIES_MAX,
+  WATCH_COMMAND_LISTS,
 } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
 import type { Application } from "./watch-permissions";
@@ -87,6 +92,10 @@ export interface FanoutDependencies {
 }
 
 const QUEUE = SERVICE_QUEUE.fanout;
+/** A stream that is opened again brings a command for each of its watchers. */
+const COMMANDS_MAX = BATCH_SIZE * LIST_ENTRIES_MAX;
+/** The memory of a decoded command, which may have had four bytes. */
+const COMMAND_COST = 48;
 const DELIVERIES_MAX = 256;
 const ITEM_BYTES_MAX = 256 * 1024;
 /** Replaying this many recent events takes a few milliseconds. Then new events and other clients get a turn. */
@@ -234,12 +243,18 @@ export class Fanout {
       transport.subscribe(subjects.watchOpen, (message) => this.#open(message, false), { queue: QUEUE }),
       transport.subscribe(subjects.watchOpenAt(source), (message) => this.#open(message, false)),
       transport.subscribe(subjects.watchControl(source), (message) => this.#control(message, false)),
-      transport.subscribe(subjects.watchStream(source), (message) => this.#control(message, true)),
+      transport.subscribe(
+        subjects.watchStream(source),
+        this.#contained((message) => this.#control(message, true)),
+        { isPublic: true },
+      ),
     ];
     // Fan-outs that publish no event subjects don't answer here. The permissions for watches contain the subject.
     if (this.options.eventSubjects)
       this.#subscriptions.push(
-        transport.subscribe(subjects.api("watch", "stream.events"), this.#json.tellStatus),
+        transport.subscribe(subjects.api("watch", "stream.events"), this.#json.tellStatus, {
+          isPublic: true,
+        }),
       );
     this.#quotas.start();
     this.#ticker = everyBeat(clock, TICK_MS, () => this.#mailbox.tell({ kind: "tick" }));
@@ -254,7 +269,7 @@ export class Fanout {
         {
           name: "create",
           subject: subjects.api("watch", "create"),
-          handler: (message) => this.#open(message, true),
+          handler: this.#contained((message) => this.#open(message, true)),
         },
       ],
     });
@@ -320,11 +335,26 @@ export class Fanout {
     return this.dependencies.tracer.enabled ? traceContextOf(headers) : undefined;
   }
 
+  /** An exception ends only the request of the application that has caused it. */
+  #contained(handler: (message: InboundMessage) => void): (message: InboundMessage) => void {
+    return (message) => {
+      try {
+        handler(message);
+      } catch (error) {
+        logRequestBug(this.dependencies.logger, error);
+        if (message.reply !== undefined)
+          this.#refuse(message.reply, "the request has met a bug", GrpcCode.INTERNAL);
+      }
+    };
+  }
+
   #open(message: InboundMessage, isPublic: boolean): void {
     const { payload, reply } = message;
     if (reply === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
     if (application !== undefined && this.#json.open(message, reply, application)) return;
+    if (isPublic && hasTooManyCommands(payload))
+      return this.#refuse(reply, `a request may have ${COMMANDS_MAX} commands`);
     const open = decoded(payload, decodeWatchOpen);
     if (open === undefined) return this.#refuse(reply, "the request is not a WatchOpen");
     if (isPublic && !this.#isInboxOf(reply, open.deliver))
@@ -350,6 +380,7 @@ export class Fanout {
 
   #control(message: InboundMessage, isPublic: boolean): void {
     const { payload, reply } = message;
+    if (isPublic && hasTooManyCommands(payload)) return;
     const control = decoded(payload, decodeWatchControl);
     if (control === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
@@ -371,8 +402,10 @@ export class Fanout {
     // Messages without a reply subject don't tell their sender. A flood of closed streams must not delay the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
     const address = reply === undefined ? (isClose ? "closes" : "acknowledgements") : inboxOf(reply);
+    const { commands = [] } =
+      request.kind === "open" ? request.open : request.kind === "control" ? request.control : {};
     this.#applicationTurns.add(shareOfSender({ address }), {
-      cost: REQUEST_COST + payload.length,
+      cost: REQUEST_COST + Math.max(payload.length, COMMAND_COST * commands.length),
       run: () => this.#mailbox.tell(request),
       refuse,
     });
@@ -382,6 +415,10 @@ export class Fanout {
     const headers = serviceErrorHeaders({ code, message: text });
     this.dependencies.transport.publish(reply, EMPTY_BYTES, { headers });
   }
+}
+
+function hasTooManyCommands(request: Uint8Array): boolean {
+  return hasMoreEntries(request, WATCH_COMMAND_LISTS, COMMANDS_MAX);
 }
 
 function applicationOf({ headers }: InboundMessage): Application {

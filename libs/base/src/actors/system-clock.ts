@@ -7,6 +7,16 @@ export const systemClock: Clock = {
   setTimer: startTimer,
 };
 
+/** The same for times of at most a minute, but its timers let a thread end. */
+export const backgroundClock: Clock = {
+  now: () => systemClock.now(),
+  setTimer(milliseconds, fire) {
+    // eslint-disable-next-line no-restricted-syntax -- the times are at most a minute
+    const timer = setTimeout(fire, milliseconds).unref();
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
 /** Runs a task after pending I/O was handled. So all events of one poll of the event loop share a turn. */
 export const systemScheduler: Scheduler = { post: (task) => void setImmediate(task) };
 

@@ -1,8 +1,10 @@
 import { Duplex } from "node:stream";
 import { setImmediate as turn } from "node:timers/promises";
 import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { IncompleteRequests, LargeRequests, NO_PRESSURE } from "@quorate/service";
 import { ApplicationConnection } from "./application-connection";
 import type { AnswerWriter } from "./gateway-link";
+import { UnreadMessages } from "./unread-messages";
 
 const INBOX = "SUB _INBOX.a.* 7\r\n";
 const put = (value: string, reply = "_INBOX.a.1"): string =>
@@ -45,14 +47,27 @@ function end() {
   };
 }
 
-function connect() {
-  const [client, broker, clock] = [end(), end(), new VirtualTime()];
+/** What the connections of one entrance share. */
+function entrance({ hasTurns = false, isShort = false } = {}) {
+  const clock = new VirtualTime();
+  return {
+    clock,
+    incomplete: new IncompleteRequests({ bytesMax: 250_000, timeoutMs: 30_000 }, clock),
+    turns: hasTurns ? new LargeRequests(100_000, clock) : undefined,
+    unread: new UnreadMessages(500_000, { ...NO_PRESSURE, isShort }, () => undefined),
+    metBug: jest.fn(),
+  };
+}
+
+function connect(shared = entrance()) {
+  const [client, broker, { clock }] = [end(), end(), shared];
   const calls: { value: string; headers: unknown; answer: AnswerWriter }[] = [];
   const state = { serves: true };
   const flush = jest.fn(() => Promise.resolve());
   new ApplicationConnection(
-    { sharesInboxes: false },
+    { sharesInboxes: false, address: "10.0.0.1:1", payloadBytesMax: 3_000_000 },
     {
+      ...shared,
       ...{ client: client.socket, broker: broker.socket, clock, scheduler: clock },
       gateway: () => ({
         flush,
@@ -67,8 +82,8 @@ function connect() {
 }
 
 /** A connection whose first request has reached the gateway. */
-async function inUse() {
-  const connection = connect();
+async function inUse(shared = entrance()) {
+  const connection = connect(shared);
   await connection.client.sends(INBOX + put("first"));
   await connection.broker.sends("PONG\r\n");
   await connection.broker.got();
@@ -148,7 +163,7 @@ describe("ApplicationConnection", () => {
     ["with a very long subject", put("v", `_INBOX.a.${"1".repeat(250)}`)],
     ["that is longer than it says", "PUB quorate.c.kv.put _INBOX.a.1 1\r\nvvv"],
     ["with more headers than bytes", "HPUB quorate.c.kv.put _INBOX.a.1 2 1\r\nv\r\n"],
-    ["above 2 MiB", "PUB quorate.c.kv.put _INBOX.a.1 2097153\r\nv"],
+    ["that is too large for it", "PUB quorate.c.kv.put _INBOX.a.1 3000001\r\nv"],
   ])("leaves a request %s to the broker", async (_, sent) => {
     const { client, broker, values } = await inUse();
     await client.sends(sent);
@@ -199,14 +214,89 @@ describe("ApplicationConnection", () => {
     expect(answer(utf8("ok"))).toBe(false);
   });
 
-  it("keeps little for a client that doesn't read, and goes on when it does", async () => {
+  it("leaves answers to the broker while a client doesn't read, and goes on when it does", async () => {
     const { client, broker, answer } = await inUse();
     client.stopReading();
     const taken = Array.from({ length: 4 }, () => answer(Buffer.alloc(100_000)));
     expect(taken).toEqual([true, true, false, false]);
     await broker.sends("PING\r\nPING\r\n", 6);
-    expect(broker.socket.readableLength).toBe(6);
     await client.readAgain();
     expect((await client.got()).slice(-12)).toBe("PING\r\nPING\r\n");
+  });
+
+  it.each([
+    [false, [200_000, 600_000, 400_000], [false, true, false]],
+    [true, [100_000, 300_000, 200_000], [false, true, false]],
+  ])(
+    "disconnects whom it must, if memory is short (%s) and %j bytes are unread",
+    async (isShort, sizes, ended) => {
+      const shared = entrance({ isShort });
+      const connections = sizes.map(() => connect(shared));
+      for (const [at, { client, broker }] of connections.entries()) {
+        client.stopReading();
+        await broker.sends(`MSG a 1 ${sizes[at]}\r\n${"v".repeat(sizes[at]!)}\r\n`, 65_536);
+      }
+      expect(connections.map(({ client }) => client.socket.destroyed)).toEqual(ended);
+    },
+  );
+
+  describe("with large messages that arrive slowly", () => {
+    const value = "v".repeat(100_000);
+    const [most, rest] = [put(value).slice(0, -10), put(value).slice(-10)];
+    const REFUSAL = /^HMSG _INBOX\.a\.1 7 .*etcdserver: too many requests/s;
+
+    it("refuses the oldest request beyond the limit for all, and its client may go on", async () => {
+      const shared = entrance();
+      const all = [await inUse(shared), await inUse(shared), await inUse(shared)] as const;
+      for (const { client } of all) await client.sends(most);
+      for (const { client } of all) await client.sends(rest + put("next"));
+      expect(all.map(({ values }) => values())).toEqual([["next"], [value, "next"], [value, "next"]]);
+      expect(await all[0].client.got()).toMatch(REFUSAL);
+    });
+
+    it("gives the broker no part of a message, and disconnects a client that it can't answer", async () => {
+      const { client, broker } = connect();
+      await client.sends(`PUB a 300000\r\n${value}${value}`);
+      expect(await broker.got()).toBe("");
+      await client.sends(value);
+      expect([await client.got(), client.socket.destroyed]).toEqual([
+        "-ERR 'etcdserver: too many requests'\r\n",
+        true,
+      ]);
+    });
+
+    it("keeps the broker from ending a client that sends, and ends one that has stopped", async () => {
+      const { client, broker, clock } = await inUse();
+      clock.advance(1000);
+      await client.sends(most);
+      expect(await broker.got()).toBe("PONG\r\n");
+      clock.advance(30_000);
+      expect([await client.got(), client.socket.destroyed]).toEqual([
+        expect.stringContaining("in time"),
+        true,
+      ]);
+    });
+
+    it("reads them in turn, and answers the broker's pings for a client that waits", async () => {
+      const shared = entrance({ hasTurns: true });
+      const [first, second] = [await inUse(shared), await inUse(shared)];
+      await first.client.sends(most);
+      await second.client.sends(put(value));
+      await second.broker.sends("PING\r\n");
+      expect([await second.broker.got(), second.calls.length]).toEqual(["PONG\r\n", 0]);
+      await first.client.sends(rest);
+      expect([...first.values(), ...second.values()]).toEqual([value, value]);
+    });
+  });
+
+  it("ends only the connection whose request has met a bug", async () => {
+    const shared = entrance();
+    const { client, calls } = await inUse(shared);
+    const bug = new Error("bug");
+    calls.push = () => {
+      throw bug;
+    };
+    await client.sends(put("v"));
+    expect([client.socket.destroyed, shared.metBug.mock.calls]).toEqual([true, [[bug]]]);
   });
 });

@@ -1,12 +1,21 @@
 import type { Duplex } from "node:stream";
-import { utf8, type Clock, type Scheduler } from "@quorate/base";
-import { subjectMatches, type Headers } from "@quorate/transport";
+import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
+import { serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { GatewayLink } from "./gateway-link";
 import { guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { LINE_END, NatsPipe } from "./nats-pipe";
+import type { UnreadMessages } from "./unread-messages";
+import { Upload, type UploadLimits } from "./upload";
 
-export interface ApplicationConnectionDependencies {
+export interface ApplicationConnectionOptions extends InboxGuardOptions {
+  /** The client's host and port. */
+  readonly address: string;
+  /** The broker's `max_payload`. */
+  readonly payloadBytesMax: number;
+}
+
+export interface ApplicationConnectionDependencies extends UploadLimits {
   readonly client: Duplex;
   /** The client's own connection to the broker, on which its login was sent. */
   readonly broker: Duplex;
@@ -14,27 +23,29 @@ export interface ApplicationConnectionDependencies {
   readonly gateway: () => Pick<GatewayLink, "takes" | "call" | "flush"> | undefined;
   readonly clock: Pick<Clock, "now">;
   readonly scheduler: Scheduler;
+  readonly unread: UnreadMessages;
+  /** Gets an exception that has ended the connection. */
+  readonly metBug: (error: unknown) => void;
 }
 
-/** A request for the gateway whose payload is being read. */
-interface Request {
+/** A message of the client whose payload is being read. */
+interface Message {
   readonly command: Command;
-  /** The id of the client's subscription for the answer. */
-  readonly sid: string;
-  readonly parts: Buffer[];
+  /** The id of the client's subscription for the answer, if this is a request for the gateway. */
+  readonly sid: string | undefined;
 }
 
 /** The broker's own limit for a line, `max_control_line`. */
 const LINE_BYTES_MAX = 4096;
 /** A client has one subscription for its answers, or a few. The broker delivers the answers to further ones. */
 const INBOXES_MAX = 16;
-/** A request is kept here until its last byte. The broker keeps those that are larger than gateways take by default. */
+/** Gateways take requests of this size by default, even if the broker takes less. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
 /** Lines are read as Latin-1 here, and as UTF-8 behind the broker. So only ASCII is the same on both ways. */
 const USUAL_SUBJECT = /^[!-~]{1,256}$/;
 /** After this many requests, Raft and other clients get a turn of the event loop. */
 const TURN_REQUESTS = 256;
-/** Further answers go through the broker, which has the buffers and the limits for clients that read slowly. */
+/** Further answers go through the broker, which checks their size. */
 const UNSENT_BYTES_MAX = 256 * 1024;
 /** Less than the broker's `ping_interval`. */
 const SIGN_OF_LIFE_MS = 1000;
@@ -42,6 +53,10 @@ const SIGN_OF_LIFE_MS = 1000;
 const INBOX = /inbox\..*\.[*>]$/i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
 const MESSAGE_END = utf8(LINE_END);
+const PONG = `PONG${LINE_END}`;
+/** As a gateway says it. 8 is gRPC's RESOURCE_EXHAUSTED. */
+const NO_ROOM = { code: 8, message: "etcdserver: too many requests" };
+const TOO_LATE = "the rest of a message did not arrive in time";
 
 /**
  * Serves a client without a secret. Its requests go to the gateway of this process, and all else goes to the broker. Through the broker, a
@@ -52,7 +67,8 @@ export class ApplicationConnection {
   readonly #toClient: NatsPipe;
   /** The subjects on which the client receives answers, by the ids of their subscriptions. */
   readonly #inboxes = new Map<string, string>();
-  #request: Request | undefined;
+  readonly #upload: Upload;
+  #message: Message | undefined;
   #requests = 0;
   #unansweredPings = 0;
   /** True if the broker may not have passed on the login, or the last subscription or request that it got. */
@@ -60,34 +76,60 @@ export class ApplicationConnection {
   #signOfLifeAt: number;
 
   constructor(
-    private readonly options: InboxGuardOptions,
+    private readonly options: ApplicationConnectionOptions,
     private readonly dependencies: ApplicationConnectionDependencies,
   ) {
-    const { client, broker, clock } = dependencies;
+    const { client, broker, clock, incomplete, turns, unread, metBug } = dependencies;
     this.#signOfLifeAt = clock.now();
-    client.once("close", () => (this.#request = undefined));
     this.#toBroker = new NatsPipe(client, broker, {
       lineBytesMax: LINE_BYTES_MAX,
       line: (text) => this.#clientLine(text),
       payload: (bytes, isLast) => this.#clientPayload(bytes, isLast),
+      metBug,
     });
     this.#toClient = new NatsPipe(broker, client, {
       lineBytesMax: Infinity,
       line: (text) => this.#brokerLine(text),
       payload: (bytes) => this.#toClient.pass(bytes),
+      metBug,
+      wrote: () => unread.note(client),
+    });
+    const refused = (why: "too-late" | "too-many"): void => this.#refuse(why);
+    this.#upload = new Upload(options.address, { incomplete, turns, pipe: this.#toBroker, refused });
+    client.once("close", () => {
+      this.#message = undefined;
+      this.#upload.close();
+      unread.forget(client);
     });
   }
 
   #clientLine(text: string): number | undefined {
     const command = guardedCommand(text, this.options);
     if (command === undefined) return undefined;
-    const sid = this.#sidForAnswer(command);
-    if (sid === undefined) this.#passToBroker(command);
+    const { words, payloadBytes: bytes } = command;
+    // The broker refuses a message that is too large as soon as it has read the line.
+    if (bytes === undefined || bytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
+      this.#passToBroker(command);
     else {
-      this.#request = { command, sid, parts: [] };
-      if (this.#isBrokerBehind) this.#awaitBroker();
+      const sid =
+        this.dependencies.gateway()?.takes(words[0]!) === true ? this.#sidForAnswer(command) : undefined;
+      this.#message = { command, sid };
+      if (sid !== undefined && this.#isBrokerBehind) this.#awaitBroker();
+      this.#upload.begin(bytes);
     }
-    return command.payloadBytes === undefined ? 0 : command.payloadBytes + LINE_END.length;
+    return bytes === undefined ? 0 : bytes + LINE_END.length;
+  }
+
+  /** Answers the current message as a gateway would. If that isn't possible, the client loses its connection. */
+  #refuse(why: "too-late" | "too-many"): void {
+    const { command } = this.#message!;
+    const { client, gateway } = this.dependencies;
+    const sid = why === "too-many" && gateway() !== undefined ? this.#sidForAnswer(command) : undefined;
+    const headers = { ...serviceErrorHeaders(NO_ROOM), "Retry-After": "1" };
+    if (sid !== undefined && this.#answer(command.reply!, sid, EMPTY_BYTES, undefined, headers)) return;
+    const line = `-ERR '${why === "too-many" ? NO_ROOM.message : TOO_LATE}'${LINE_END}`;
+    if (this.#toClient.insert([utf8(line)], UNSENT_BYTES_MAX)) client.uncork();
+    client.destroy();
   }
 
   #passToBroker({ verb, words, reply }: Command): void {
@@ -111,11 +153,9 @@ export class ApplicationConnection {
     if (isInbox && this.#inboxes.size < INBOXES_MAX) this.#inboxes.set(rest[0]!, subject);
   }
 
-  /** @returns `undefined` unless this is a request for the gateway, whose answer is for this client. */
-  #sidForAnswer({ words: [subject = ""], reply, payloadBytes = 0 }: Command): string | undefined {
-    if (reply === undefined || payloadBytes > REQUEST_BYTES_MAX) return undefined;
-    if (this.dependencies.gateway()?.takes(subject) !== true) return undefined;
-    if (!USUAL_SUBJECT.test(subject) || !USUAL_SUBJECT.test(reply)) return undefined;
+  /** @returns `undefined` unless this is a request whose answer is for this client alone. */
+  #sidForAnswer({ words: [subject = ""], reply }: Command): string | undefined {
+    if (reply === undefined || !USUAL_SUBJECT.test(subject) || !USUAL_SUBJECT.test(reply)) return undefined;
     for (const [sid, inbox] of this.#inboxes) if (subjectMatches(inbox, reply)) return sid;
     return undefined;
   }
@@ -130,9 +170,11 @@ export class ApplicationConnection {
   }
 
   #brokerLine(text: string): number {
-    if (text === `PONG${LINE_END}`) this.#unansweredPings -= 1;
+    if (text === PONG) this.#unansweredPings -= 1;
+    // The client's own pong would wait behind its message.
+    if (this.#upload.isWaiting && text === `PING${LINE_END}`) this.dependencies.broker.write(PONG);
     // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
-    if (this.#isBrokerBehind && this.#request !== undefined && this.#unansweredPings === 0) {
+    if (this.#isBrokerBehind && this.#message?.sid !== undefined && this.#unansweredPings === 0) {
       this.#isBrokerBehind = false;
       const release = (): void => this.#toBroker.release();
       Promise.resolve(this.dependencies.gateway()?.flush()).then(release, release);
@@ -144,19 +186,19 @@ export class ApplicationConnection {
   }
 
   #clientPayload(bytes: Buffer, isLast: boolean): void {
-    const request = this.#request;
-    if (request === undefined) return this.#toBroker.pass(bytes);
-    request.parts.push(bytes);
-    if (!isLast) return;
-    this.#request = undefined;
-    const whole = request.parts.length === 1 ? bytes : Buffer.concat(request.parts);
-    if (this.#callGateway(request, whole)) return this.#handedOver();
-    this.#passToBroker(request.command);
+    if (this.#message === undefined) return this.#toBroker.pass(bytes);
+    const { command, sid } = this.#message;
+    const whole = this.#upload.add(bytes, isLast);
+    if (!isLast) return this.#giveSignOfLife();
+    this.#message = undefined;
+    if (whole === undefined) return;
+    if (sid !== undefined && this.#callGateway(command, sid, whole)) return this.#handedOver();
+    this.#passToBroker(command);
     this.#toBroker.pass(whole);
   }
 
   /** @returns False if the gateway has stopped meanwhile, or if the message is malformed. The broker then tells the client. */
-  #callGateway({ command, sid }: Request, bytes: Buffer): boolean {
+  #callGateway(command: Command, sid: string, bytes: Buffer): boolean {
     const { words, reply = "", headerBytes } = command;
     const end = bytes.length - LINE_END.length;
     if (bytes.toString("latin1", end) !== LINE_END || headerBytes > end) return false;
@@ -183,7 +225,7 @@ export class ApplicationConnection {
     const now = this.dependencies.clock.now();
     if (now - this.#signOfLifeAt < SIGN_OF_LIFE_MS) return;
     this.#signOfLifeAt = now;
-    this.#toBroker.pass(`PONG${LINE_END}`);
+    this.#toBroker.pass(PONG);
   }
 
   #answer(subject: string, sid: string, payload: Uint8Array, reply?: string, headers?: Headers): boolean {

@@ -232,6 +232,23 @@ describe("NatsEntrance", () => {
     }
   });
 
+  it.each([true, false])("says in its greeting whether a secret is needed: %s", async (needsSecret) => {
+    const port = await freePort("127.0.0.1", 0);
+    const options = {
+      url: `nats://127.0.0.1:${port}`,
+      brokerUrl: broker.url,
+      tls: undefined,
+      sharesInboxes: false,
+    };
+    const own = new NatsEntrance({ ...options, needsSecret }, { logger: SILENT_LOGGER });
+    await own.listen();
+    const client = connect({ host: "127.0.0.1", port });
+    const greeting = await new Promise((resolve) => void client.once("data", resolve));
+    client.destroy();
+    own.close();
+    expect(String(greeting).includes('"auth_required":true')).toBe(needsSecret);
+  });
+
   it("disconnects clients while the broker is not there", async () => {
     const gone = await freePort("127.0.0.1", 0);
     const other = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;

@@ -1,14 +1,26 @@
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { systemClock, systemScheduler } from "@quorate/base";
-import { listenOn, parseListenUrl, PROCESS_FILES, type Logger } from "@quorate/service";
+import {
+  incompleteRequests,
+  LargeRequests,
+  listenOn,
+  logRequestBug,
+  memoryBudget,
+  NO_PRESSURE,
+  parseListenUrl,
+  processMemory,
+  PROCESS_FILES,
+  type Logger,
+} from "@quorate/service";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
-import { ANONYMOUS_USER, type ClusterName } from "@quorate/wire";
-import { ApplicationConnection } from "./application-connection";
+import { ANONYMOUS_USER, parseJson, type ClusterName } from "@quorate/wire";
+import { ApplicationConnection, type ApplicationConnectionDependencies } from "./application-connection";
 import { reachableUrls } from "./default-host";
 import { GatewayLink } from "./gateway-link";
 import type { InboxGuardOptions } from "./inbox-guard";
+import { UnreadMessages } from "./unread-messages";
 
 export interface NatsEntranceOptions extends InboxGuardOptions {
   /** Where applications connect: `tls://HOST:PORT` or `nats://HOST:PORT`. */
@@ -17,6 +29,8 @@ export interface NatsEntranceOptions extends InboxGuardOptions {
   readonly brokerUrl: string;
   /** For `tls://`. */
   readonly tls: TlsOptions | undefined;
+  /** True if the broker lets no client in without a secret. */
+  readonly needsSecret?: boolean;
 }
 
 /** The first lines of both sides are longer in no client or broker. A login with a JWT has some KiB. */
@@ -33,23 +47,41 @@ export class NatsEntrance {
   readonly #termination: TlsTermination | undefined;
   /** The connection to the broker for each client, by the client's address, until the end of its handshake. */
   readonly #waiting = new Map<string, Socket>();
+  readonly #shared: Omit<ApplicationConnectionDependencies, "client" | "broker" | "gateway">;
   #gateway: GatewayLink | undefined;
+  /** From the broker's last greeting. */
+  #payloadBytesMax = 0;
 
   /** @throws {TlsFilesError} */
   constructor(
     private readonly options: NatsEntranceOptions,
     { logger, revoked }: { readonly logger: Logger; readonly revoked?: () => void },
   ) {
+    const memory = processMemory();
+    const { largeRequestBytes, brokerPendingBytes } = memory?.budget ?? memoryBudget(undefined);
+    this.#shared = {
+      clock: systemClock,
+      scheduler: systemScheduler,
+      incomplete: incompleteRequests(),
+      turns:
+        largeRequestBytes === undefined
+          ? undefined
+          : new LargeRequests(largeRequestBytes, systemClock, memory),
+      unread: new UnreadMessages(brokerPendingBytes, memory ?? NO_PRESSURE, () =>
+        memory?.limitReached("unread-answers"),
+      ),
+      metBug: (error) => logRequestBug(logger, error),
+    };
     this.#termination =
       options.tls &&
       new TlsTermination(options.tls, {
         revoked,
         now: () => performance.now(),
-        opened: (client) => void this.#join(client),
+        opened: (client) => this.#contain(client, this.#join(client)),
         logger: logger.child({ natsUrl: options.url }),
       });
     this.#server = createServer({ noDelay: true }, (client) => {
-      if (PROCESS_FILES.admit(client, "client", 2)) void this.#greet(client);
+      if (PROCESS_FILES.admit(client, "client", 2)) this.#contain(client, this.#greet(client));
       else client.destroy();
     });
   }
@@ -74,6 +106,13 @@ export class NatsEntrance {
     this.#server.close();
   }
 
+  #contain(client: Socket, work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      client.destroy();
+      this.#shared.metBug(error);
+    });
+  }
+
   /** In NATS, the broker speaks first and without TLS. Its nonce belongs to one connection, so that must exist already. */
   async #greet(client: Socket): Promise<void> {
     const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
@@ -92,8 +131,9 @@ export class NatsEntrance {
     const greeting = await readLine(broker, LINE_BYTES_MAX);
     if (greeting === undefined || client.destroyed) return void client.destroy();
     this.#waiting.set(address, broker);
+    this.#payloadBytesMax = Number(fieldsOf(greeting, "INFO")?.["max_payload"] ?? 0);
     client.write(this.#greeting(greeting), () => {
-      if (this.#termination === undefined) void this.#join(client);
+      if (this.#termination === undefined) this.#contain(client, this.#join(client));
       else this.#termination.take(client);
     });
   }
@@ -117,20 +157,18 @@ export class NatsEntrance {
     const { verbose, headers } = fieldsOf(login, "CONNECT") ?? {};
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
-    new ApplicationConnection(this.options, {
-      client,
-      broker,
-      gateway,
-      clock: systemClock,
-      scheduler: systemScheduler,
-    });
+    new ApplicationConnection(
+      { ...this.options, address: addressOf(client), payloadBytesMax: this.#payloadBytesMax },
+      { ...this.#shared, client, broker, gateway },
+    );
   }
 
-  /** Nobody needs credentials here, but whoever has some signs the nonce. */
+  /** Some clients send their secret only if the greeting demands one. Others give up if it does and they have none. */
   #greeting(greeting: string): string {
-    const { tls } = this.options;
+    const { tls, needsSecret = false } = this.options;
     return changed(greeting, "INFO", ({ auth_required: _, ...info }) => ({
       ...info,
+      ...(needsSecret && { auth_required: true }),
       ...(tls && { tls_required: true, tls_verify: tls.clientCertificates }),
     }));
   }
@@ -156,6 +194,8 @@ function changed(line: string, verb: string, change: (fields: Fields) => Fields)
 function fieldsOf(line: string, verb: string): Fields | undefined {
   const [, json = ""] = new RegExp(`^${verb}\\s+(\\{.*\\})\\s*$`, "is").exec(line) ?? [];
   try {
+    // `JSON.stringify` would overflow the stack on deep nesting, which `parseJson` refuses.
+    parseJson(json);
     return JSON.parse(json) as Fields;
   } catch {
     return undefined;

@@ -13,6 +13,10 @@ export interface NatsPipeReader {
   line(text: string): number | undefined;
   /** Gets the bytes that follow a line, piece by piece. */
   payload(bytes: Buffer, isLast: boolean): void;
+  /** Gets an exception of the two above, which ends the connection. */
+  metBug(error: unknown): void;
+  /** Called after each write. If it is set, the sender never waits for the receiver. */
+  readonly wrote?: () => void;
 }
 
 /** Carries one direction of a NATS connection. Its reader sees each line and payload, and decides what passes. */
@@ -22,7 +26,7 @@ export class NatsPipe {
   #payloadBytesLeft = 0;
   /** What has passed of the chunk that is being read. */
   #passed: Buffer[] = [];
-  #isHeld = false;
+  #holds = 0;
 
   constructor(
     private readonly from: Duplex,
@@ -38,13 +42,13 @@ export class NatsPipe {
     this.#passed.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);
   }
 
-  /** The reader gets nothing more until {@link release}. */
+  /** The reader gets nothing more until each hold is released. */
   hold(): void {
-    this.#isHeld = true;
+    this.#holds += 1;
   }
 
   release(): void {
-    this.#isHeld = false;
+    this.#holds -= 1;
     this.#flow();
   }
 
@@ -63,19 +67,27 @@ export class NatsPipe {
       process.nextTick(() => to.uncork());
     }
     to.write(Buffer.concat(parts, bytes));
+    this.reader.wrote?.();
     return true;
   }
 
   #read(chunk: Buffer): void {
     let at = 0;
-    while (at < chunk.length && !this.#isHeld && !this.from.destroyed)
-      at = this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, at) : this.#readLine(chunk, at);
+    try {
+      while (at < chunk.length && this.#holds === 0 && !this.from.destroyed)
+        at = this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, at) : this.#readLine(chunk, at);
+    } catch (error) {
+      this.from.destroy();
+      return this.reader.metBug(error);
+    }
     const passed = this.#passed;
     this.#passed = [];
-    if (passed.length > 0 && this.to.writable)
+    if (passed.length > 0 && this.to.writable) {
       this.to.write(passed.length === 1 ? passed[0] : Buffer.concat(passed));
+      this.reader.wrote?.();
+    }
     this.#flow();
-    if (this.#isHeld) this.from.unshift(chunk.subarray(at));
+    if (this.#holds > 0) this.from.unshift(chunk.subarray(at));
   }
 
   #readPayload(chunk: Buffer, at: number): number {
@@ -97,7 +109,7 @@ export class NatsPipe {
   }
 
   #flow(): void {
-    if (this.#isHeld || this.to.writableNeedDrain) this.from.pause();
+    if (this.#holds > 0 || (this.reader.wrote === undefined && this.to.writableNeedDrain)) this.from.pause();
     else this.from.resume();
   }
 }

@@ -23,6 +23,7 @@ class BrokerStartError extends Error {
 
 const LINE = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
 /** The broker says this once for applications and once for the other brokers. */
+const ABOUT_CLIENT = /^\S+ - cid:\d+ - /;
 const LISTENING = /^Listening for (client|route) connections on /;
 /** About the password of users without credentials, which protects nothing. */
 const NEEDLESS_WARNING = /^Plaintext passwords detected/;
@@ -162,9 +163,13 @@ export class BrokerProcess {
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
     const problem = this.#routeProblems.judge(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
+    const isRemark = level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message);
+    // Any client can cause these lines. With one message for all of them, the log counts them as repeats.
+    if (!isRemark && ABOUT_CLIENT.test(message))
+      return logger.warn("the broker complains about a client", { text: message });
     if (level !== "INF" && level !== "DBG" && level !== "WRN") this.#lastError = message;
     if (level === "ERR" || level === "FTL") logger.error(message);
-    else if (level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message)) logger.debug(message);
+    else if (isRemark) logger.debug(message);
     else logger.warn(message);
   }
 }

@@ -54,6 +54,8 @@ const LAST_REQUESTS_MS = 500;
  * together with the reset.
  */
 const ANSWER_READ_MS = 50;
+/** How long running requests have after `closeSoon`. */
+const CLOSE_SOON_MS = 2000;
 const CONTINUE = { ":status": 100 };
 const EMPTY = Buffer.alloc(0);
 
@@ -62,7 +64,7 @@ const EMPTY = Buffer.alloc(0);
  * than Node's `ServerHttp2Session`, see `http2.bench.ts`.
  *
  * Events: "stream" with an {@link Http2Stream} and its headers, "ping" with the payload, "limit" with the {@link Http2Limit} that the
- * client has reached, "close".
+ * client has reached, "bug" with an exception that has ended the connection, "close".
  */
 export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #socket: Duplex;
@@ -86,6 +88,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   #hasSentHeaders = false;
   /** Set once `close` was called: ends the time for the last requests. */
   #lastRequests: Timer | undefined;
+  #lastMoment: Timer | undefined;
   /** Runs while headers are incomplete. */
   #lateHeaders: Timer | undefined;
   /** Frames that had arrived when that time began. */
@@ -258,6 +261,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#forget(stream);
   }
 
+  closeSoon(): void {
+    this.close();
+    this.#lastMoment ??= this.dependencies.clock.setTimer(CLOSE_SOON_MS, () => this.destroy());
+  }
+
   /** The rest of a request isn't needed after the answer (RFC 9113, section 8.1). */
   #stopClient(id: number): void {
     this.#endedEarly.add(id);
@@ -300,6 +308,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#isClosed = true;
     this.#reader.stop();
     this.#lastRequests?.cancel();
+    this.#lastMoment?.cancel();
     this.#lateHeaders?.cancel();
     for (const stream of [...this.#streams.values()]) stream.abort();
     this.#streams.clear();
@@ -313,8 +322,9 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       this.#reader.read(chunk);
       this.#awaitHeaders();
     } catch (error) {
-      if (!(error instanceof ConnectionError)) throw error;
-      this.#fail(error);
+      if (error instanceof ConnectionError) return this.#fail(error);
+      if (!this.emit("bug", error)) throw error;
+      this.#fail(new ConnectionError(ErrorCode.INTERNAL_ERROR, "the server has met a bug"));
     }
   }
 

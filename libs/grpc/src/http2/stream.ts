@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import type { OutgoingHttpHeaders } from "node:http2";
+import { compactLast } from "@quorate/base";
 import type { Sent } from "./output";
 
 /** The connection as its streams use it. */
@@ -17,6 +18,8 @@ export interface StreamConnection {
   finished(stream: Http2Stream): void;
   /** Sends RST_STREAM. */
   sendReset(stream: Http2Stream, code: number): void;
+  /** Takes no more requests, and ends the connection after a moment, also if streams are open. */
+  closeSoon(): void;
 }
 
 /** The flow-control windows of a new stream, in bytes. */
@@ -159,6 +162,11 @@ export class Http2Stream extends EventEmitter {
     this.abort();
   }
 
+  /** Ends this stream by ending its connection. */
+  closeConnection(): void {
+    if (!this.closed) this.connection.closeSoon();
+  }
+
   /** Drops everything queued, because the stream was reset or the connection is closed. */
   abort(): void {
     if (this.closed) return;
@@ -213,6 +221,8 @@ export class Http2Stream extends EventEmitter {
   receive(payload: Buffer, isEnd: boolean): void {
     if (isEnd) this.#clientHasEnded = this.#hasUndeliveredEnd = true;
     if (payload.length > 0) this.#received.push(payload);
+    // The empty data of `callAgainOnResume` must stay empty.
+    if (this.#isPaused && this.#received.at(-2)?.length !== 0) compactLast(this.#received);
     this.#deliver();
   }
 

@@ -1,16 +1,17 @@
 import { setFlagsFromString } from "node:v8";
-import { systemClock } from "@quorate/base";
+import { backgroundClock, systemClock } from "@quorate/base";
 import { mebibytes } from "../options/file-system";
 import type { Logger } from "../telemetry/logger";
 import { tuneAllocator } from "./allocator";
 import { ClientMemory } from "./client-memory";
 import type { HeapKeeper } from "./heap-keeper";
+import { INCOMPLETE_REQUESTS, IncompleteRequests } from "./incomplete-requests";
 import { fatalBudget, memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
 import { MemoryCells, THREADS } from "./memory-cells";
 import { residentBytes } from "./resident-bytes";
 import { textOf } from "./memory-limit";
 import { PressureGauge, type MemoryPressure } from "./memory-pressure";
-import { keepHeap, shareBudget, BACKGROUND_CLOCK } from "./thread-heap";
+import { keepHeap, shareBudget } from "./thread-heap";
 
 /** Resident bytes by their use. */
 export interface MemoryUses {
@@ -36,6 +37,10 @@ export class ProcessMemory implements MemoryPressure {
   /** The broker that this process has started. */
   brokerPid: number | undefined;
   readonly clients: ClientMemory;
+  /** Shared by all ports of this process. */
+  readonly incomplete: IncompleteRequests;
+  /** Called when a client reaches a limit of this memory. The gateway of this process counts that. */
+  limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
   readonly #cells = new MemoryCells();
   readonly #gauge: PressureGauge;
   readonly #keeper: HeapKeeper | undefined;
@@ -52,6 +57,11 @@ export class ProcessMemory implements MemoryPressure {
     this.clients = new ClientMemory(
       { advisedBytes: budget.clientBytes, bytesMax: fatalBudget().clientBytes },
       logger,
+    );
+    this.incomplete = new IncompleteRequests(
+      { ...INCOMPLETE_REQUESTS, bytesMax: budget.incompleteBytes, memory: this },
+      systemClock,
+      (limit) => this.limitReached(limit),
     );
     const allocator = tuneAllocator(budget);
     this.#gauge = new PressureGauge(budget, {
@@ -102,8 +112,7 @@ export class ProcessMemory implements MemoryPressure {
 
   #looked(hasCleanedUp: boolean): void {
     this.#takenBytes = 0;
-    if (hasCleanedUp)
-      for (const ms of TRIM_DELAYS_MS) BACKGROUND_CLOCK.setTimer(ms, () => this.#gauge.trim());
+    if (hasCleanedUp) for (const ms of TRIM_DELAYS_MS) backgroundClock.setTimer(ms, () => this.#gauge.trim());
     this.#gauge.measure();
     if (this.isShort) this.#shortAt = systemClock.now();
     if (this.isShort && this.#cells.roomBytes >= 0) this.#shortages += 1;
@@ -123,6 +132,11 @@ let governed: ProcessMemory | undefined;
 /** `undefined` until {@link keepMemoryLimit} was called. */
 export function processMemory(): ProcessMemory | undefined {
   return governed;
+}
+
+/** Returns the incomplete requests of this process, or new ones if it has no memory limit. */
+export function incompleteRequests(): IncompleteRequests {
+  return governed?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUESTS, systemClock);
 }
 
 /**

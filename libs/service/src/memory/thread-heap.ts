@@ -1,7 +1,7 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import { systemClock, type Clock } from "@quorate/base";
+import { backgroundClock } from "@quorate/base";
 import { HeapKeeper, type Collection, type HeapKeeperOptions } from "./heap-keeper";
 import { MemoryCells, type ThreadName } from "./memory-cells";
 
@@ -17,16 +17,6 @@ const COLLECTIONS = {
   all: undefined,
   shrink: { type: "major", flavor: "last-resort" },
 } as const;
-
-/** Its timers let a thread end. */
-export const BACKGROUND_CLOCK: Clock = {
-  now: () => systemClock.now(),
-  setTimer(milliseconds, fire) {
-    // eslint-disable-next-line no-restricted-syntax -- the times are at most a minute
-    const timer = setTimeout(fire, milliseconds).unref();
-    return { cancel: () => clearTimeout(timer) };
-  },
-};
 
 export function shareBudget({ garbageBytes, shrinkAfterMs }: HeapKeeperOptions, cells: MemoryCells): void {
   setEnvironmentData(SHARED_BUDGET, {
@@ -45,7 +35,7 @@ export function keepHeap(
   if (budget === undefined) return undefined;
   const cells = new MemoryCells(budget.cells);
   const keeper = new HeapKeeper(budget, {
-    clock: BACKGROUND_CLOCK,
+    clock: backgroundClock,
     measure: () => {
       const heap = getHeapStatistics();
       cells.measured(thread, heap.total_physical_size, heap.external_memory);

@@ -3,6 +3,8 @@ import { openFileCount, openFilesMax } from "./open-files";
 import type { MetricRegistry } from "./metric-registry";
 import { processMemory } from "../memory/process-memory";
 import { residentBytes } from "../memory/resident-bytes";
+import { droppedLogLines } from "../telemetry/log-output";
+import { droppedSpans } from "../telemetry/span-queue";
 
 /** Adds metrics of the process, with the names that Prometheus's client libraries use. */
 export function registerProcessMetrics(registry: MetricRegistry): void {
@@ -34,6 +36,18 @@ export function registerProcessMetrics(registry: MetricRegistry): void {
   registry.observe("gauge", "nodejs_version_info", "Version of Node.js.", () => [
     { labels: { version: process.version }, value: 1 },
   ]);
+  registry.observe(
+    "counter",
+    "quorate_log_lines_dropped_total",
+    "Lines that were dropped because the log could not be written.",
+    droppedLogLines,
+  );
+  registry.observe(
+    "counter",
+    "quorate_spans_dropped_total",
+    "Spans that were dropped because the collector of traces did not take them.",
+    droppedSpans,
+  );
   registerMemoryMetrics(registry);
 }
 

@@ -1,8 +1,10 @@
 import { isatty } from "node:tty";
-import { hexId, printable, asError } from "@quorate/base";
+import { inspect } from "node:util";
+import { backgroundClock, hexId, printable, asError } from "@quorate/base";
 import pino from "pino";
 import pretty from "pino-pretty";
-import { LogFile } from "./log-file";
+import { LogOutput } from "./log-output";
+import { RepeatedLines } from "./repeated-lines";
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
 
@@ -42,7 +44,19 @@ export interface LogDestination {
   write(line: string): void;
 }
 
-/** Makes a logger for standard output or `destination`. The last lines before an exit are not lost. */
+/** Each writes the lines that a logger of this process still holds. */
+const flushes: (() => void)[] = [];
+
+/** Writes all lines that wait. It runs by itself when the process exits, but not when another program replaces it. */
+export function flushLogs(): void {
+  for (const flush of flushes) flush();
+}
+
+function flushAtExit(flush: () => void): void {
+  if (flushes.push(flush) === 1) process.on("exit", flushLogs);
+}
+
+/** Makes a logger for standard output or `destination`. It never waits for its output, and never throws because of it. */
 export function createLogger(options: LoggerOptions, destination?: LogDestination): Logger {
   const settings: pino.LoggerOptions = {
     level: options.level,
@@ -55,10 +69,16 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
     // JSON leaves some control characters as they are, and people read these lines in terminals, too.
     hooks: { streamWrite: (line) => `${printable(line.trimEnd())}\n` },
   };
-  return new PinoLogger(pino(settings, streamFor(options, destination)), {
+  const repeats = new RepeatedLines(backgroundClock);
+  if (destination === undefined) flushAtExit(() => repeats.summarize());
+  const stream = streamFor(options, destination, (lines) =>
+    logger.warn("the log could not be written, and lines were dropped", { lines }),
+  );
+  const logger: Logger = new PinoLogger(pino(settings, stream), repeats, {
     service: options.service,
     name: options.name,
   });
+  return logger;
 }
 
 function serializedError(error: unknown): unknown {
@@ -70,10 +90,12 @@ function serializedError(error: unknown): unknown {
 /** Merges the facts itself. A child logger of pino would repeat a key in the line, and some log stores refuse such JSON. */
 class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
+  readonly #repeats: RepeatedLines;
   readonly #facts: LogFacts;
 
-  constructor(logger: pino.Logger, facts: LogFacts) {
+  constructor(logger: pino.Logger, repeats: RepeatedLines, facts: LogFacts) {
     this.#pino = logger;
+    this.#repeats = repeats;
     this.#facts = facts;
   }
 
@@ -102,21 +124,42 @@ class PinoLogger implements Logger {
   }
 
   child(facts: LogFacts): Logger {
-    return new PinoLogger(this.#pino, { ...this.#facts, ...facts });
+    return new PinoLogger(this.#pino, this.#repeats, { ...this.#facts, ...facts });
   }
 
   #write(level: Exclude<LogLevel, "silent">, message: string, facts: LogFacts | undefined): void {
-    if (this.isEnabled(level)) this.#pino[level](withHexIds({ ...this.#facts, ...facts }), message);
+    if (!this.isEnabled(level)) return;
+    const record = withHexIds({ ...this.#facts, ...facts });
+    const writeRepeats = (repeats: number): void => this.#pino[level]({ ...record, repeats }, message);
+    // Whoever asks for debugging lines wants each of them.
+    const isHeldBack =
+      level !== "trace" &&
+      level !== "debug" &&
+      this.#repeats.holdsBack(lineOf(message, record), level === "warn" ? message : undefined, writeRepeats);
+    if (!isHeldBack) this.#pino[level](record, message);
   }
 }
 
-function streamFor(options: LoggerOptions, destination: LogDestination | undefined): pino.DestinationStream {
+/** Returns a text that is equal for equal records. */
+function lineOf(message: string, record: LogFacts): string {
+  const facts = Object.values(record).map((value) =>
+    value instanceof Error ? value.message : inspect(value, { breakLength: Infinity }),
+  );
+  return `${message} ${facts.join(" ")}`;
+}
+
+/** @param recovered See {@link LogOutput}. */
+function streamFor(
+  options: LoggerOptions,
+  destination: LogDestination | undefined,
+  recovered: (dropped: number) => void,
+): pino.DestinationStream {
   if (destination !== undefined) return options.pretty === true ? prettyStream(destination) : destination;
   const outputs = [...new Set((options.outputs ?? ["stdout"]).map(fileOf))];
   const [only] = outputs;
   if (outputs.length === 1 && typeof only === "number" && (options.pretty ?? isatty(only)))
-    return prettyStream(outputStream(only), pretty.isColorSupported);
-  const streams = outputs.map((dest) => outputStream(dest));
+    return prettyStream(outputStream(only, recovered), pretty.isColorSupported);
+  const streams = outputs.map((dest) => outputStream(dest, recovered));
   const all =
     streams.length === 1
       ? streams[0]!
@@ -153,8 +196,10 @@ function fileOf(output: string): number | string {
   return ["stdout", "default", "systemd/journal"].includes(output) ? 1 : output;
 }
 
-function outputStream(dest: number | string): LogDestination {
-  return typeof dest === "number" ? pino.destination({ dest, sync: true }) : new LogFile(dest);
+function outputStream(dest: number | string, recovered: (dropped: number) => void): LogDestination {
+  const output = new LogOutput(dest, recovered);
+  flushAtExit(() => output.flush());
+  return output;
 }
 
 function withHexIds(facts: LogFacts | undefined): Record<string, unknown> {

@@ -1,9 +1,10 @@
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { defaultResource, resourceFromAttributes, type Resource } from "@opentelemetry/resources";
-import { AlwaysOnSampler, BatchSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
+import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";
 import { createLogger } from "./logger";
 import { samplerFor, TracingConfigurationError, type Sampler } from "./sampling";
 import { SdkTracer } from "./sdk-tracer";
+import { spanQueue } from "./span-queue";
 import { NO_TRACER, type Tracer } from "./tracer";
 import { QUORATE_VERSION } from "./version";
 
@@ -59,7 +60,7 @@ export function startTracing(
     resource: resourceOf(options, env),
     // SdkTracer decides before it makes a span.
     sampler: new AlwaysOnSampler(),
-    spanProcessors: [new BatchSpanProcessor({ exporter: new OTLPTraceExporter({ url: endpoint }) })],
+    spanProcessors: [spanQueue(new OTLPTraceExporter({ url: endpoint }))],
   });
   let stopped: Promise<void> | undefined;
   return {

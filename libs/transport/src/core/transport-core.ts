@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
-import { headerBytesOf } from "../headers";
-import { inboxOf, isAnswerSubject } from "../subject";
+import { headerBytesOf, serviceErrorHeaders } from "../headers";
+import { inboxOf, isAnswerSubject, isSendable } from "../subject";
 import type {
   InboundMessage,
   Inbox,
@@ -30,6 +30,8 @@ export interface TransportCoreOptions {
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
+  /** The same for the requests of applications, which are refused beyond it. Default: they count like all other messages. */
+  readonly publicBytesMax?: number | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
   /**
@@ -44,6 +46,9 @@ export interface TransportCoreDependencies {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
+
+/** The code of gRPC. */
+const RESOURCE_EXHAUSTED = 8;
 
 export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 
@@ -62,6 +67,7 @@ export class TransportCore implements Transport {
   readonly #clock: Clock;
   readonly #fragmenter: Fragmenter;
   readonly #reassembler: Reassembler;
+  readonly #publicReassembler: Reassembler;
   readonly #mux: RequestMux;
   readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
   readonly #messageBytesMax: number;
@@ -81,20 +87,23 @@ export class TransportCore implements Transport {
       idPrefix: link.inbox.slice(link.inbox.lastIndexOf(".") + 1),
       fragmentBytes: options.fragmentBytes ?? DEFAULT_FRAGMENT_BYTES,
     });
+    const { publicBytesMax } = options;
+    const limits = { timeoutMs: options.reassemblyTimeoutMs ?? 5000, messageBytesMax: this.#messageBytesMax };
     this.#reassembler = new Reassembler(
-      {
-        timeoutMs: options.reassemblyTimeoutMs ?? 5000,
-        messageBytesMax: this.#messageBytesMax,
-        bytesMax: options.reassemblyBytesMax ?? 4 * this.#messageBytesMax,
-      },
+      { ...limits, bytesMax: options.reassemblyBytesMax ?? 4 * this.#messageBytesMax },
       dependencies,
     );
+    this.#publicReassembler =
+      publicBytesMax === undefined
+        ? this.#reassembler
+        : new Reassembler({ ...limits, bytesMax: publicBytesMax, refuse: this.#refuse }, dependencies);
     this.#mux = new RequestMux(
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
     );
     this.#tokenAt = link.inbox.length + 1;
-    this.#acceptsReply = options.acceptsReply ?? (() => true);
+    this.#acceptsReply = (reply, subject) =>
+      isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
     link.attach(this.#statusChanged, (subjects) => this.#mux.answerersLost(subjects));
     link.subscribe(`${link.inbox}.*.*`, undefined, this.#receivePrivate);
   }
@@ -156,7 +165,7 @@ export class TransportCore implements Transport {
     handler: (message: InboundMessage) => void,
     options?: SubscribeOptions,
   ): Subscription {
-    const { scope, intake } = this.#openIntake(handler);
+    const { scope, intake } = this.#openIntake(handler, "s", options?.isPublic);
     const subscription = this.#link.subscribe(subject, options?.queue, intake.receive);
     return {
       unsubscribe: () => {
@@ -185,11 +194,11 @@ export class TransportCore implements Transport {
     let served: LinkServiceHandle | undefined = undefined;
     const endpoints = definition.endpoints.map(({ handler, ...endpoint }) => {
       const failed = (why: string): void => served?.countError(endpoint.name, why);
-      const { scope, intake } = this.#openIntake((message) => handler(message, failed));
+      const { scope, intake } = this.#openIntake((message) => handler(message, failed), "s", true);
       scopes.push(scope);
       return { ...endpoint, receive: intake.receive };
     });
-    served = await this.#link.serve({ ...definition, endpoints });
+    served = await this.#link.serve({ ...definition, endpoints, acceptsReply: this.#acceptsReply });
     return {
       stop: async () => {
         await served?.stop(); // messages that have arrived are still handled
@@ -217,6 +226,7 @@ export class TransportCore implements Transport {
 
   #end(): void {
     this.#reassembler.close();
+    this.#publicReassembler.close();
     for (const intake of this.#intakes.values()) intake.close();
     this.#intakes.clear();
   }
@@ -236,6 +246,14 @@ export class TransportCore implements Transport {
     }
   };
 
+  readonly #refuse = (reply: string, message: string): void =>
+    void this.#link.send(
+      reply,
+      EMPTY_BYTES,
+      undefined,
+      serviceErrorHeaders({ code: RESOURCE_EXHAUSTED, message }),
+    );
+
   readonly #receivePrivate = (message: LinkMessage): void => {
     const token = message.subject.slice(this.#tokenAt);
     if (token.startsWith("r.")) this.#mux.receive(token, message);
@@ -244,7 +262,8 @@ export class TransportCore implements Transport {
 
   #openIntake(
     handler: (message: InboundMessage) => void,
-    kind: "s" | "i" = "s",
+    kind: "s" | "i",
+    isPublic = false,
   ): {
     readonly scope: string;
     readonly intake: SubscriptionIntake;
@@ -253,7 +272,7 @@ export class TransportCore implements Transport {
     const intake = new SubscriptionIntake(
       { scope, handler, acceptsReply: this.#acceptsReply },
       this.#link,
-      this.#reassembler,
+      isPublic ? this.#publicReassembler : this.#reassembler,
     );
     // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
     const receive = kind === "i" ? intake.receive : intake.receiveFurtherPart;

@@ -52,6 +52,9 @@ export class AnswerBudget {
   #behindBytes = 0;
   #longBytes = 0;
   #shortBytes = 0;
+  /** The bytes of long answers, by connection. */
+  readonly #byConnection = new Map<string, number>();
+  #grants = 0;
   #isServing = false;
 
   constructor(
@@ -84,6 +87,16 @@ export class AnswerBudget {
   /** Bytes held by all answers. */
   get held(): number {
     return this.#longBytes + this.#shortBytes;
+  }
+
+  /** The bytes that the long answers of one connection hold. */
+  heldBy(share: Share): number {
+    return this.#byConnection.get(connectionOf(share)) ?? 0;
+  }
+
+  /** Changes whenever a long answer gets memory. It stands still while clients that read slowly hold all of it. */
+  get grants(): number {
+    return this.#grants;
   }
 
   open(share: Share): AnswerClaim {
@@ -157,7 +170,8 @@ export class AnswerBudget {
 
   #grant(holder: Holder): void {
     const { bytes, isLast, settled } = holder.waiting!;
-    this.#longBytes += longBytesOf(holder);
+    this.#countLong(holder, longBytesOf(holder));
+    this.#grants += 1;
     if (holder.isShort) this.#shortBytes -= holder.bytes;
     holder.isShort = false;
     holder.waiting = undefined;
@@ -212,10 +226,21 @@ export class AnswerBudget {
     this.#stopGrowing(holder);
     if (holder.ticket !== undefined) this.#queue.remove(holder.ticket);
     if (holder.isShort) this.#shortBytes -= holder.bytes;
-    else this.#longBytes -= holder.bytes;
+    else this.#countLong(holder, -holder.bytes);
     holder.bytes = 0;
     holder.waiting = holder.ticket = undefined;
   }
+
+  #countLong({ share }: Holder, bytes: number): void {
+    this.#longBytes += bytes;
+    const held = this.heldBy(share) + bytes;
+    if (held === 0) this.#byConnection.delete(connectionOf(share));
+    else this.#byConnection.set(connectionOf(share), held);
+  }
+}
+
+export function connectionOf(share: Share): string {
+  return share.join(" ");
 }
 
 /** The bytes that the request of a holder adds to those of long answers. */
@@ -244,7 +269,7 @@ export interface AnswerClaim {
 /** Answers with bytes that `claim` has memory for, and frees it once they are sent. */
 export function answerHolding(
   bytes: Uint8Array,
-  claim: AnswerClaim,
+  claim: Pick<AnswerClaim, "release">,
   done: AnswerCallback,
   parts?: AnswerParts,
 ): void {

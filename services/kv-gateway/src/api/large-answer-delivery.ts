@@ -1,10 +1,10 @@
+import type { Share } from "@quorate/wire";
 import type { AnswerParts } from "../call/answer-parts";
 import { fail, type AnswerCallback, type CallContext } from "../call/api-method";
 import { shareOf } from "../call/shares";
 import { AnswerBudget, answerHolding, type AnswerClaim } from "./answer-budget";
+import { FETCHING_BYTES, PassingAnswers } from "./passing-answers";
 
-/** The memory of one answer whose parts are on their way: those that are asked for in advance, here and at the member. */
-const FETCHING_BYTES = 4 * 1024 * 1024;
 /** The answers that may be fetched for joining at once. */
 const JOINED_MAX = 8;
 
@@ -15,6 +15,9 @@ const NOT_SENT =
 /**
  * Lets answers in parts take turns for memory. A member reads an answer only when its parts are fetched, so one that waits costs little.
  * It waits as long as needed, because it may belong to a write that has taken effect.
+ *
+ * Clients that read lists slowly may hold all of `budget`. So parts that are passed on have memory of their own, and so have the answers
+ * to writes.
  */
 export class LargeAnswerDelivery {
   /**
@@ -22,12 +25,26 @@ export class LargeAnswerDelivery {
    * and wait for ever.
    */
   readonly #joining = new AnswerBudget({ bytesMax: JOINED_MAX * FETCHING_BYTES });
+  readonly #passingReads: PassingAnswers;
+  readonly #passingWrites: PassingAnswers;
+  readonly #joinedWrites: AnswerBudget;
 
   /** @param wholeBytesMax An answer up to this size is joined even if it exceeds the budget. */
   constructor(
     private readonly budget: AnswerBudget,
     private readonly wholeBytesMax: number,
-  ) {}
+  ) {
+    this.#passingReads = new PassingAnswers(budget.bytesMax / 2);
+    this.#passingWrites = new PassingAnswers(budget.bytesMax / 4);
+    this.#joinedWrites = new AnswerBudget({ bytesMax: budget.bytesMax / 4 });
+  }
+
+  /** True if an answer waits for the memory of others. */
+  get hasWaiting(): boolean {
+    return [this.budget, this.#passingReads, this.#passingWrites, this.#joinedWrites].some(
+      ({ hasWaiting }) => hasWaiting,
+    );
+  }
 
   /** Passes the parts on if the caller takes parts, and joins them otherwise. @param borrowed The beginning of the answer. */
   deliver(borrowed: Uint8Array, parts: AnswerParts, context: CallContext, done: AnswerCallback): void {
@@ -36,31 +53,32 @@ export class LargeAnswerDelivery {
     parts.counters.push((bytes) => void this.budget.noteArrival(bytes));
     const share = shareOf(context);
     if (context.takesParts === true) {
-      const claim = this.budget.open(share);
-      return claim.takeAll(FETCHING_BYTES, () => answerHolding(header, claim, done, parts));
+      const passing = parts.isOfWrite ? this.#passingWrites : this.#passingReads;
+      return passing.enter(share, (place) => answerHolding(header, place, done, parts));
     }
     const turn = this.#joining.open(share);
     turn.takeAll(FETCHING_BYTES, () =>
-      this.#join(header, parts, this.budget.open(share), (outcome) => {
+      this.#join(header, parts, share, (outcome) => {
         done(outcome);
         turn.release();
       }),
     );
   }
 
-  #join(header: Uint8Array, parts: AnswerParts, claim: AnswerClaim, done: AnswerCallback): void {
+  #join(header: Uint8Array, parts: AnswerParts, share: Share, done: AnswerCallback): void {
+    let claim: AnswerClaim | undefined;
     let whole = header;
     let { length } = header;
     const next = (): void =>
       parts.next((part) => {
         if (part.kind === "lost") {
-          claim.release();
+          claim?.release();
           return done({ kind: "failed", failure: part.failure });
         }
         const add = (): void => {
           whole.set(part.content, length);
           length += part.content.length;
-          if (part.isLast) answerHolding(whole, claim, done);
+          if (part.isLast) answerHolding(whole, claim!, done);
           else next();
         };
         if (whole !== header) return add();
@@ -68,8 +86,12 @@ export class LargeAnswerDelivery {
           parts.close();
           return parts.isOfWrite ? fail(done, "internal", NOT_SENT) : fail(done, "answer-too-large");
         }
-        claim.takeAll(header.length + part.totalBytes, () => {
-          whole = new Uint8Array(header.length + part.totalBytes);
+        const bytes = header.length + part.totalBytes;
+        const isApart =
+          parts.isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasRoom(bytes, true);
+        claim = (isApart ? this.#joinedWrites : this.budget).open(share);
+        claim.takeAll(bytes, () => {
+          whole = new Uint8Array(bytes);
           whole.set(header);
           add();
         });

@@ -1,5 +1,11 @@
 import { EMPTY_BYTES, textOf, utf8, messageOf } from "@quorate/base";
-import { messageFromJson, messageToJson, parseJson, type JsonOutputOptions } from "@quorate/wire";
+import {
+  messageFromJson,
+  messageToJson,
+  parseJson,
+  TooManyEntriesError,
+  type JsonOutputOptions,
+} from "@quorate/wire";
 import type { ApiMethod } from "./api-method";
 import type { CallOutcome } from "./routed-call";
 import { JsonText } from "./json-text";
@@ -8,16 +14,21 @@ import { definite, type RequestFailure } from "./request-failure";
 /** The largest answer, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */
 const JSON_AT_ONCE_BYTES = 256 * 1024;
 
+/** The full names of a method's messages. */
+export interface JsonMessages {
+  readonly request: string;
+  readonly response: string;
+  /** See `parseJson`. */
+  readonly entriesMax?: number | undefined;
+}
+
 /** Wraps `method` so that it takes and gives JSON text, by etcd's mapping. */
-export function jsonMethod(
-  method: ApiMethod,
-  messages: { readonly request: string; readonly response: string },
-): ApiMethod {
+export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod {
   return (text, context, done) => {
     let request: Uint8Array;
     try {
       // `nats request SUBJECT ""` sends an empty text for a request without fields.
-      const json = text.length === 0 ? {} : parseJson(textOf(text));
+      const json = text.length === 0 ? {} : parseJson(textOf(text), messages.entriesMax);
       request = messageFromJson(messages.request, json, context.json);
     } catch (error) {
       done({ kind: "failed", failure: malformed(messages.request, error) });
@@ -56,5 +67,7 @@ function unreadable(why = "it is no message"): CallOutcome {
 }
 
 function malformed(type: string, error: unknown): RequestFailure {
+  if (error instanceof TooManyEntriesError && type === "etcdserverpb.TxnRequest")
+    return definite("too-many-operations");
   return definite("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }

@@ -1,6 +1,8 @@
+import { rpcSchemaOf } from "@quorate/wire";
 import type { RequestAudit } from "../middleware/audit/request-audit";
 import { guardedMethod, guardedStream } from "../middleware/auth/guards";
 import type { Login } from "../middleware/auth/login";
+import { checkedFirst, streamCheckedFirst } from "../middleware/limits/first-checks";
 import { withinMemory } from "../middleware/limits/open-streams";
 import type { CallMeters } from "../middleware/metrics/call-meters";
 import { countedMethod, countedStream } from "../middleware/metrics/message-meter";
@@ -32,6 +34,7 @@ export function apiMethods(
   const streams: Record<string, StreamMethod> = {};
   for (const [name, { permission, call, stream }] of Object.entries(OPERATIONS)) {
     const meter = meters.messagesOf(name);
+    const { request } = rpcSchemaOf(name);
     if (call !== undefined) {
       const rated = gateway.rates.method(name, call(gateway));
       const checked = checkedMethod(name, permission, rated, login, audit);
@@ -39,13 +42,14 @@ export function apiMethods(
         name === "etcdserverpb.KV/Range"
           ? refusingProbeAtLearner(checked, gateway.homeMember, gateway)
           : checked;
-      unary[name] = countedMethod(method, meter);
+      unary[name] = countedMethod(checkedFirst(method, request, gateway), meter);
     }
     if (stream !== undefined) {
       const paced = gateway.streamPacer.stream(name, stream(gateway));
       const rated = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
       const guarded = guardedStream(permission, rated, login);
-      streams[name] = countedStream(audit?.stream(name, guarded) ?? guarded, meter);
+      const audited = audit?.stream(name, guarded) ?? guarded;
+      streams[name] = countedStream(streamCheckedFirst(audited, request, gateway), meter);
     }
   }
   return { unary, streams };

@@ -135,7 +135,8 @@ function natsEntranceOf(
 ): NatsEntrance | undefined {
   const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;
-  const entrance = { url, brokerUrl, sharesInboxes: options.natsInboxes === "shared" };
+  const needsSecret = options.natsAdmits === "with-secret";
+  const entrance = { url, brokerUrl, needsSecret, sharesInboxes: options.natsInboxes === "shared" };
   if (!isEncryptedUrl(url)) return new NatsEntrance({ ...entrance, tls: undefined }, { logger });
   const tls = tlsOptionsOf({
     ...options,

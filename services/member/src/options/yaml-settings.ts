@@ -66,7 +66,8 @@ function merged(given: unknown, document: Document, depth: number): Settings {
 }
 
 function singleValueOf(node: unknown): SingleValue | undefined {
-  if (!isScalar(node)) return node === null ? undefined : { value: String(node), text: String(node) };
+  if (node === null) return undefined;
+  if (!isScalar(node)) return { value: JSON.stringify(node), text: JSON.stringify(node) };
   const { value, source } = node as { value: SingleValue["value"] | null; source?: string };
   if (value === null) return undefined;
   return { value, text: typeof value === "string" ? value : (source ?? String(value)) };

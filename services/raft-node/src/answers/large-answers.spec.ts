@@ -190,18 +190,30 @@ describe("the large answers of a member", () => {
     expect(bench.parts.neededRevision).toBe(Infinity);
   });
 
-  it("keep their history for half a minute, and are lost if it is deleted after that", () => {
+  it("keep their history for a minute without a further part, and are lost if it is deleted after that", () => {
     const bench = new Bench();
     const { state } = bench;
     bench.unreadDeletion();
     state.apply([state.entry({ kind: "compact", request: { revision: 7 as Revision, physical: false } })]);
+    expect(bench.ask(5n, 0).content?.length).toBe(PART_BYTES);
+    bench.time.advance(ANSWER_HISTORY_MS.idle - 1000);
     bench.answers.ask({ answer: 5n, index: 0, neededFrom: 0 }, undefined);
-    bench.time.advance(ANSWER_HISTORY_MS - 1000);
-    expect([bench.parts.neededRevision, bench.ask(5n, 0).content?.length]).toEqual([6, PART_BYTES]);
+    expect(bench.parts.neededRevision).toBe(6);
     bench.time.advance(1000);
     expect(bench.parts.neededRevision).toBe(Infinity);
     state.compactFully();
     expect(bench.ask(5n, 1).totalBytes).toBe(0);
+  });
+
+  it("keep their history for five minutes while their client reads on", () => {
+    const bench = new Bench();
+    bench.unreadDeletion();
+    const needed = [0, 1, 2, 3, 4, 5].map((index) => {
+      bench.ask(5n, index);
+      bench.time.advance(55_000);
+      return bench.parts.neededRevision;
+    });
+    expect(needed).toEqual([6, 6, 6, 6, 6, Infinity]);
   });
 
   it("keep their history only for seconds if no gateway asks for them", () => {

@@ -36,14 +36,15 @@ interface OpenAnswer {
   /** The key-values that were read before the answer was opened. */
   readonly heldBytes: number;
   readonly begunAt: number;
-  isAwaited: boolean;
+  /** Until then the compaction waits for it. */
+  heldUntil: number;
   totalBytes: number;
   encoded: number;
   wanted: number;
 }
 
-/** A slow client delays the physical compaction by this many milliseconds at most. Then a compaction ends its answer. */
-export const ANSWER_HISTORY_MS = 30_000;
+/** A client delays the physical compaction for this long after its last part, and in all. Then a compaction ends its answer. */
+export const ANSWER_HISTORY_MS = { idle: 60_000, all: 300_000 };
 /** A gateway that has got the header of an answer says so within a second. After this long it has probably missed the header. */
 const UNASKED_MS = 3000;
 /** The keys of a lease are sent in parts if they have more bytes. */
@@ -87,8 +88,8 @@ export class PartEncoder {
   get neededRevision(): number {
     const now = this.dependencies.clock.now();
     let oldest = Infinity;
-    for (const { revision, begunAt, isAwaited } of this.#open.values())
-      if (now - begunAt < (isAwaited ? ANSWER_HISTORY_MS : UNASKED_MS)) oldest = Math.min(oldest, revision);
+    for (const { revision, heldUntil } of this.#open.values())
+      if (now < heldUntil) oldest = Math.min(oldest, revision);
     return oldest;
   }
 
@@ -150,7 +151,7 @@ export class PartEncoder {
       revision,
       heldBytes,
       begunAt: clock.now(),
-      isAwaited: false,
+      heldUntil: clock.now() + UNASKED_MS,
       totalBytes: 0,
       encoded: 0,
       wanted: 0,
@@ -164,7 +165,9 @@ export class PartEncoder {
     const answer = this.#open.get(id);
     if (answer === undefined) return;
     if (wanted === undefined) return this.#close(answer);
-    answer.isAwaited = true;
+    const { idle, all } = ANSWER_HISTORY_MS;
+    const movedAt = wanted > answer.wanted ? this.dependencies.clock.now() : answer.begunAt;
+    answer.heldUntil = Math.min(answer.begunAt + all, Math.max(answer.heldUntil, movedAt + idle));
     answer.wanted = wanted;
     if (wanted > 0) this.#begun.add(answer);
     if (wanted > answer.encoded) this.#due.add(answer);

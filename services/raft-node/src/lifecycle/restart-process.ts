@@ -1,3 +1,5 @@
+import { flushLogs } from "@quorate/service";
+
 /** As the process got it. Some variables, such as systemd's, are taken out later. */
 const ENVIRONMENT = { ...process.env };
 
@@ -7,5 +9,6 @@ const ENVIRONMENT = { ...process.env };
  */
 export function restartProcess(): void {
   const { execPath, execArgv, argv, argv0 } = process;
+  flushLogs();
   process.execve?.(execPath, [argv0, ...execArgv, ...argv.slice(1)], ENVIRONMENT);
 }

@@ -55,6 +55,17 @@ describe("ClusterVersionRaise", () => {
     expect(raised()).toBeDefined();
   });
 
+  it.each([
+    ["", true],
+    ["started", false],
+  ])("passes over a silent member with the name %j: %s", (name, isRaised) => {
+    const members = [{ id: LEARNER, name, peerUrls: [], clientUrls: [] }];
+    const { raised, heard, answering } = build({ ...MEMBERSHIP, members });
+    heard.set(VOTER, 3);
+    answering.delete(LEARNER);
+    expect(raised() !== undefined).toBe(isRaised);
+  });
+
   it("waits while a member runs an older build", () => {
     const { raised, heard } = build();
     heard.set(VOTER, 3);

@@ -14,6 +14,9 @@ interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {
  * Only the versions of running members that answer count. A published version may be out of date, because the member
  * may have restarted with an older build. So each member can go back to the old build until all of them run the new one
  * and answer.
+ *
+ * A member that was added but has never started doesn't count. It has nothing to go back to, and might as well have
+ * been added after the raise. Otherwise a new cluster that gets such a member at once would stay at its first version.
  */
 export class ClusterVersionRaise {
   #membership: Membership;
@@ -52,6 +55,8 @@ export class ClusterVersionRaise {
   #versionOf(member: MemberId, answering: ReadonlySet<MemberId>): number {
     const { memberId, clusterVersionMax } = this.options;
     if (member === memberId) return clusterVersionMax;
-    return answering.has(member) ? (this.dependencies.heard(member) ?? 0) : 0;
+    if (answering.has(member)) return this.dependencies.heard(member) ?? 0;
+    const isUnstarted = this.#membership.members.some(({ id, name }) => id === member && name === "");
+    return isUnstarted ? clusterVersionMax : 0;
   }
 }

@@ -17,6 +17,7 @@ export function machineFacts(
 ): MachineFacts {
   const { quotaBytes, electionTimeoutMs, autoCompaction, alarmClear } = options;
   return {
+    time: Date.now(),
     memoryBytes: residentBytes(),
     memory: memoryFacts(),
     disk,

@@ -234,8 +234,10 @@ export class FeedFollower {
       this.#checkLost();
       if (result.kind === "not-sent") return; // the connection is down, which is not the node's fault
       this.#missed += 1;
-      if (result.kind === "no-responders" || this.#missed >= 2) this.#changeNode(followed);
-      else if (asked === this.#asked) this.#renew();
+      if (result.kind === "no-responders" || this.#missed >= 2) {
+        this.#directory.noteSilence(followed);
+        this.#changeNode(followed);
+      } else if (asked === this.#asked) this.#renew();
       return;
     }
     this.#missed = 0;

@@ -36,6 +36,16 @@ describe("NodeDirectory", () => {
     expect(directory.members).toEqual([1n, 2n]);
   });
 
+  it("doesn't believe the last notice of a member that has fallen silent, until it speaks again", () => {
+    const { directory, says } = start();
+    says(1, 5, 1);
+    says(2, 5);
+    directory.noteSilence(memberId(1));
+    expect(directory.leader).toBeUndefined();
+    says(1, 5, 1);
+    expect(directory.leader).toBe(1n);
+  });
+
   it("accepts a restarted member with an earlier term, if its disk never held the later one", () => {
     const { directory, says } = start();
     says(1, 4);

@@ -7,6 +7,8 @@ export type MemberId = LeaderNotice["sender"];
 /** Knows the nodes and the current leader from the leader notices. */
 export class NodeDirectory {
   readonly #notices = new Map<MemberId, LeaderNotice>();
+  /** The nodes that have not answered since their last notice. They can't take that notice back. */
+  readonly #silent = new Set<MemberId>();
   readonly #subscription: Subscription;
 
   constructor(
@@ -27,9 +29,15 @@ export class NodeDirectory {
   get leader(): MemberId | undefined {
     let newest: LeaderNotice | undefined;
     for (const notice of this.#notices.values()) {
+      if (this.#silent.has(notice.sender)) continue;
       if (notice.leader !== undefined && (newest === undefined || notice.term > newest.term)) newest = notice;
     }
     return newest?.leader;
+  }
+
+  /** `member` doesn't answer, so what it has said about the leader counts no longer. */
+  noteSilence(member: MemberId): void {
+    this.#silent.add(member);
   }
 
   /** Asks every node for a new notice. */
@@ -47,6 +55,7 @@ export class NodeDirectory {
     if (notice === undefined || isLateNotice(notice, this.#notices.get(notice.sender))) return;
     const before = this.leader;
     this.#notices.set(notice.sender, notice);
+    this.#silent.delete(notice.sender);
     if (this.leader !== before) this.leaderChanged();
   }
 }

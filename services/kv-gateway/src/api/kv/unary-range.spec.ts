@@ -136,6 +136,44 @@ describe("a Range whose response comes in slices", () => {
     expect([answered.indexOf("other 100") <= 2, answers.held]).toEqual([true, 0]);
   });
 
+  describe("for a caller that takes parts", () => {
+    const from = (address: string) => ({ takesParts: true, client: { protocol: "grpc", address } }) as const;
+    const keep = (outcome: CallOutcome) => void (outcome.kind === "ok" && outcome.hold?.keep());
+
+    /** A list of all keys has about 1900 bytes. Its members send no parts, like those of an earlier build. */
+    function counting(bytesMax: number) {
+      const built = build(100, 10, bytesMax);
+      const inParts = jest.fn();
+      for (const node of built.nodes)
+        node.read = (read) => {
+          if (read.inParts === true) inParts();
+          return built.store.read(read);
+        };
+      return { ...built, askedInParts: () => inParts.mock.calls.length };
+    }
+
+    it("is asked for in parts once its connection holds half of the memory, and joined if none come", () => {
+      const { send, time, askedInParts } = counting(6000);
+      const kinds: string[] = [];
+      const counts = ["a:1", "b:1", "a:1"].map((address) => {
+        send({}, (outcome) => (keep(outcome), kinds.push(outcome.kind)), from(address));
+        time.advance(100);
+        return askedInParts();
+      });
+      expect([counts, kinds]).toEqual([
+        [0, 0, 1],
+        ["ok", "ok", "ok"],
+      ]);
+    });
+
+    it("is asked for in parts after a second behind clients that read slowly", () => {
+      const { send, time, askedInParts } = counting(4400);
+      for (const address of ["a:1", "b:1", "c:1"]) send({}, keep, from(address));
+      const counts = [900, 1200].map((ms) => (time.advance(ms), askedInParts()));
+      expect(counts).toEqual([0, 1]);
+    });
+  });
+
   it("stops waiting at its deadline, and over NATS after a minute", () => {
     const { send, ask, time, answers } = build(100, 10, 2100);
     ask({}, (outcome) => void (outcome.kind === "ok" && outcome.hold?.keep()));

@@ -34,11 +34,14 @@ interface UnaryRangeDependencies {
 const ATTEMPTS_MAX = 3;
 /** The time for a large answer over NATS, if the caller names none. The broker doesn't tell when a caller has left. */
 const NATS_MS_MAX = 60_000;
+/** An answer that can be passed on in parts waits no longer than this, if no other answer gets memory meanwhile. */
+const STANDSTILL_MS = 1000;
 const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
  * Runs a Range call. Usually one request to a node is enough. An answer in slices is joined here, within the memory for large
- * answers. An answer that exceeds this memory is read again by one member, and passed on in parts.
+ * answers. If the caller takes parts, its connection gets half of this memory at most, because it may read slowly. An answer beyond that is read
+ * again by one member and passed on in parts, which is slower. So is one that waits behind clients that read slowly.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
@@ -50,21 +53,47 @@ export class UnaryRange implements Abandonable {
   #deadline: Timer | undefined;
   /** True after a node has put off a sorted range, because it takes several steps. */
   #needsSteps = false;
+  /** False also after a member of an earlier build has sent a slice instead of parts. */
+  #takesParts: boolean;
+  #standstill: Timer | undefined;
 
   constructor(
     call: UnaryRangeCall,
     private readonly dependencies: UnaryRangeDependencies,
   ) {
     this.#call = call;
+    this.#takesParts = call.context.takesParts === true;
     const first = this.#ask(call.context, () => first.traceContext);
     this.#running = first;
   }
 
   abandon(): void {
     this.#deadline?.cancel();
-    this.#running.abandon();
+    this.#stopJoining();
     this.#inParts?.abandon();
+  }
+
+  #stopJoining(): void {
+    this.#standstill?.cancel();
+    this.#running.abandon();
     this.#reserved?.release();
+    this.#reserved = undefined;
+  }
+
+  /** The bytes that the connection may still take for joined answers. */
+  #room(): number {
+    const { answers } = this.dependencies;
+    return this.#takesParts ? answers.bytesMax / 2 - answers.heldBy(shareOf(this.#call.context)) : Infinity;
+  }
+
+  #watchStandstill(): void {
+    const { answers, clock } = this.dependencies;
+    const { grants } = answers;
+    this.#standstill = clock.setTimer(STANDSTILL_MS, () => {
+      if (!answers.hasWaiting || answers.grants !== grants) return this.#watchStandstill();
+      this.#stopJoining();
+      this.#askInParts();
+    });
   }
 
   /** @param whole Returns the trace context of the first request, which exists only after that request was sent. */
@@ -90,6 +119,7 @@ export class UnaryRange implements Abandonable {
       const parts = partOf(this.#call.context, whole());
       const askAgain = (): void => void (this.#running = this.#ask(parts, whole));
       this.#watchDeadline();
+      if (this.#takesParts && this.#standstill === undefined) this.#watchStandstill();
       // The slice is empty: the other calls of the batch filled the answer, or it was put off. So there is nothing to join yet.
       if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
         this.#needsSteps = options.long && !request.countOnly && isSorted(request);
@@ -98,6 +128,10 @@ export class UnaryRange implements Abandonable {
         return askAgain();
       }
       const { length } = outcome.bytes;
+      if (this.#reserved === undefined && length > this.#room()) {
+        returnMemory(outcome.bytes);
+        return this.#askInParts();
+      }
       const isAllowed = length <= bytesMaxOf(context, answers);
       if (isAllowed && this.#reserved === undefined && !answers.hasRoom(length, outcome.next === undefined)) {
         // An answer that waited would take the memory that it waits for. So it is dropped, and read again in its turn.
@@ -108,7 +142,11 @@ export class UnaryRange implements Abandonable {
       const claim = this.#reserved ?? answers.open(shareOf(context));
       this.#reserved = undefined;
       if (outcome.next === undefined) return this.#answerLarge(outcome, claim);
-      const dependencies = { ...this.dependencies, done: (joined: CallOutcome) => this.#done(joined) };
+      const dependencies = {
+        ...this.dependencies,
+        done: (joined: CallOutcome) => this.#done(joined),
+        room: () => this.#room(),
+      };
       this.#running = new LargeRange({ ...this.#call, context: parts }, dependencies, outcome, claim);
     });
   }
@@ -125,16 +163,18 @@ export class UnaryRange implements Abandonable {
   }
 
   #done(outcome: CallOutcome): void {
-    this.#deadline?.cancel();
     const isTooLarge = outcome.kind === "failed" && TOO_LARGE.has(outcome.failure.code);
-    if (isTooLarge && this.#call.context.takesParts === true) this.#askInParts(outcome);
-    else this.dependencies.done(outcome);
+    if (isTooLarge && this.#takesParts) return this.#askInParts();
+    this.#deadline?.cancel();
+    this.#standstill?.cancel();
+    this.dependencies.done(outcome);
   }
 
-  /** @param refusal The answer if the member runs an earlier build, which sends a slice instead of parts. */
-  #askInParts(refusal: CallOutcome): void {
+  #askInParts(): void {
+    this.#takesParts = false;
+    this.#standstill?.cancel();
     const { request, bytes, context } = this.#call;
-    const { kv, done } = this.dependencies;
+    const { kv } = this.dependencies;
     const { serializable } = request;
     const options = {
       range: request,
@@ -144,9 +184,12 @@ export class UnaryRange implements Abandonable {
       inParts: true,
       takesLarge: false,
     };
-    this.#inParts = kv.slice(bytes, options, context, (outcome) =>
-      done(outcome.kind === "ok" && outcome.parts === undefined ? refusal : outcome),
-    );
+    this.#inParts = kv.slice(bytes, options, context, (outcome) => {
+      if (outcome.kind === "failed" || outcome.parts !== undefined) return this.#done(outcome);
+      // A member of an earlier build sends no parts, so the answer must be joined after all.
+      const again = this.#ask(context, () => again.traceContext);
+      this.#running = again;
+    });
   }
 
   /** A whole answer has the same limits as one that is joined. */
@@ -192,7 +235,7 @@ class LargeRange implements Abandonable {
 
   constructor(
     private readonly call: UnaryRangeCall,
-    private readonly dependencies: UnaryRangeDependencies,
+    private readonly dependencies: UnaryRangeDependencies & { readonly room: () => number },
     first: CallOutcome,
     claim: AnswerClaim,
   ) {
@@ -222,7 +265,9 @@ class LargeRange implements Abandonable {
     const head = end === undefined ? undefined : encodeRangeHead(end.header);
     const tail = end === undefined ? undefined : encodeRangeTail(end);
     const bytes = part.length + (head?.length ?? 0) + (tail?.length ?? 0);
-    if (this.#length + bytes > this.#bytesMax) return this.#end(definite("answer-too-large"));
+    const isTooLarge =
+      this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.room());
+    if (isTooLarge) return this.#end(definite("answer-too-large"));
     const settled = (refusal: AnswerRefusal | undefined): void => {
       const pieces = [kvs, head, tail];
       kvs = undefined;

@@ -13,7 +13,15 @@ import {
   firstValue,
 } from "@quorate/grpc";
 import { tokenOf } from "@quorate/tokens";
-import { shareOfSender, type Sender } from "@quorate/wire";
+import { hostOf, shareOfSender, type Sender } from "@quorate/wire";
+import {
+  type IncompleteRequest,
+  type IncompleteRequests,
+  FIRST_BYTES,
+  RETRY_MS,
+  type LargeRequest,
+  type LargeRequests,
+} from "@quorate/service";
 import {
   definite,
   type RequestFailure,
@@ -22,15 +30,8 @@ import {
   type FailureListener,
 } from "../../call/request-failure";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
-import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { CallContext } from "../../call/api-method";
-import {
-  FIRST_BYTES,
-  RETRY_MS,
-  WRITES,
-  type LargeRequest,
-  type LargeRequests,
-} from "../../middleware/limits/large-requests";
+import { WRITES } from "../../middleware/limits/large-writes";
 
 export interface GrpcCallOptions {
   /** `etcdserverpb.KV/Range` */
@@ -56,11 +57,16 @@ export interface GrpcCallDependencies {
 
 /** Receives the messages of a caller. */
 export interface GrpcCallHandler {
+  /** True if it keeps its message until the end of the requests. The message counts as incomplete until then. */
+  readonly keepsMessage?: boolean;
   receive(message: Uint8Array): void;
   endOfRequests(): void;
   /** The caller disconnected, or its deadline passed. Nothing may be sent any more. */
   cancel(): void;
 }
+
+/** A smaller message takes less memory than its stream. Counting it would slow down all calls. */
+const KEPT_BYTES_MIN = 1024;
 
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
 export class GrpcCall implements IncompleteRequest, LargeRequest {
@@ -89,6 +95,10 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     return this.#open;
   }
 
+  get host(): string {
+    return hostOf(this.dependencies.sender?.address ?? "");
+  }
+
   /** Starts to pass messages to `handler`. */
   read(handler: GrpcCallHandler): void {
     if (!this.#open) return handler.cancel();
@@ -98,22 +108,27 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     const fault = encodingFault(encoding);
     if (fault !== undefined) return this.#abort(definite(fault.code, fault.detail));
     const reader = new MessageReader(encoding, this.options.messageBytesMax);
+    let keptBytes = 0;
     stream.on("data", (chunk: Buffer) => {
       reader.push(chunk);
       for (let next = this.#open && reader.next(); next; next = this.#open && reader.next()) {
-        if (next instanceof Uint8Array) handler.receive(next);
-        else this.#abort(definite(next.code, next.detail));
+        if (!(next instanceof Uint8Array)) return this.#abort(definite(next.code, next.detail));
+        if (handler.keepsMessage === true && next.length >= KEPT_BYTES_MIN) keptBytes = next.length;
+        handler.receive(next);
         // One frame may hold thousands of small messages. Those after a pause stay in the reader.
         if (this.#open && stream.isPaused && reader.isPartial) {
           if (this.#isIncomplete) this.#noteIncomplete(0);
           return stream.callAgainOnResume();
         }
       }
-      if (this.#open && (reader.isPartial || this.#isIncomplete)) this.#noteIncomplete(reader.partialBytes);
+      if (reader.isPartial) reader.compact();
+      const bytes = reader.partialBytes + (stream.clientHasEnded ? 0 : keptBytes);
+      if (this.#open && (bytes > 0 || this.#isIncomplete)) this.#noteIncomplete(bytes);
       if (this.#isIncomplete && !this.#isLarge) this.#awaitTurn(reader.announcedBytes);
     });
     stream.on("end", () => {
       if (!this.#open) return;
+      if (this.#isIncomplete) this.#noteIncomplete(0);
       if (reader.isPartial) this.#abort(definite("unreadable-message", "grpc: unexpected end of a message"));
       else handler.endOfRequests();
     });

@@ -1,8 +1,7 @@
 import { connect, type ClientHttp2Session } from "node:http2";
 import { VirtualTime } from "@quorate/base";
-import { MetricRegistry } from "@quorate/service";
+import { MetricRegistry, IncompleteRequests } from "@quorate/service";
 import type { ClientPort } from "../client-port/client-port";
-import { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import { CallMeters } from "../../middleware/metrics/call-meters";
 import { testPort } from "../../../testing/test-port";
 import { refuseRequest } from "../../../testing/grpc-server";
@@ -50,8 +49,11 @@ describe("a gRPC call whose message is incomplete", () => {
   });
 
   /** Sends the first bytes of a message, and waits until the server has read them. */
-  async function begin(bytes: number): Promise<{ readonly status: Promise<unknown>; end(): void }> {
-    const message = framed(new Uint8Array(900));
+  async function begin(
+    bytes: number,
+    length = 900,
+  ): Promise<{ readonly status: Promise<unknown>; end(): void }> {
+    const message = framed(new Uint8Array(length));
     const stream = session.request({ ":method": "POST", ":path": PATH, "content-type": "application/grpc" });
     const status = new Promise((resolve) => {
       for (const event of ["response", "trailers"])
@@ -84,5 +86,10 @@ describe("a gRPC call whose message is incomplete", () => {
     next.end();
     expect(await next.status).toEqual(["0", undefined]);
     expect(reached).toEqual(["body-time", "incomplete-requests"]);
+  });
+
+  it("counts as incomplete until the client has ended its side", async () => {
+    const call = await begin(2005, 2000);
+    expect(await call.status).toEqual(["8", "etcdserver: too many requests"]);
   });
 });

@@ -16,6 +16,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
     let pending: Abandonable | undefined;
     let parts: AnswerParts | undefined;
     call.read({
+      keepsMessage: true,
       receive: (message) => {
         if (request === undefined) request = message;
         else call.end(definite("unreadable-message", "grpc: more than one message for a unary call"));
@@ -55,7 +56,9 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
   const next = (): void =>
     parts.next((part) => {
       if (!call.isOpen) return parts.close();
-      if (part.kind === "lost") return call.end(part.failure);
+      // grpc-go reports any end of a stream within a message as INTERNAL, and clients give up. After a lost connection they read again.
+      if (part.kind === "lost")
+        return begun && !parts.isOfWrite ? stream.closeConnection() : call.end(part.failure);
       if (!begun) {
         const length = kept.length + part.totalBytes;
         if (length > SEND_BYTES_MAX) {

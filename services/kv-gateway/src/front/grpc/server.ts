@@ -14,6 +14,7 @@ import {
   trailersOf,
   isGrpc,
 } from "@quorate/grpc";
+import { HEADERS_MS, type IncompleteRequests, FIRST_BYTES, type LargeRequests } from "@quorate/service";
 import { addressOf, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
 import type { ApiMethods } from "../../operations/methods";
 import {
@@ -23,12 +24,10 @@ import {
   type FailureListener,
 } from "../../call/request-failure";
 import type { CallMeter, CallMeters } from "../../middleware/metrics/call-meters";
-import { HEADERS_MS, type IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { LimitListener } from "../../middleware/limits/limit-counters";
 import { GrpcCall, contextOf } from "./call";
 import { streamGrpcMethod, unaryGrpcMethod, type GrpcMethod } from "./methods";
 import type { SlowReaders } from "../../middleware/limits/slow-readers";
-import { FIRST_BYTES, type LargeRequests } from "../../middleware/limits/large-requests";
 
 export interface GrpcServerOptions {
   /** The largest message that a client may send. */
@@ -62,6 +61,8 @@ export interface GrpcServerDependencies {
   readonly others: OtherRequest;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
+  /** See `FirstChecks`. Here it ends a connection. */
+  readonly metBug?: (error: unknown) => void;
   readonly incomplete?: IncompleteRequests;
   readonly slowReaders?: SlowReaders;
   readonly largeRequests?: LargeRequests | undefined;
@@ -151,12 +152,13 @@ export class GrpcServer implements AsyncDisposable {
     address: string,
   ): void {
     const client: ClientOrigin = { protocol: "grpc", address };
-    const { clock, others } = this.dependencies;
+    const { clock, others, metBug } = this.dependencies;
     this.#sessions.add(session);
     this.dependencies.slowReaders?.add(session, session);
     keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
     session.on("close", () => this.#sessions.delete(session));
     session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));
+    if (metBug !== undefined) session.on("bug", metBug);
     session.on("stream", (stream: Http2Stream, headers: IncomingHttpHeaders) => {
       if (stream.closed) return; // the client has already reset it
       if (isGrpc(headers)) this.#call(stream, headers, client, certifiedName);

@@ -9,6 +9,8 @@ import {
   answer,
   METRICS_CONTENT_TYPE,
   answerJson,
+  type LargeRequests,
+  type IncompleteRequests,
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { ALARM_NAMES, type NodeStatus } from "@quorate/wire";
@@ -18,8 +20,6 @@ import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
 import type { FailureListener } from "../../call/request-failure";
 import { HealthChecks, type MemberLife } from "../../monitoring/health-checks";
-import type { LargeRequests } from "../../middleware/limits/large-requests";
-import type { IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
@@ -132,6 +132,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     meters,
     bodyBytesMax: BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax,
     messageBytesMax,
+    entriesMax: gateway.entriesMax,
     incomplete,
     largeRequests: dependencies.largeRequests,
   });

@@ -2,8 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { startTimer } from "@quorate/base";
-import { createHttp1Server } from "@quorate/service";
-import { HEADERS_MS } from "../../middleware/limits/incomplete-requests";
+import { createHttp1Server, HEADERS_MS } from "@quorate/service";
 import type { ClientLimit, LimitListener } from "../../middleware/limits/limit-counters";
 import type { ConnectionHandler } from "./access-control";
 

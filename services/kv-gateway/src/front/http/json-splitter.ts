@@ -1,4 +1,4 @@
-import { copyOf, textOf } from "@quorate/base";
+import { compactLast, textOf } from "@quorate/base";
 
 /** The request stream is no sequence of JSON objects, or one of them is too large. */
 export class JsonStreamError extends Error {
@@ -56,7 +56,8 @@ export class JsonSplitter {
         start = at + 1;
       }
     }
-    if (this.#depth > 0) this.#keep(copyOf(chunk.subarray(start)));
+    if (this.#depth > 0) this.#keep(new Uint8Array(chunk.subarray(start)));
+    compactLast(this.#kept);
     return texts;
   }
 

@@ -1,11 +1,18 @@
+import { compactLast } from "@quorate/base";
 import { tokenOf } from "@quorate/tokens";
-import type { HttpRequest, HttpResponse } from "@quorate/service";
+import {
+  type HttpRequest,
+  type HttpResponse,
+  type IncompleteRequests,
+  type IncompleteRequest,
+  FIRST_BYTES,
+  type LargeRequest,
+  type LargeRequests,
+} from "@quorate/service";
 import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
-import { shareOfSender } from "@quorate/wire";
+import { hostOf, shareOfSender } from "@quorate/wire";
 import type { FailureListener } from "../../call/request-failure";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
-import type { IncompleteRequests, IncompleteRequest } from "../../middleware/limits/incomplete-requests";
-import { FIRST_BYTES, type LargeRequest, type LargeRequests } from "../../middleware/limits/large-requests";
 import type { CallContext } from "../../call/api-method";
 import { addressOf } from "../../call/client-origin";
 
@@ -17,6 +24,8 @@ export interface RouteDependencies {
   readonly bodyBytesMax: number;
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
+  /** See `parseJson`. */
+  readonly entriesMax?: number;
   readonly incomplete: IncompleteRequests;
   /** Set if large bodies must wait for their turn. */
   readonly largeRequests?: LargeRequests | undefined;
@@ -33,16 +42,21 @@ type CallHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
  *
  * @returns An error text if a header is malformed.
  */
-export function contextOf({ headers, clientAddress, socket }: CallHead): CallContext | string {
+export function contextOf(head: CallHead): CallContext | string {
+  const { headers } = head;
   const timeout = firstValue(headers["grpc-timeout"]);
   const timeoutMs = timeoutMsOf(timeout);
   if (timeoutMs === undefined) return invalidTimeoutText(timeout);
   const requireLeader = headers["grpc-metadata-hasleader"] === "true";
   const traceparent = firstValue(headers["traceparent"] ?? headers["grpc-metadata-traceparent"]);
   const token = tokenOf(firstValue(headers["grpc-metadata-token"]) ?? headers.authorization);
-  const address = clientAddress ?? addressOf(socket ?? {});
+  const address = clientAddressOf(head);
   const json = STRICT.test([headers["prefer"] ?? ""].flat().join()) ? { strict: true } : undefined;
   return { timeoutMs, requireLeader, client: { protocol: "http", address }, traceparent, token, json };
+}
+
+export function clientAddressOf({ clientAddress, socket }: CallHead): string {
+  return clientAddress ?? addressOf(socket ?? {});
 }
 
 /** The body, or the reason why there is none. `too-many`: too many bodies are incomplete. `gone`: the client has disconnected. */
@@ -97,12 +111,13 @@ export function readBody(
     done(result);
     chunks.length = 0;
   };
-  const held: IncompleteRequest = { giveUp: finish };
+  const held: IncompleteRequest = { host: hostOf(clientAddressOf(request)), giveUp: finish };
   incomplete.hold(held, 0); // the time for the body begins with the end of the headers
   request.on("data", (chunk: Buffer) => {
     bytes += chunk.length;
     if (bytes > bytesMax) chunks.length = 0;
     else if (open) {
+      compactLast(chunks);
       chunks.push(chunk);
       incomplete.hold(held, bytes);
     }

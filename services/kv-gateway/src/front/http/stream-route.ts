@@ -1,14 +1,26 @@
-import { Deque, type Instant, utf8 } from "@quorate/base";
-import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/service";
-import { messageFromJson, messageToJson, parseJson, rpcSchemaOf, type RpcSchema } from "@quorate/wire";
+import { Deque, type Instant, messageOf, utf8 } from "@quorate/base";
+import type {
+  HttpHandler,
+  HttpRequest,
+  HttpResponse,
+  IncompleteRequest,
+  IncompleteRequests,
+} from "@quorate/service";
+import {
+  hostOf,
+  messageFromJson,
+  messageToJson,
+  parseJson,
+  rpcSchemaOf,
+  type RpcSchema,
+} from "@quorate/wire";
 import { type SharedMessages, GrpcCode, type GrpcStatus } from "@quorate/grpc";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure, statusOf } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
-import type { IncompleteRequest, IncompleteRequests } from "../../middleware/limits/incomplete-requests";
 import { beginStream, httpStatusOf } from "./answer";
-import { contextOf, type RouteDependencies } from "./request";
+import { clientAddressOf, contextOf, type RouteDependencies } from "./request";
 import { JsonSplitter, JsonStreamError } from "./json-splitter";
 
 /** How long a client may still send after the stream ended, in milliseconds. */
@@ -61,6 +73,7 @@ interface HttpStreamDependencies {
 
 /** One stream. Invariant: after its end, nothing of its call is called. */
 class HttpStream implements StreamSink, IncompleteRequest {
+  readonly host: string;
   readonly #splitter: JsonSplitter;
   readonly #startedAt: Instant;
   /** One chunk may hold thousands of small objects. Those after a pause wait here, and so does the end of the requests. */
@@ -75,6 +88,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
     private readonly response: HttpResponse,
     private readonly dependencies: HttpStreamDependencies,
   ) {
+    this.host = hostOf(clientAddressOf(request));
     this.#splitter = new JsonSplitter(dependencies.bytesMax);
     this.#startedAt = dependencies.meter.start();
   }
@@ -161,9 +175,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
       }
       if (this.#open) this.#noteIncomplete();
     } catch (error) {
-      const failure = unreadable(request, error);
-      if (failure === undefined) throw error;
-      this.abort(failure);
+      this.abort(unreadable(request, error));
     }
   }
 
@@ -200,15 +212,11 @@ class HttpStream implements StreamSink, IncompleteRequest {
   }
 }
 
-/** Returns the failure for a malformed request; `undefined` if `error` has another cause. */
-function unreadable(type: string, error: unknown): RequestFailure | undefined {
+function unreadable(type: string, error: unknown): RequestFailure {
   if (error instanceof JsonStreamError && error.code === "message-too-large") {
     return definite(error.code, error.message);
   }
-  const isJson = error instanceof SyntaxError || error instanceof JsonStreamError;
-  const isMapping = error instanceof Error && "code" in error && error.code === "invalid-json";
-  if (!isJson && !isMapping) return undefined;
-  return definite("malformed", `Cannot read JSON of ${type}: ${error.message}`);
+  return definite("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }
 
 /** Has the fields of all etcd versions: 3.5 and earlier send the first three, later versions the last ones. */

@@ -1,10 +1,10 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb } from "@quorate/wire";
+import { LargeRequests } from "@quorate/service";
 import { postText } from "../../../testing/http-client";
 import { largeDeletion, responseAt } from "../../../testing/scripted-node";
 import { LONG_LIMITS, TestHttpApi } from "../../../testing/test-http-api";
-import { LargeRequests } from "../../middleware/limits/large-requests";
 
 const put = JSON.stringify({ key: "aw==", value: "dg==", nonsense: { is: ["ignored"] } });
 const error = (code: number, message: unknown) => ({ error: message, code, message, details: [] });

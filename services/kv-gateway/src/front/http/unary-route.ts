@@ -1,11 +1,11 @@
-import { answerJson, type HttpHandler, type HttpResponse } from "@quorate/service";
+import { answerJson, type HttpHandler, type HttpResponse, RETRY_MS } from "@quorate/service";
 import { rpcSchemaOf } from "@quorate/wire";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
 import { definite, statusOf, tooManyRequests, type FailureListener } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
-import { RETRY_MS, WRITES } from "../../middleware/limits/large-requests";
+import { WRITES } from "../../middleware/limits/large-writes";
 import { metered } from "../../middleware/metrics/call-meters";
 import { answerError, beginStream } from "./answer";
 import { awaitTurn, contextOf, readBody, type RouteDependencies } from "./request";
@@ -16,8 +16,9 @@ import { awaitTurn, contextOf, readBody, type RouteDependencies } from "./reques
  * @param name `etcdserverpb.KV/Range`
  */
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
-  const { failed, meters, bodyBytesMax, messageBytesMax, incomplete } = dependencies;
-  const call = metered(jsonMethod(limited(method, messageBytesMax), rpcSchemaOf(name)), meters.ofRpc(name));
+  const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incomplete } = dependencies;
+  const messages = { ...rpcSchemaOf(name), entriesMax };
+  const call = metered(jsonMethod(limited(method, messageBytesMax), messages), meters.ofRpc(name));
   const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const refused = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),

@@ -1,9 +1,18 @@
-import { rpcSchemaOf, type ApiService, type RpcSchema, fieldsByMessage, type BatchCall } from "@quorate/wire";
+import {
+  BATCH_LISTS,
+  BATCH_SIZE,
+  rpcSchemaOf,
+  type ApiService,
+  fieldsByMessage,
+  type BatchCall,
+} from "@quorate/wire";
 import { batchOperation } from "../../middleware/audit/described-operations";
 import type { RequestAudit } from "../../middleware/audit/request-audit";
 import { guardedMethod } from "../../middleware/auth/guards";
 import type { Login } from "../../middleware/auth/login";
 import type { Permission } from "../../middleware/auth/permissions";
+import { checkedFirst } from "../../middleware/limits/first-checks";
+import type { JsonMessages } from "../../call/json-method";
 import { type ApiMethod, limited } from "../../call/api-method";
 import { natsSubjectOf, OPERATIONS } from "../../operations/operations";
 import type { Gateway } from "../../gateway";
@@ -16,7 +25,7 @@ export interface NatsMethod {
   readonly method: string;
   readonly call: ApiMethod;
   /** The message names, for JSON. `undefined`: only protobuf is taken, because JSON would only wrap encoded bytes. */
-  readonly json: Pick<RpcSchema, "request" | "response"> | undefined;
+  readonly json: JsonMessages | undefined;
   /** The name in gRPC, if there is one. */
   readonly rpc?: string;
 }
@@ -36,7 +45,7 @@ export function natsMethods(
   messageBytesMax: number,
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
-  const { kv, rates } = gateway;
+  const { kv, rates, entriesMax, metBug } = gateway;
   const methods = Object.entries(OPERATIONS).flatMap(([name, operation]): NatsMethod[] => {
     const subject = natsSubjectOf(name, operation);
     const call = operation.natsCall ?? operation.call;
@@ -49,7 +58,9 @@ export function natsMethods(
       login,
       audit,
     );
-    return [{ service, method, call: limited(checked, messageBytesMax), json: rpcSchemaOf(name), rpc: name }];
+    const json = { ...rpcSchemaOf(name), entriesMax };
+    const first = limited(checkedFirst(checked, json.request, gateway), messageBytesMax);
+    return [{ service, method, call: first, json, rpc: name }];
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
     const name = batchOperation(kind);
@@ -63,7 +74,8 @@ export function natsMethods(
     login,
     audit,
   );
-  return [...methods, { service: "kv", method: "batch", call: batch, json: undefined }];
+  const call = checkedFirst(batch, BATCH, { entriesMax: BATCH_SIZE * entriesMax, metBug }, BATCH_LISTS);
+  return [...methods, { service: "kv", method: "batch", call, json: undefined }];
 }
 
 /**

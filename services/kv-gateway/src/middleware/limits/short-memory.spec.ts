@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { VirtualTime } from "@quorate/base";
-import { LargeRequests } from "./large-requests";
+import { LargeRequests } from "@quorate/service";
 import { StreamPacer } from "./stream-pacer";
 import { SlowReaders } from "./slow-readers";
 import { ENDED, type StreamSink } from "../../call/stream-method";

@@ -1,13 +1,10 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
-import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import { type Share } from "@quorate/wire";
+import { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
 
 /** A request of which the client may send only this much before it is its turn. HTTP/2 begins with this window. */
 export const FIRST_BYTES = 65_535;
-
-/** The calls whose large requests wait for their turn. Others may run for long, and would keep their place. */
-export const WRITES: ReadonlySet<string> = new Set(["etcdserverpb.KV/Put", "etcdserverpb.KV/Txn"]);
 
 /** A request whose size is known, and whose client waits for the permission to send the rest. */
 export interface LargeRequest {

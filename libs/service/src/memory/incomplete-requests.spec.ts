@@ -2,6 +2,14 @@ import { VirtualTime } from "@quorate/base";
 import { IncompleteRequests, PROGRESS_BYTES, type IncompleteRequest } from "./incomplete-requests";
 
 describe("IncompleteRequests", () => {
+  it("takes room from the host that holds the most, however new its requests are", () => {
+    const requests = new IncompleteRequests({ bytesMax: 100, timeoutMs: 1000 }, new VirtualTime());
+    const refused: string[] = [];
+    for (const name of ["slow", "flood 1", "flood 2", "flood 3", "flood 4"])
+      requests.hold({ host: name.split(" ")[0], giveUp: () => refused.push(name) }, 30);
+    expect(refused).toEqual(["flood 1", "flood 2"]);
+  });
+
   let time: VirtualTime;
   let given: string[];
   let reached: string[];

@@ -1,6 +1,5 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
-import type { MemoryPressure } from "@quorate/service";
-import type { LimitListener } from "./limit-counters";
+import type { MemoryPressure } from "./memory-pressure";
 
 /** How long the headers of a request may take. */
 export const HEADERS_MS = 10_000;
@@ -16,6 +15,8 @@ export interface IncompleteRequestsOptions {
 
 /** A request whose client has sent only a part. */
 export interface IncompleteRequest {
+  /** The host of its client. Must not change. */
+  readonly host?: string | undefined;
   /** Refuses the request. It must not be held again afterwards. */
   giveUp(why: "too-late" | "too-many"): void;
 }
@@ -39,35 +40,54 @@ export const INCOMPLETE_REQUESTS: IncompleteRequestsOptions = {
   timeoutMs: 30_000,
 };
 
+/** The incomplete requests of one host. */
+interface Host {
+  /** Those that have waited longest for more bytes come first. */
+  readonly held: Map<IncompleteRequest, Held>;
+  bytes: number;
+}
+
 /**
- * Limits the memory for requests that have arrived only in part. When there are too many, the oldest one is refused: real clients send the
- * rest at once, and whoever holds back the rest of many requests loses them first.
+ * Limits the memory for requests that have arrived only in part, over any protocol. When there are too many, the host that holds the most
+ * loses its oldest one: real clients send the rest at once.
  */
 export class IncompleteRequests {
-  /** Those that have waited longest for more bytes come first. */
+  readonly #hosts = new Map<string | undefined, Host>();
+  /** The requests of all hosts, in the same order. */
   readonly #held = new Map<IncompleteRequest, Held>();
   #bytes = 0;
+  #bytesMax: number;
   #timer: Timer | undefined;
 
   constructor(
     private readonly options: IncompleteRequestsOptions,
     private readonly clock: Clock,
-    private readonly limitReached?: LimitListener,
-  ) {}
+    private readonly limitReached?: (limit: "body-time" | "incomplete-requests") => void,
+  ) {
+    this.#bytesMax = options.bytesMax;
+  }
+
+  /** Raises the limit, if it has no room for a few requests of this size. */
+  allow(requestBytes: number): void {
+    this.#bytesMax = Math.max(this.#bytesMax, 4 * requestBytes);
+  }
 
   /** @param bytes The size of the part that has arrived. */
   hold(request: IncompleteRequest, bytes: number): void {
+    const host = this.#hosts.get(request.host) ?? { held: new Map(), bytes: 0 };
+    this.#hosts.set(request.host, host);
     const before = this.#held.get(request);
-    this.#bytes += bytes - (before?.bytes ?? 0);
-    if (before !== undefined && bytes - before.bytesThen < PROGRESS_BYTES)
-      this.#held.set(request, { ...before, bytes });
-    else {
-      this.#held.delete(request);
-      this.#held.set(request, { bytes, since: this.clock.now(), bytesThen: bytes });
+    const more = bytes - (before?.bytes ?? 0);
+    this.#bytes += more;
+    host.bytes += more;
+    const isBehind = before !== undefined && bytes - before.bytesThen < PROGRESS_BYTES;
+    const held = isBehind ? { ...before, bytes } : { bytes, since: this.clock.now(), bytesThen: bytes };
+    for (const requests of [this.#held, host.held]) {
+      if (!isBehind) requests.delete(request);
+      requests.set(request, held);
     }
-    const { bytesMax, memory } = this.options;
-    memory?.took(bytes - (before?.bytes ?? 0));
-    while (this.#bytes > bytesMax) this.#giveUp(this.#leastPromising(), "too-many");
+    this.options.memory?.took(more);
+    while (this.#bytes > this.#bytesMax) this.#giveUp(this.#leastPromising(), "too-many");
     this.#timer ??= this.#startTimer();
   }
 
@@ -75,18 +95,23 @@ export class IncompleteRequests {
   release(request: IncompleteRequest): void {
     const held = this.#held.get(request);
     if (held === undefined) return;
+    const host = this.#hosts.get(request.host)!;
     this.#held.delete(request);
+    host.held.delete(request);
     this.#bytes -= held.bytes;
+    host.bytes -= held.bytes;
+    if (host.held.size === 0) this.#hosts.delete(request.host);
     if (this.#held.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
-  /** Returns the oldest request, but passes over those that are well ahead and still grow. Otherwise a flood would let none finish. */
+  /** Passes over requests that are well ahead and still grow. Otherwise a flood would let none finish. */
   #leastPromising(): IncompleteRequest {
-    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD * this.#bytes) / this.#held.size);
+    const host = [...this.#hosts.values()].reduce((most, other) => (other.bytes > most.bytes ? other : most));
+    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD * host.bytes) / host.held.size);
     const now = this.clock.now();
-    for (const [request, { bytes, since }] of this.#held)
+    for (const [request, { bytes, since }] of host.held)
       if (bytes <= aheadBytes || now - since > GROWING_MS) return request;
     throw new RangeError("Not all requests can be above their average");
   }

@@ -1,0 +1,34 @@
+import type { Share } from "@quorate/wire";
+import { AnswerBudget, connectionOf, type AnswerClaim } from "./answer-budget";
+
+/** The memory of one answer whose parts are on their way: those that are asked for in advance, here and at the member. */
+export const FETCHING_BYTES = 4 * 1024 * 1024;
+
+/** Lets answers whose parts are passed on take turns. One connection gets half of the places at most, because it may read slowly. */
+export class PassingAnswers {
+  readonly #all: AnswerBudget;
+  readonly #byConnection = new Map<string, AnswerBudget>();
+
+  constructor(private readonly bytesMax: number) {
+    this.#all = new AnswerBudget({ bytesMax });
+  }
+
+  /** True if an answer waits for others. */
+  get hasWaiting(): boolean {
+    return this.#all.hasWaiting;
+  }
+
+  /** @param admitted Called once, possibly at once. The place must be released. */
+  enter(share: Share, admitted: (place: Pick<AnswerClaim, "release">) => void): void {
+    const connection = connectionOf(share);
+    const own = this.#byConnection.get(connection) ?? new AnswerBudget({ bytesMax: this.bytesMax / 2 });
+    this.#byConnection.set(connection, own);
+    const [ofConnection, ofAll] = [own.open(share), this.#all.open(share)];
+    const release = (): void => {
+      ofAll.release();
+      ofConnection.release();
+      if (own.held === 0 && this.#byConnection.get(connection) === own) this.#byConnection.delete(connection);
+    };
+    ofConnection.takeAll(FETCHING_BYTES, () => ofAll.takeAll(FETCHING_BYTES, () => admitted({ release })));
+  }
+}
