@@ -24,7 +24,7 @@ export interface ServiceBrokerOptions extends BrokerSettings {
 
 export interface ServiceConnection extends Pick<
   PatientOptions,
-  "reconnectWaitMs" | "beforeMove" | "moveWithinMs" | "publicBytesMax"
+  "reconnectWaitMs" | "beforeMove" | "moveWithinMs"
 > {
   /** Name in the broker's monitoring: `kv-gateway`. */
   readonly service: string;

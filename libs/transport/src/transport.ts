@@ -92,8 +92,6 @@ export interface PublishOptions {
 export interface SubscribeOptions {
   /** Each message goes to only one member of a queue group. */
   readonly queue?: string;
-  /** Applications may send to this subject, as to the endpoints of a service. See `TransportCoreOptions.publicBytesMax`. */
-  readonly isPublic?: boolean;
 }
 
 export interface InboundMessage {

@@ -147,14 +147,13 @@ async function startAudited(
   ]);
   const { history, binding = new HistoryBinding({ history }, { clock: systemClock, logger }) } = environment;
   const connection = { ...CONNECTION, scope: binding };
-  const budget = memoryBudget(options.memoryLimit);
-  const publicBytesMax = Math.max(budget.incompleteBytes, 4 * options.maxRequestBytes);
-  const transport = await connectService(options, { ...connection, publicBytesMax }, environment);
+  const transport = await connectService(options, connection, environment);
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
   const watchTransport = await connectService(options, { ...connection, purpose: "watch" }, environment);
   const subjects = new Subjects(parseClusterName(options.cluster));
   const historyWatch = await binding.watch(transport, subjects);
   const limits = new LimitCounters();
+  const budget = memoryBudget(options.memoryLimit);
   const gateway = new Gateway(
     {
       ...options,

@@ -246,15 +246,12 @@ export class Fanout {
       transport.subscribe(
         subjects.watchStream(source),
         this.#contained((message) => this.#control(message, true)),
-        { isPublic: true },
       ),
     ];
     // Fan-outs that publish no event subjects don't answer here. The permissions for watches contain the subject.
     if (this.options.eventSubjects)
       this.#subscriptions.push(
-        transport.subscribe(subjects.api("watch", "stream.events"), this.#json.tellStatus, {
-          isPublic: true,
-        }),
+        transport.subscribe(subjects.api("watch", "stream.events"), this.#json.tellStatus),
       );
     this.#quotas.start();
     this.#ticker = everyBeat(clock, TICK_MS, () => this.#mailbox.tell({ kind: "tick" }));

@@ -77,8 +77,7 @@ export async function startFanout(
     }),
   );
   const connection = { ...CONNECTION, scope: binding ?? { history } };
-  const forClients = { ...connection, publicBytesMax: memoryBudget(options.memoryLimit).incompleteBytes };
-  const transport = (later.transport = stack.use(await connectService(options, forClients, environment)));
+  const transport = (later.transport = stack.use(await connectService(options, connection, environment)));
   const feedTransport = stack.use(
     await connectService(options, { ...connection, purpose: "feed" }, environment),
   );

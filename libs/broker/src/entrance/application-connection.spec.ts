@@ -52,7 +52,7 @@ function entrance({ hasTurns = false, isShort = false } = {}) {
   const clock = new VirtualTime();
   return {
     clock,
-    incomplete: new IncompleteRequests({ bytesMax: 250_000, timeoutMs: 30_000 }, clock),
+    incomplete: new IncompleteRequests({ bytesMax: hasTurns ? Infinity : 250_000, timeoutMs: 30_000 }, clock),
     turns: hasTurns ? new LargeRequests(100_000, clock) : undefined,
     unread: new UnreadMessages(500_000, { ...NO_PRESSURE, isShort }, () => undefined),
     metBug: jest.fn(),
@@ -277,16 +277,28 @@ describe("ApplicationConnection", () => {
       ]);
     });
 
-    it("reads them in turn, and answers the broker's pings for a client that waits", async () => {
+    it("reads those above 1 MiB in turn, and answers the broker's pings for a client that waits", async () => {
       const shared = entrance({ hasTurns: true });
-      const [first, second] = [await inUse(shared), await inUse(shared)];
-      await first.client.sends(most);
-      await second.client.sends(put(value));
+      const [first, second, third] = [await inUse(shared), await inUse(shared), await inUse(shared)];
+      const large = put("v".repeat(1_100_000));
+      await first.client.sends(large.slice(0, -10));
+      await second.client.sends(large);
+      await third.client.sends(put("v".repeat(600_000)));
       await second.broker.sends("PING\r\n");
-      expect([await second.broker.got(), second.calls.length]).toEqual(["PONG\r\n", 0]);
-      await first.client.sends(rest);
-      expect([...first.values(), ...second.values()]).toEqual([value, value]);
+      const counts = (): number[] => [first, second, third].map(({ calls }) => calls.length);
+      expect([await second.broker.got(), counts()]).toEqual(["PONG\r\n", [0, 0, 1]]);
+      await first.client.sends(large.slice(-10));
+      expect(counts()).toEqual([1, 1, 1]);
     });
+  });
+
+  it("doesn't keep unread messages for long after the broker has ended the connection", async () => {
+    const { client, broker, clock } = connect();
+    client.stopReading();
+    await broker.sends("MSG a 1 1\r\nv\r\n");
+    broker.socket.destroy();
+    await turn();
+    expect([9000, 1000].map((ms) => (clock.advance(ms), client.socket.destroyed))).toEqual([false, true]);
   });
 
   it("ends only the connection whose request has met a bug", async () => {

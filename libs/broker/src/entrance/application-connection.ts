@@ -21,7 +21,7 @@ export interface ApplicationConnectionDependencies extends UploadLimits {
   readonly broker: Duplex;
   /** The gateway of this process. `undefined`: the broker must get all requests. */
   readonly gateway: () => Pick<GatewayLink, "takes" | "call" | "flush"> | undefined;
-  readonly clock: Pick<Clock, "now">;
+  readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly unread: UnreadMessages;
   /** Gets an exception that has ended the connection. */
@@ -49,6 +49,8 @@ const TURN_REQUESTS = 256;
 const UNSENT_BYTES_MAX = 256 * 1024;
 /** Less than the broker's `ping_interval`. */
 const SIGN_OF_LIFE_MS = 1000;
+/** How long a client may read what waits for it, after the broker has ended its connection. */
+const LAST_MESSAGES_MS = 10_000;
 /** NATS libraries have one subscription with a wildcard for all their answers. */
 const INBOX = /inbox\..*\.[*>]$/i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
@@ -100,6 +102,11 @@ export class ApplicationConnection {
       this.#message = undefined;
       this.#upload.close();
       unread.forget(client);
+    });
+    broker.once("close", () => {
+      if (client.destroyed) return;
+      const tooLong = clock.setTimer(LAST_MESSAGES_MS, () => client.destroy());
+      client.once("close", () => tooLong.cancel());
     });
   }
 

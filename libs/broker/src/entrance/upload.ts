@@ -1,6 +1,5 @@
 import { compactLast } from "@quorate/base";
 import {
-  FIRST_BYTES,
   type IncompleteRequest,
   type IncompleteRequests,
   type LargeRequest,
@@ -8,6 +7,12 @@ import {
 } from "@quorate/service";
 import { hostOf, shareOfSender } from "@quorate/wire";
 import type { NatsPipe } from "./nats-pipe";
+
+/**
+ * A wait holds up the whole connection, with its pings. The client library gives up a connection whose pings go unanswered for a second, so
+ * its messages of up to 512 KiB must not wait.
+ */
+const AT_ONCE_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
   readonly incomplete: IncompleteRequests;
@@ -47,7 +52,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
   begin(bytes: number): void {
     const { turns, pipe } = this.dependencies;
     this.#isRefused = false;
-    if (turns === undefined || bytes <= FIRST_BYTES) return;
+    if (turns === undefined || bytes <= AT_ONCE_BYTES_MAX) return;
     this.#isLarge = this.#isWaiting = true;
     pipe.hold();
     turns.enter(this, bytes, shareOfSender({ address: this.address }));

@@ -44,7 +44,7 @@ export interface MemoryBudget {
   readonly inflightBytes: number;
   /** Requests of one kind that wait in the gateway. */
   readonly queueBytes: number;
-  /** Requests that have arrived only in part, at all ports. The parts of requests that come through the broker may take as much again. */
+  /** Requests that have arrived only in part, at all ports. */
   readonly incompleteBytes: number;
   /** Large requests that clients may send at once; others wait. `undefined`: all may, which saves them a round trip. */
   readonly largeRequestBytes: number | undefined;

@@ -105,29 +105,3 @@ describe("fragments", () => {
     ).toBe(500);
   });
 });
-
-describe("the parts of requests that anybody may send", () => {
-  it("are refused with an answer beyond their limit, and old ones make room", () => {
-    const time = new VirtualTime();
-    const refused: string[] = [];
-    const refuse = (reply: string, why: string): void => void refused.push(`${reply}: ${why}`);
-    const reassembler = new Reassembler(
-      { timeoutMs: 5000, messageBytesMax: 1e6, bytesMax: 5000, refuse },
-      { clock: time },
-    );
-    const fragmenter = new Fragmenter({ idPrefix: "me", fragmentBytes: 100 });
-    const begin = (reply: string, length: number): boolean => {
-      const { fragment, payload } = fragmenter.split(bytes(length), true)[0]!;
-      reassembler.add("s0", fragment, { subject: "x", payload, reply, headers: undefined });
-      return reassembler.awaits("s0", fragment);
-    };
-    expect([begin("first", 2000), begin("second", 2000), begin("huge", 6000)]).toEqual([true, false, false]);
-    time.advance(2000);
-    expect(begin("later", 2000)).toBe(true);
-    expect(refused).toEqual([
-      "second: etcdserver: too many requests",
-      expect.stringMatching(/^huge: .*larger than max/),
-      "first: etcdserver: too many requests",
-    ]);
-  });
-});

@@ -1,5 +1,4 @@
 import { crc32, type Clock, DeadlineTimer, type Instant } from "@quorate/base";
-import { headerBytesOf } from "../headers";
 import { FRAGMENT_HEADER, type Fragment } from "./fragment";
 import type { Headers, InboundMessage } from "../transport";
 
@@ -10,17 +9,7 @@ export interface ReassemblerOptions {
   readonly messageBytesMax: number;
   /** The limit for all incomplete messages together. The oldest ones are dropped to make room. */
   readonly bytesMax: number;
-  /**
-   * Set if anybody may send these messages. It answers a request that is dropped for lack of room. A message then makes room only after
-   * {@link ARRIVAL_MS}, because otherwise a flood would let none finish.
-   */
-  readonly refuse?: (reply: string, why: string) => void;
 }
-
-const ARRIVAL_MS = 2000;
-/** What the objects of a message take. It counts only if anybody may send messages. */
-const OVERHEAD_BYTES = 1024;
-const NO_ROOM = "etcdserver: too many requests";
 
 /** A message with missing parts. */
 class Incomplete {
@@ -36,9 +25,6 @@ class Incomplete {
   constructor(
     readonly key: string,
     readonly first: Fragment,
-    /** What counts against the limit. */
-    readonly bytes: number,
-    readonly begunAt: Instant,
   ) {
     this.whole = new Uint8Array(first.bytes);
     this.#seen = new Uint8Array(first.total);
@@ -103,9 +89,9 @@ export class Reassembler {
    * @returns The whole message if this was its last missing part. Its payload has its own memory.
    */
   add(scope: string, fragment: Fragment, message: InboundMessage): InboundMessage | undefined {
-    const incomplete = this.#find(`${scope} ${fragment.id}`, fragment, message);
+    const incomplete = this.#find(`${scope} ${fragment.id}`, fragment);
     if (incomplete === undefined) return undefined;
-    if (fragment.part === 0 && incomplete.subject === "") {
+    if (fragment.part === 0) {
       incomplete.subject = message.subject;
       incomplete.reply = message.reply;
       incomplete.headers = withoutFragment(message.headers);
@@ -132,39 +118,21 @@ export class Reassembler {
     this.#deadlines.cancel();
   }
 
-  /** True if parts of this message are awaited. */
-  awaits(scope: string, { id }: Fragment): boolean {
-    return this.#incomplete.has(`${scope} ${id}`);
-  }
-
-  #find(key: string, fragment: Fragment, message: InboundMessage): Incomplete | undefined {
+  #find(key: string, fragment: Fragment): Incomplete | undefined {
     const known = this.#incomplete.get(key);
     if (known !== undefined) return known.agrees(fragment) ? known : undefined;
-    const { messageBytesMax, bytesMax, refuse } = this.options;
-    const isPublic = refuse !== undefined;
-    // The first part has the headers and the reply subject. Without it, a part belongs to a request that was refused.
-    if (isPublic && fragment.part > 0) return undefined;
-    const bytes = fragment.bytes + (isPublic ? OVERHEAD_BYTES + headerBytesOf(message.headers) : 0);
-    if (fragment.bytes > messageBytesMax || (isPublic && bytes > bytesMax)) {
-      const limit = Math.min(messageBytesMax, bytesMax);
-      return this.#drop(message.reply, `grpc: received message larger than max (${bytes} vs. ${limit})`);
+    if (fragment.bytes > this.options.messageBytesMax) {
+      this.#dropped += 1;
+      return undefined;
     }
-    const now = this.dependencies.clock.now();
     for (const oldest of this.#incomplete.values()) {
-      if (this.#bytes + bytes <= bytesMax) break;
-      if (isPublic && now - oldest.begunAt < ARRIVAL_MS) return this.#drop(message.reply, NO_ROOM);
-      this.#remove(oldest);
-      this.#drop(oldest.reply, NO_ROOM);
+      if (this.#bytes + fragment.bytes <= this.options.bytesMax) break;
+      this.#giveUp(oldest);
     }
-    const incomplete = new Incomplete(key, fragment, bytes, now);
+    const incomplete = new Incomplete(key, fragment);
     this.#incomplete.set(key, incomplete);
-    this.#bytes += bytes;
+    this.#bytes += fragment.bytes;
     return incomplete;
-  }
-
-  #drop(reply: string | undefined, why: string): undefined {
-    this.#dropped += 1;
-    if (reply !== undefined) this.options.refuse?.(reply, why);
   }
 
   #dropExpired(): void {
@@ -185,7 +153,7 @@ export class Reassembler {
 
   #remove(incomplete: Incomplete): void {
     if (!this.#incomplete.delete(incomplete.key)) return;
-    this.#bytes -= incomplete.bytes;
+    this.#bytes -= incomplete.first.bytes;
   }
 }
 

@@ -48,7 +48,7 @@ export class SubscriptionIntake {
     const { scope, handler } = this.options;
     const whole = this.reassembler.add(scope, fragment, message);
     if (whole !== undefined) return handler(whole);
-    if (!fragment.offered || message.reply === undefined || !this.reassembler.awaits(scope, fragment)) return;
+    if (!fragment.offered || message.reply === undefined) return;
     this.link.send(message.reply, EMPTY_BYTES, `${this.link.inbox}.${scope}`, {
       [ACCEPT_HEADER]: fragment.id,
     });

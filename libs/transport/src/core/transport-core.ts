@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
-import { headerBytesOf, serviceErrorHeaders } from "../headers";
+import { headerBytesOf } from "../headers";
 import { inboxOf, isAnswerSubject, isSendable } from "../subject";
 import type {
   InboundMessage,
@@ -30,8 +30,6 @@ export interface TransportCoreOptions {
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
-  /** The same for the requests of applications, which are refused beyond it. Default: they count like all other messages. */
-  readonly publicBytesMax?: number | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
   /**
@@ -46,9 +44,6 @@ export interface TransportCoreDependencies {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
-
-/** The code of gRPC. */
-const RESOURCE_EXHAUSTED = 8;
 
 export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 
@@ -67,7 +62,6 @@ export class TransportCore implements Transport {
   readonly #clock: Clock;
   readonly #fragmenter: Fragmenter;
   readonly #reassembler: Reassembler;
-  readonly #publicReassembler: Reassembler;
   readonly #mux: RequestMux;
   readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
   readonly #messageBytesMax: number;
@@ -87,16 +81,14 @@ export class TransportCore implements Transport {
       idPrefix: link.inbox.slice(link.inbox.lastIndexOf(".") + 1),
       fragmentBytes: options.fragmentBytes ?? DEFAULT_FRAGMENT_BYTES,
     });
-    const { publicBytesMax } = options;
-    const limits = { timeoutMs: options.reassemblyTimeoutMs ?? 5000, messageBytesMax: this.#messageBytesMax };
     this.#reassembler = new Reassembler(
-      { ...limits, bytesMax: options.reassemblyBytesMax ?? 4 * this.#messageBytesMax },
+      {
+        timeoutMs: options.reassemblyTimeoutMs ?? 5000,
+        messageBytesMax: this.#messageBytesMax,
+        bytesMax: options.reassemblyBytesMax ?? 4 * this.#messageBytesMax,
+      },
       dependencies,
     );
-    this.#publicReassembler =
-      publicBytesMax === undefined
-        ? this.#reassembler
-        : new Reassembler({ ...limits, bytesMax: publicBytesMax, refuse: this.#refuse }, dependencies);
     this.#mux = new RequestMux(
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
@@ -165,7 +157,7 @@ export class TransportCore implements Transport {
     handler: (message: InboundMessage) => void,
     options?: SubscribeOptions,
   ): Subscription {
-    const { scope, intake } = this.#openIntake(handler, "s", options?.isPublic);
+    const { scope, intake } = this.#openIntake(handler);
     const subscription = this.#link.subscribe(subject, options?.queue, intake.receive);
     return {
       unsubscribe: () => {
@@ -194,7 +186,7 @@ export class TransportCore implements Transport {
     let served: LinkServiceHandle | undefined = undefined;
     const endpoints = definition.endpoints.map(({ handler, ...endpoint }) => {
       const failed = (why: string): void => served?.countError(endpoint.name, why);
-      const { scope, intake } = this.#openIntake((message) => handler(message, failed), "s", true);
+      const { scope, intake } = this.#openIntake((message) => handler(message, failed));
       scopes.push(scope);
       return { ...endpoint, receive: intake.receive };
     });
@@ -226,7 +218,6 @@ export class TransportCore implements Transport {
 
   #end(): void {
     this.#reassembler.close();
-    this.#publicReassembler.close();
     for (const intake of this.#intakes.values()) intake.close();
     this.#intakes.clear();
   }
@@ -246,14 +237,6 @@ export class TransportCore implements Transport {
     }
   };
 
-  readonly #refuse = (reply: string, message: string): void =>
-    void this.#link.send(
-      reply,
-      EMPTY_BYTES,
-      undefined,
-      serviceErrorHeaders({ code: RESOURCE_EXHAUSTED, message }),
-    );
-
   readonly #receivePrivate = (message: LinkMessage): void => {
     const token = message.subject.slice(this.#tokenAt);
     if (token.startsWith("r.")) this.#mux.receive(token, message);
@@ -262,8 +245,7 @@ export class TransportCore implements Transport {
 
   #openIntake(
     handler: (message: InboundMessage) => void,
-    kind: "s" | "i",
-    isPublic = false,
+    kind: "s" | "i" = "s",
   ): {
     readonly scope: string;
     readonly intake: SubscriptionIntake;
@@ -272,7 +254,7 @@ export class TransportCore implements Transport {
     const intake = new SubscriptionIntake(
       { scope, handler, acceptsReply: this.#acceptsReply },
       this.#link,
-      isPublic ? this.#publicReassembler : this.#reassembler,
+      this.#reassembler,
     );
     // Applications may send to `s.<n>`. A whole message there would get around the broker's permissions for the subscription.
     const receive = kind === "i" ? intake.receive : intake.receiveFurtherPart;

@@ -122,6 +122,10 @@ describe("parseMemberOptions", () => {
     ["client-transport-security: { allowed-cn: [app] }", "client-transport-security.allowed-cn"],
     ["peer-transport-security: { client-cert-auht: true }", "peer-transport-security.client-cert-auht"],
     ["name: a\n---\nclient-transport-security: { client-cert-auth: true }", "behind a line with ---"],
+    [
+      "client-transport-security: { allowed-cn: a }\nClient-Transport-Security: { auto-tls: false }",
+      "allowed-cn",
+    ],
     ["client-transport-security: { <<: *missing }", "&missing"],
     ["client-transport-security: &self { <<: *self }", "nested"],
   ])("doesn't start without a setting for security: %j", (yaml, text) => {

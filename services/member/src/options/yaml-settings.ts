@@ -48,11 +48,20 @@ function settingOf(given: unknown, document: Document, depth: number): Setting |
 
 function settingsOf(map: YAMLMap, document: Document, depth: number): Settings {
   const settings = new Map<string, Setting | undefined>();
+  const spellings = new Map<string, string>();
   for (const { key, value } of map.items) {
-    const name = singleValueOf(resolved(key, document))?.text.toLowerCase() ?? "";
-    if (name !== "<<") settings.set(name, settingOf(value, document, depth + 1));
-    // Unlike in the standard, a merge replaces the settings above it.
-    else for (const [inner, setting] of merged(value, document, depth + 1)) settings.set(inner, setting);
+    const spelling = singleValueOf(resolved(key, document))?.text ?? "";
+    const name = spelling.toLowerCase();
+    if (name === "<<") {
+      // Unlike in the standard, a merge replaces the settings above it.
+      for (const [inner, setting] of merged(value, document, depth + 1)) settings.set(inner, setting);
+      continue;
+    }
+    const [before, setting] = [settings.get(name), settingOf(value, document, depth + 1)];
+    // Two spellings of a group are two keys to YAML, so neither replaces the other.
+    const isSecond = isSettings(before) && spelling !== (spellings.get(name) ?? name);
+    settings.set(name, isSecond && isSettings(setting) ? new Map([...before, ...setting]) : setting);
+    spellings.set(name, spelling);
   }
   return settings;
 }

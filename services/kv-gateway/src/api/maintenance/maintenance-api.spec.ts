@@ -36,6 +36,16 @@ function failure(code: string, unknownOutcome = false): object {
 }
 
 describe("a hash", () => {
+  it("waits two seconds for a member that lags behind its gateway, and then comes from it all the same", () => {
+    const { time, gateway, nodes, call, asked } = build();
+    call(gateway.kv.put, etcdserverpb.PutRequest.encode({ key: Uint8Array.of(1) }).finish());
+    time.advance(10);
+    nodes[0].read = () => undefined;
+    const outcomes = call(gateway.maintenance.hashKv, REQUEST);
+    expect([1900, 200].map((ms) => (time.advance(ms), asked()[0]))).toEqual([0, 1]);
+    expect(outcomes).toEqual([OK]);
+  });
+
   it.each([
     ["the home member's", {}, [1, 0, 0]],
     ["the leader's, if the gateway stands for the whole cluster", CLUSTER, [0, 1, 0]],

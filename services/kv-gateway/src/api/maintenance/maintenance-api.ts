@@ -37,6 +37,7 @@ const DEFRAGMENT_MS = 30_000;
 const ASK_AGAIN_MS = 100;
 /** The longest wait of a status for a member that lags. */
 const CATCH_UP_MS = 500;
+const HASH_CATCH_UP_MS = 2000;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
 export class MaintenanceApi {
@@ -167,7 +168,7 @@ export class MaintenanceApi {
     return this.ask(query, context, noted, this.newest.revision);
   }
 
-  /** Sends a query that may take long to the home member, or else to the leader. @param minRevision Its state must have reached it. */
+  /** Sends a query that may take long to the home member, or else to the leader. @param minRevision The member gets a moment to reach it. */
   ask(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback, minRevision = 0): undefined {
     if (lacksLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, LONGEST_MS);
@@ -189,8 +190,11 @@ export class MaintenanceApi {
         else if (answer === undefined) fail(done, "timeout");
         else settle(answer, done);
       });
-    if (minRevision === 0) ask();
-    else this.queries.reach(member, minRevision, leftMs(), (hasReached) => (hasReached ? ask() : askNext()));
+    if (minRevision === 0) return ask();
+    // An operator examines a held member by its hash. So the last candidate is asked even if it can't catch up.
+    this.queries.reach(member, minRevision, Math.min(HASH_CATCH_UP_MS, leftMs() / 2), (hasReached) =>
+      hasReached || others.length === 0 ? ask() : askNext(),
+    );
   }
 
   /** Returns only the home member, or all members with the leader first. */
