@@ -128,7 +128,13 @@ export interface Drawn {
 
 /** A question that costs time, so it is asked only when the decision needs its answer. */
 export type Question =
-  | { readonly about: "greetings"; readonly urls: readonly string[]; readonly purpose: GreetingPurpose }
+  | {
+      readonly about: "greetings";
+      readonly urls: readonly string[];
+      readonly purpose: GreetingPurpose;
+      /** A slow broker at one of these URLs must not pass for an absent one. */
+      readonly waitsFor?: readonly string[];
+    }
   | { readonly about: "callers" | "notices" | "members" | "reports" }
   | { readonly about: "founders"; readonly self: bigint }
   /** A trial changes nothing. It is granted if the member would be admitted now. */

@@ -130,6 +130,7 @@ function refuseClone({ flags, folder, heard, network }: Facts, identity: Identit
       about: "greetings",
       urls: [...own, ...identity.peers, ...flags.givenPeers],
       purpose: "start",
+      waitsFor: own,
     });
   const brokers = flags.brokersOf(identity.cluster, identity.clusterId);
   const original = greeted(heard.greetings).find(

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { isEncryptedUrl } from "@quorate/service";
-import { startTimer } from "@quorate/base";
+import { startTimer, type Timer } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
 import { dialPeer } from "./dial-peer";
 import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
@@ -30,16 +30,25 @@ export class Greetings {
     this.#tls = isEncrypted ? peerDialerOf(options) : undefined;
   }
 
-  /** Resolves with an error if no broker greets there. etcd says nothing, so that takes `withinMs`. */
-  of(peerUrl: string, withinMs: number): Promise<Greeting | Error> {
+  /**
+   * Resolves with an error if no broker greets there. etcd says nothing, so that takes `withinMs`.
+   *
+   * @param graceMs A process that has accepted the connection gets so much more time.
+   */
+  of(peerUrl: string, withinMs: number, graceMs = 0): Promise<Greeting | Error> {
     return new Promise((resolve) => {
       const socket = this.#dial(peerUrl, () => undefined);
+      let timer: Timer;
       const end = (found: Greeting | Error): void => {
         timer.cancel();
         socket.destroy();
         resolve(found);
       };
-      const timer = startTimer(withinMs, () => end(socket.connecting ? timedOut() : silent()));
+      const wait = (ms: number, next: () => void): void => {
+        // If this process was held up, its timers run before it reads what has arrived meanwhile.
+        timer = startTimer(ms, () => setImmediate(() => socket.destroyed || next()));
+      };
+      wait(withinMs, () => (socket.connecting ? end(timedOut()) : wait(graceMs, () => end(silent()))));
       let text = "";
       socket.on("error", end).once("close", () => end(new Error("it closed the connection")));
       socket.on("data", (words: Buffer) => {

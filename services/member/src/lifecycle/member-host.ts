@@ -130,13 +130,13 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     if (question.about === "reports") return { reports: await (await this.#view()).reports() };
     if (question.about === "callers") return { callers: this.callers() };
     if (question.about !== "greetings") return await super.ask(question);
-    const { urls, purpose } = question;
+    const { urls, purpose, waitsFor } = question;
     if (purpose === "check") return { greetings: await this.#greetings.lately(urls) };
     if (purpose === "join" && this.#listener === undefined) {
       this.#listener = new Callers();
       await this.#listener.listen(this.given, this.dependencies.logger);
     }
-    return { greetings: await this.#greetings.of(urls, purpose) };
+    return { greetings: await this.#greetings.of(urls, purpose, waitsFor) };
   }
 
   hasOrder(): Promise<boolean> {

@@ -14,6 +14,8 @@ const WITHIN_MS: Readonly<Record<GreetingPurpose, number>> = {
   find: 2000,
   join: 2000,
 };
+/** The time more for a process that accepts a connection, and may be busy or far away. */
+const GRACE_MS = 5000;
 const REFRESH_MS = 1000;
 const PEER_URL = "Give a member's peer URL, which usually has port 2380";
 
@@ -23,12 +25,16 @@ export class PeerGreetings {
 
   constructor(private readonly options: PeerOptions) {}
 
-  async of(given: readonly string[], purpose: GreetingPurpose): Promise<Heard> {
+  async of(
+    given: readonly string[],
+    purpose: GreetingPurpose,
+    waitsFor: readonly string[] = [],
+  ): Promise<Heard> {
     const own = purpose === "start" ? [] : advertisedPeerUrls(this.options);
     const urls = [...new Set(given)].filter((url) => isUsableUrl(url) && !own.includes(url));
     if (urls.length === 0) return [];
     const greetings = new Greetings(this.options, urls);
-    const asked = urls.map((url) => hear(url, purpose, greetings));
+    const asked = urls.map((url) => hear(url, purpose, greetings, waitsFor.includes(url) ? GRACE_MS : 0));
     const all = Promise.all(asked);
     if (purpose !== "join") return await all;
     // A member that answers doesn't wait for one that hangs.
@@ -58,8 +64,13 @@ export class PeerGreetings {
   }
 }
 
-async function hear(url: string, purpose: GreetingPurpose, greetings: Greetings): Promise<Heard[number]> {
-  const greeting = await greetings.of(url, WITHIN_MS[purpose]);
+async function hear(
+  url: string,
+  purpose: GreetingPurpose,
+  greetings: Greetings,
+  graceMs: number,
+): Promise<Heard[number]> {
+  const greeting = await greetings.of(url, WITHIN_MS[purpose], graceMs);
   const final = (problem: string): NoGreeting => ({ url, problem, isFinal: true });
   if ("server" in greeting) {
     if (greeting.isForClients) return final(`this is a broker's address for applications. ${PEER_URL}`);
