@@ -93,6 +93,21 @@ describe("a member with little memory", () => {
     expect(refusals.length).toBeLessThan(300);
   }, 120_000);
 
+  it("refuses requests in parts whose rest doesn't come, before they fill its memory", async () => {
+    const { socket, answer } = await natsClient();
+    const part = Buffer.alloc(512 * 1024, 1);
+    for (let number = 0; number < 480; number += 1) {
+      const headers = `NATS/1.0\r\nQuorate-Fragment: a-${number} 0 2 ${part.length + 1} 0\r\n\r\n`;
+      const sizes = `${headers.length} ${headers.length + part.length}`;
+      socket.write(`HPUB quorate.${cluster.name}.kv.put _INBOX.a.1 ${sizes}\r\n${headers}`);
+      socket.write(part);
+      if (!socket.write("\r\n")) await once(socket, "drain");
+    }
+    expect(await answer()).toContain("etcdserver: too many requests");
+    socket.destroy();
+    await client.range({ key: bytes("k") });
+  }, 90_000);
+
   it("answers others while etcdctl reads 40 MB slowly, and delivers them although a compaction passes", async () => {
     const value = Buffer.alloc(1_000_000, "v");
     for (let at = 100; at < 140; at += 1) await client.put({ key: bytes(`/list/${at}`), value });

@@ -9,6 +9,8 @@ import {
 } from "@quorate/transport-nats";
 import { brokerUserOptions, parseClusterName, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
 import { withinHistory, type HistoryScope } from "./history/history-link";
+import { processMemory } from "./memory/process-memory";
+import { requestRoom } from "./memory/request-room";
 import type { Logger } from "./telemetry/logger";
 
 /** The options of a service that say how it reaches its brokers; see `SERVICE_OPTIONS`. */
@@ -62,12 +64,15 @@ export async function connectService(
   const { login, ...access } = brokerAccess(options);
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
   const name = ["quorate", service, options.name, purpose].filter((part) => part !== undefined).join(" ");
+  // Applications reach neither a raft-node nor a connection with a purpose of its own.
+  const memory = role === "node" || purpose !== undefined ? undefined : processMemory();
   return connectWithRetry(
     {
       ...access,
       ...brokerUserOptions(parseClusterName(options.cluster), user),
       inboxTag: SERVICE_INBOX_TAG,
       onlyGivenServers: options.hasOwnBroker ?? false,
+      requestRoom: memory && requestRoom(memory.incomplete, memory),
       ...connection,
       name,
     },

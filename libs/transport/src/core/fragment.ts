@@ -64,6 +64,11 @@ export class Fragmenter {
   }
 }
 
+/** Returns the `idPrefix` of the client that has sent the part. */
+export function fragmenterOf({ id }: Fragment): string {
+  return id.slice(0, id.lastIndexOf("-"));
+}
+
 export function encodeFragment({ id, part, total, bytes, crc32: checksum, offered }: Fragment): string {
   return `${id} ${part} ${total} ${bytes} ${checksum.toString(16)}${offered ? " offer" : ""}`;
 }

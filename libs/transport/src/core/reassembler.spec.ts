@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { decodeFragment, encodeFragment, Fragmenter, type FragmentPart } from "./fragment";
-import { Reassembler } from "./reassembler";
+import { Reassembler, type RequestInParts } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
 function start(options = { timeoutMs: 1000, messageBytesMax: 10_000, bytesMax: 10_000 }) {
@@ -103,5 +103,37 @@ describe("fragments", () => {
         .map((part) => add(part))
         .at(-1)?.payload.length,
     ).toBe(500);
+  });
+
+  it("of a sender that floods don't replace the older ones of another", () => {
+    const { add } = start({ timeoutMs: 1000, messageBytesMax: 1000, bytesMax: 1000 });
+    const flooder = new Fragmenter({ idPrefix: "flood-1", fragmentBytes: 100 });
+    const [first, second] = fragmenter.split(bytes(150), false);
+    add(first!);
+    for (let count = 0; count < 50; count += 1) add(flooder.split(bytes(120), false)[0]!);
+    expect(add(second!)?.payload.length).toBe(150);
+  });
+
+  it("of a request count in its room until it is complete, late or refused", () => {
+    const time = new VirtualTime();
+    const [held, refused] = [new Set<RequestInParts>(), [] as string[]];
+    const room = { hold: held.add.bind(held), release: held.delete.bind(held) };
+    const reassembler = new Reassembler(
+      { timeoutMs: 1000, messageBytesMax: 1000, bytesMax: 1000 },
+      { clock: time, refuse: (reply) => refused.push(reply) },
+    );
+    const add = ({ fragment, payload }: FragmentPart, reply?: string) =>
+      reassembler.add("s0", fragment, { subject: "x", payload, reply, headers: undefined }, room);
+    const [, complete] = ["unlucky", "complete", "late"].map((reply) => {
+      const parts = fragmenter.split(bytes(150), true);
+      add(parts[0]!, reply);
+      return parts;
+    });
+    expect(held.size).toBe(3);
+    [...held][0]!.giveUp();
+    expect(add(complete![1]!)?.reply).toBe("complete");
+    expect(held.size).toBe(1);
+    time.advance(1100);
+    expect([held.size, reassembler.bytes, refused]).toEqual([0, 0, ["unlucky"]]);
   });
 });

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
 import { ACCEPT_HEADER, decodeFragment, FRAGMENT_HEADER, type Fragment } from "./fragment";
-import type { Reassembler } from "./reassembler";
+import type { Reassembler, RequestRoom } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
 export interface SubscriptionIntakeOptions {
@@ -10,6 +10,7 @@ export interface SubscriptionIntakeOptions {
   readonly handler: (message: InboundMessage) => void;
   /** See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string, subject: string) => boolean;
+  readonly room: RequestRoom | undefined;
 }
 
 /** Passes a subscription's messages to its handler: small ones directly, large ones when all parts have arrived. */
@@ -41,12 +42,13 @@ export class SubscriptionIntake {
   /** Takes a part of a request whose first part came by the subscription, and nothing else. */
   readonly receiveFurtherPart = (message: LinkMessage): void => {
     const fragment = decodeFragment(message.headers?.[FRAGMENT_HEADER] ?? "");
-    if (fragment !== undefined && fragment.part > 0) this.receive(message);
+    if (fragment === undefined || fragment.part === 0) return;
+    if (this.reassembler.awaits(this.options.scope, fragment)) this.receive(message);
   };
 
   #receivePart(fragment: Fragment, message: InboundMessage): void {
-    const { scope, handler } = this.options;
-    const whole = this.reassembler.add(scope, fragment, message);
+    const { scope, handler, room } = this.options;
+    const whole = this.reassembler.add(scope, fragment, message, room);
     if (whole !== undefined) return handler(whole);
     if (!fragment.offered || message.reply === undefined) return;
     this.link.send(message.reply, EMPTY_BYTES, `${this.link.inbox}.${scope}`, {

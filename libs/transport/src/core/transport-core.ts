@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
-import { headerBytesOf } from "../headers";
+import { headerBytesOf, serviceErrorHeaders } from "../headers";
 import { inboxOf, isAnswerSubject, isSendable } from "../subject";
 import type {
   InboundMessage,
@@ -17,7 +17,7 @@ import type {
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter } from "./fragment";
 import { announceHeld, AnswerPartServer } from "./answer-part-server";
-import { Reassembler } from "./reassembler";
+import { Reassembler, type RequestRoom } from "./reassembler";
 import { RequestMux } from "./request-mux";
 import { SubscriptionIntake } from "./subscription-intake";
 
@@ -30,6 +30,8 @@ export interface TransportCoreOptions {
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
+  /** Counts the requests that have arrived only in part. With it, one that is dropped for lack of room gets an error as its answer. */
+  readonly requestRoom?: RequestRoom | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
   /**
@@ -44,6 +46,9 @@ export interface TransportCoreDependencies {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
+
+/** As etcd says it, with gRPC's code RESOURCE_EXHAUSTED. */
+const NO_ROOM = { code: 8, message: "etcdserver: too many requests" };
 
 export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 
@@ -62,6 +67,7 @@ export class TransportCore implements Transport {
   readonly #clock: Clock;
   readonly #fragmenter: Fragmenter;
   readonly #reassembler: Reassembler;
+  readonly #requestRoom: RequestRoom | undefined;
   readonly #mux: RequestMux;
   readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
   readonly #messageBytesMax: number;
@@ -87,8 +93,12 @@ export class TransportCore implements Transport {
         messageBytesMax: this.#messageBytesMax,
         bytesMax: options.reassemblyBytesMax ?? 4 * this.#messageBytesMax,
       },
-      dependencies,
+      {
+        clock: dependencies.clock,
+        refuse: (reply) => link.send(reply, EMPTY_BYTES, undefined, serviceErrorHeaders(NO_ROOM)),
+      },
     );
+    this.#requestRoom = options.requestRoom;
     this.#mux = new RequestMux(
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
@@ -252,7 +262,12 @@ export class TransportCore implements Transport {
   } {
     const scope = this.#takeScope(kind);
     const intake = new SubscriptionIntake(
-      { scope, handler, acceptsReply: this.#acceptsReply },
+      {
+        scope,
+        handler,
+        acceptsReply: this.#acceptsReply,
+        room: kind === "s" ? this.#requestRoom : undefined,
+      },
       this.#link,
       this.#reassembler,
     );
