@@ -109,8 +109,15 @@ function fromOf(start: JsonValue | undefined): EventPlace {
   if (start === undefined || start === null) return NOW;
   const place = typeof start === "object" || typeof start === "boolean" ? undefined : placeOf(`${start}`);
   if (place !== undefined) return place;
+  // Parsed JSON may hold bigints, which `JSON.stringify` refuses.
+  const given =
+    typeof start === "object"
+      ? "a list or an object"
+      : typeof start === "string"
+        ? JSON.stringify(start)
+        : `${start}`;
   throw new JsonRequestError(
-    `start_revision: it must be a revision, or the next_revision of a message, not ${JSON.stringify(start)}`,
+    `start_revision: it must be a revision, or the next_revision of a message, not ${given}`,
   );
 }
 

@@ -109,6 +109,8 @@ describe("readJsonRequest", () => {
 
   it.each([
     ["[]", "must be an object"],
+    ['{"key":"a","start_revision":-99999999999999999999}', "it must be a revision"],
+    ['{"key":"a","start_revision":[99999999999999999999]}', "it must be a revision"],
     ["{", "Cannot read the request"],
     ['{"key":"a","prefx":true}', "prefx: unknown field"],
     ['{"key":"a","prefix":1}', "prefix"],
