@@ -1,5 +1,8 @@
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { connect } from "node:net";
+import { join } from "node:path";
+import { connect as connectToNats, headers, nkeyAuthenticator } from "nats";
 import { etcdserverpb } from "@quorate/wire";
 import { run } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
@@ -60,6 +63,26 @@ describe("a member with little memory", () => {
     await client.put({ key: bytes("k") });
     expect(cluster.logOf("m1")).not.toContain("ending");
   });
+
+  it("ends a watch whose inbox the broker denies", async () => {
+    const { natsUrl } = cluster.planOf("m1");
+    const secret = /SU[A-Z0-9]+/.exec(
+      readFileSync(join(cluster.planOf("m1").dataDir, "broker/admin.nkey"), "utf8"),
+    )![0];
+    const nats = await connectToNats({ servers: natsUrl, authenticator: nkeyAuthenticator(bytes(secret)) });
+    const json = headers();
+    json.set("Content-Type", "text/json");
+    nats.publish(`quorate.${cluster.name}.watch.create`, '{"key":"a"}', {
+      reply: "INBOX.app.1",
+      headers: json,
+    });
+    await nats.drain();
+    for (const count of [1, 0])
+      await eventually(`${count} watchers`, { withinMs: 30_000 }, async () => {
+        const metrics = await (await fetch(`http://${address()}/metrics`)).text();
+        return new RegExp(`^quorate_nats_watchers\\S* ${count}$`, "m").test(metrics);
+      });
+  }, 90_000);
 
   it("refuses a transaction of a million compares before it has built them", async () => {
     const refusal = "etcdserver: too many operations in txn request";

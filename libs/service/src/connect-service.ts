@@ -26,7 +26,7 @@ export interface ServiceBrokerOptions extends BrokerSettings {
 
 export interface ServiceConnection extends Pick<
   PatientOptions,
-  "reconnectWaitMs" | "beforeMove" | "moveWithinMs"
+  "reconnectWaitMs" | "beforeMove" | "moveWithinMs" | "endsDeniedRequests"
 > {
   /** Name in the broker's monitoring: `kv-gateway`. */
   readonly service: string;

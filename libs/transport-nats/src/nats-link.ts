@@ -30,6 +30,7 @@ export interface NatsLinkOptions {
   readonly drainTimeoutMs: number;
   readonly neededPayloadBytes: number;
   readonly onNotice: (notice: TransportNotice) => void;
+  readonly endsDeniedRequests: boolean;
   readonly lameDuck: LameDuckOptions;
   readonly pings: BrokerPingsOptions;
 }
@@ -49,6 +50,7 @@ export class NatsLink implements BrokerLink {
   readonly #clock: Clock;
   #status: TransportStatus;
   #statusChanged: (status: TransportStatus) => void = () => {};
+  #answerersLost: (subjects: ReadonlySet<string>) => void = () => {};
   #closing: Promise<void> | undefined;
   #moving = false;
 
@@ -70,6 +72,8 @@ export class NatsLink implements BrokerLink {
     const onNotice = (notice: TransportNotice): void => {
       options.onNotice(notice);
       if (notice.kind === "lame-duck") this.#moveAway();
+      if (notice.kind === "permission-denied" && options.endsDeniedRequests)
+        this.#answerersLost(new Set([notice.subject]));
     };
     internals.onStatus((status) => {
       reportStatus(status, { ...options, onNotice }, { connection, internals, changed: this.#change });
@@ -103,7 +107,11 @@ export class NatsLink implements BrokerLink {
     return this.#internals.isEncrypted;
   }
 
-  attach(statusChanged: (status: TransportStatus) => void): void {
+  attach(
+    statusChanged: (status: TransportStatus) => void,
+    answerersLost: (subjects: ReadonlySet<string>) => void,
+  ): void {
+    this.#answerersLost = answerersLost;
     this.#statusChanged = statusChanged;
   }
 

@@ -50,6 +50,7 @@ export const NatsTransport = {
           drainTimeoutMs: options.drainTimeoutMs ?? 1000,
           neededPayloadBytes: neededPayloadBytes(options),
           onNotice: options.onNotice ?? (() => {}),
+          endsDeniedRequests: options.endsDeniedRequests ?? false,
           pings: { intervalMs: options.pingIntervalMs ?? 500, outMax: options.pingOutMax ?? 2 },
           lameDuck: {
             beforeMove: options.beforeMove ?? (() => Promise.resolve()),

@@ -44,6 +44,8 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly onBroker?: (info: ServerInfo) => void;
   /** Called synchronously by the connection. Must not throw. */
   readonly onNotice?: (notice: TransportNotice) => void;
+  /** A request to a subject that the broker denies ends at once, as "disconnected". Default: it times out. */
+  readonly endsDeniedRequests?: boolean;
 }
 
 /** The maximum size of a message's headers, which count towards the broker's limit. */

@@ -320,11 +320,15 @@ export class Fanout {
     return transport.publish(subject, payload, { whole: true, headers }) || transport.status !== "connected";
   }
 
-  /** The broker tells if nobody subscribes to the inbox. Subscribers need not answer. */
+  /** The broker tells if nobody subscribes to the inbox, or if it denies the inbox. Subscribers need not answer. */
   #sendHeartbeat({ inbox, payload, stream, encoding }: JsonHeartbeat): void {
     const options = { timeoutMs: HEARD_MS, headers: { "Content-Type": encoding } };
-    this.dependencies.transport.request(inbox, payload, options, ({ kind }) => {
-      this.#mailbox.tell({ kind: "json-heartbeat", stream, isHeard: kind !== "no-responders" });
+    const { transport } = this.dependencies;
+    transport.request(inbox, payload, options, (result) => {
+      const isDelivered =
+        result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout");
+      const isHeard = isDelivered || transport.status !== "connected";
+      this.#mailbox.tell({ kind: "json-heartbeat", stream, isHeard });
     });
   }
 

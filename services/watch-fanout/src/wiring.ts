@@ -77,7 +77,8 @@ export async function startFanout(
     }),
   );
   const connection = { ...CONNECTION, scope: binding ?? { history } };
-  const transport = (later.transport = stack.use(await connectService(options, connection, environment)));
+  const forClients = { ...connection, endsDeniedRequests: true };
+  const transport = (later.transport = stack.use(await connectService(options, forClients, environment)));
   const feedTransport = stack.use(
     await connectService(options, { ...connection, purpose: "feed" }, environment),
   );
