@@ -15,6 +15,13 @@ describe("the ports of a cluster that starts", () => {
     expect(await second.take(HOST, wanted)).toBe(true);
   });
 
+  it("are held, and out of the reach of outgoing connections, also if none is preferred", async () => {
+    using first = new PortReservations();
+    using second = new PortReservations();
+    const port = await first.choose(HOST, []);
+    expect([port > 60_999, await second.take(HOST, port)]).toEqual([true, false]);
+  });
+
   it("are never reserved for two clusters", async () => {
     // So many that two draws would have common ports if nobody held them.
     const many = 400;

@@ -5,6 +5,8 @@ import { createServer, connect, type AddressInfo } from "node:net";
 const LOOPBACK = "127.0.0.1";
 /** Below the ports that systems use for outgoing connections, which could take a chosen port before its use. */
 const RESERVED = { lowest: 10_000, highest: 32_000, missesMax: 1000 };
+/** Above the ports that Linux uses for outgoing connections, and away from those that people give their servers. */
+const SPARE = { lowest: 61_000, highest: 65_536, tries: 20 };
 
 /** Listens for a moment. @returns The port, which the system chooses in place of 0. */
 function tryPort(host: string, port: number): Promise<number> {
@@ -45,9 +47,10 @@ function holdPort(host: string, port: number): Promise<(() => void) | undefined>
 export class PortReservations implements Disposable {
   readonly #releases: (() => void)[] = [];
 
-  /** Returns the first of `preferred` that is free, else a port that the system chooses. */
+  /** Returns the first of `preferred` that is free, else a spare port. One that the system chooses could be gone before its server listens. */
   async choose(host: string, preferred: readonly number[]): Promise<number> {
-    for (const port of preferred) if (await this.take(host, port)) return port;
+    const spare = Array.from({ length: SPARE.tries }, () => randomInt(SPARE.lowest, SPARE.highest));
+    for (const port of [...preferred, ...spare]) if (await this.take(host, port)) return port;
     return await freePort(host);
   }
 

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
 import { openFilesMax, SILENT_LOGGER } from "@quorate/service";
 import { brokerConfig, developmentUsersText, keepOrWriteCredentials, NatsEntrance } from "@quorate/broker";
-import { freePort } from "@quorate/programs";
+import { PortReservations } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { localNatsUrl } from "@quorate/member";
 import { brokerConfigPath, serviceCredentialsPath } from "../connection/cluster-file";
@@ -35,7 +35,8 @@ export async function prepareDevBroker(options: DevBrokerOptions): Promise<DevBr
     writeConfig(dataDir, url);
     return { url, [Symbol.dispose]: () => undefined };
   }
-  const brokerUrl = localNatsUrl(await freePort());
+  using ports = new PortReservations();
+  const brokerUrl = localNatsUrl(await ports.choose("127.0.0.1", []));
   const credentials = serviceCredentialsPath(dataDir);
   const serviceKey = keepOrWriteCredentials(credentials);
   // An application may bring the login that it has in production.
