@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { ensureDependencies } from "./ensure-deps.mjs";
 import { projects, root } from "./projects.mjs";
 import { runStep } from "./run-step.mjs";
 
@@ -12,10 +13,13 @@ const stampPath = join(root, "node_modules/.cache/quorate/programs");
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const [library] = process.argv.slice(2);
+  // npm says where a package comes from only when it packs it. A checkout has no use for types.
+  const isPacked = library !== undefined || process.env.npm_package_resolved !== undefined;
+  // `npm start` leaves out the tools that write types.
+  if (isPacked) await ensureDependencies({ tools: true });
   await ensureProgramsBuilt();
   if (library === "testcontainers") compile("libs/testcontainers");
-  // npm says where a package comes from only when it packs it. A checkout has no use for these types.
-  else if (library === "client" || process.env.npm_package_resolved !== undefined) await ensureClientTypes();
+  else if (isPacked) await ensureClientTypes();
 }
 
 export async function ensureProgramsBuilt() {
@@ -32,11 +36,7 @@ export async function ensureClientTypes() {
   const { folder, testsUse } = projects().find(({ name }) => name === "client");
   const sources = [folder, ...testsUse.map((name) => `libs/${name}`)].map((path) => `${path}/src`);
   if (isNewest(newestChange(join(root, folder, "dist/package/index.d.ts")), sources)) return;
-  if (existsSync(join(root, "node_modules/dts-bundle-generator"))) await import("./client-types.mjs");
-  else
-    console.error(
-      "The package has no types of the client library, since their tools are missing: run `npm ci` first.",
-    );
+  await import("./client-types.mjs");
 }
 
 function compile(project) {
