@@ -15,18 +15,25 @@ const OVERTAKEN_MS = 5000;
 const DELAYED_EVERY = 7;
 const DELAY_MS = 500;
 const FAILING_EVERY = 11;
+/** One in so many jobs is cancelled just after it was added. */
+const CANCELLED_EVERY = 5;
+/** A worker is stopped and started again when it has begun so many jobs. */
+const DEPLOYED_EVERY = 8;
 
 class HandlerFailure extends Error {}
 
-/** Adds jobs and works on them until it is stopped. Each job must then have been finished exactly once. */
+/** Adds and cancels jobs, and works on them until it is stopped. Each job must then have been finished exactly once, or cancelled. */
 export class QueueLoad {
   readonly violations: string[] = [];
   /** The jobs that the workers of this load have finished. */
   finished = 0;
   /** How often a worker tried to finish a job that another had finished. */
   overtaken = 0;
-  /** What became of the `add` of each job, by its number. */
-  readonly #adds: ("added" | "definite" | "unknown")[] = [];
+  /** What became of the `add` of each job, and of its cancellation, by its number. */
+  readonly #adds: ("added" | "cancelled" | "definite" | "unknown")[] = [];
+  /** The numbers of the jobs whose handler has thrown, and of those that have lost their lease on purpose. */
+  readonly #failed = new Set<number>();
+  readonly #revoked = new Set<number>();
   /** The time before which a delayed job must not be taken, by its number. */
   readonly #notBefore = new Map<number, number>();
   readonly #stopAdding = new AbortController();
@@ -34,10 +41,15 @@ export class QueueLoad {
   readonly #adding: Promise<void>;
   readonly #working: Promise<unknown>;
 
-  /** The load closes the clients. */
+  /**
+   * The load closes the clients.
+   *
+   * @param countsAttempts Checks that only the failures of handlers use attempts. No worker may crash then, and none is overtaken.
+   */
   constructor(
     private readonly producer: QuorateClient,
     private readonly workers: readonly QuorateClient[],
+    private readonly countsAttempts = false,
   ) {
     this.#adding = this.#add();
     this.#working = Promise.all(workers.map((worker) => this.#work(worker)));
@@ -45,6 +57,10 @@ export class QueueLoad {
 
   get added(): number {
     return this.#adds.filter((outcome) => outcome === "added").length;
+  }
+
+  get cancelled(): number {
+    return this.#adds.filter((outcome) => outcome === "cancelled").length;
   }
 
   /** Waits until the queue is empty, and checks the results. */
@@ -81,8 +97,13 @@ export class QueueLoad {
       const delayMs = number % DELAYED_EVERY === 0 ? DELAY_MS : 0;
       if (delayMs > 0) this.#notBefore.set(number, Date.now() + delayMs);
       try {
-        await queue.add(`${number}`, { delayMs });
-        this.#adds.push("added");
+        const id = await queue.add(`${number}`, { delayMs });
+        const cancel = (): Promise<"added" | "cancelled" | "unknown"> =>
+          queue.cancel(id).then(
+            (isCancelled) => (isCancelled ? "cancelled" : "added"),
+            () => "unknown",
+          );
+        this.#adds.push(number % CANCELLED_EVERY === 0 ? await cancel() : "added");
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         this.#adds.push(error.outcome);
@@ -93,13 +114,23 @@ export class QueueLoad {
 
   async #work(client: QuorateClient): Promise<void> {
     const { name, ttlSeconds, attemptsMax, done } = QUEUE;
+    let deployment = new AbortController();
+    let begun = 0;
     const handler = async (job: Job): Promise<void> => {
       const number = Number(job.text);
+      if ((begun += 1) % DEPLOYED_EVERY === 0) deployment.abort();
+      const failures = Number(this.#failed.has(number));
+      if (this.countsAttempts && job.attempt !== failures + 1)
+        this.violations.push(`job ${number} is in attempt ${job.attempt} after ${failures} failures`);
       if (Date.now() < (this.#notBefore.get(number) ?? 0))
         this.violations.push(`job ${number} was taken early`);
-      if (job.attempt === 1 && number % FAILING_EVERY === 1) throw new HandlerFailure();
+      if (failures === 0 && number % FAILING_EVERY === 1) {
+        this.#failed.add(number);
+        throw new HandlerFailure();
+      }
       await job.finish(async (tx) => {
-        if (job.attempt === 1 && number % OVERTAKEN_EVERY === 0) await this.#letOvertake(job);
+        if (!this.countsAttempts && number % OVERTAKEN_EVERY === 2 && !this.#revoked.has(number))
+          await this.#letOvertake(job);
         tx.put(done + job.text, "");
       });
       this.finished += 1;
@@ -112,14 +143,20 @@ export class QueueLoad {
       ))
         this.violations.push(String(error));
     };
-    await client
-      .queue(name, { ttlSeconds, attemptsMax })
-      .work(handler, { onError, retryDelayMs: 10, signal: this.#stopWorking.signal })
-      .catch((error: unknown) => this.violations.push(`a worker has ended: ${String(error)}`));
+    const queue = client.queue(name, { ttlSeconds, attemptsMax });
+    try {
+      for (; !this.#stopWorking.signal.aborted; deployment = new AbortController()) {
+        const signal = AbortSignal.any([this.#stopWorking.signal, deployment.signal]);
+        await queue.work(handler, { onError, retryDelayMs: 10, concurrency: 2, signal });
+      }
+    } catch (error) {
+      this.violations.push(`a worker has ended: ${String(error)}`);
+    }
   }
 
   /** Does what happens to a frozen worker: its lease ends, and another worker finishes its job. */
   async #letOvertake(job: Job): Promise<void> {
+    this.#revoked.add(Number(job.text));
     const claim = await this.producer.get(`${QUEUE.name}/taken/${job.id}`);
     if (claim?.modRevision !== job.fencingToken) return;
     await this.producer.revokeLease(claim.lease);

@@ -265,7 +265,7 @@ describe("the options of a call", () => {
 
   it("are ignored by calls that have none, with a warning", async () => {
     type Untyped = Record<string, (key: string, options: object) => unknown>;
-    const options = { revision: 5 };
+    const options = { limit: 5 };
     for (const method of ["get", "delete"])
       await bench.settled(client.transact((tx) => (tx as unknown as Untyped)[method]!("none", options)));
     const session = await bench.settled(client.session());

@@ -72,10 +72,12 @@ export {
   type SharedConnectOptions,
 } from "./quorate-client";
 export { DeadJob } from "./queue/dead-job";
+export { FoundJob, type JobState } from "./queue/found-job";
 export { Job, StoredJob } from "./queue/job";
 export {
   Queue,
   UnknownAddError,
+  type AddResult,
   type JobOptions,
   type Payload,
   type QueueCounts,

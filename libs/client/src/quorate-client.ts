@@ -47,8 +47,10 @@ import { ClusterMembership } from "./admin/cluster-membership";
 import { KeySpace } from "./kv/key-space";
 import { checkOptions } from "./calls/options";
 import type { CallOptions } from "./calls/pending-call";
+import { LooseEnds } from "./queue/loose-ends";
 import { Queue, type QueueOptions } from "./queue/queue";
 import { wallClockOf } from "./queue/wall-clock";
+import { WorkerLease } from "./queue/worker-lease";
 import { Election } from "./recipes/election";
 import { Mutex } from "./recipes/mutex";
 import type { RecipeOptions } from "./recipes/recipe-dependencies";
@@ -158,6 +160,8 @@ interface Namespace {
   readonly keys: KeySpace;
   /** If set, the new client stands in for this client, and is closed with it. Its writes may use the margin beyond the space quota. */
   readonly marginOf?: QuorateClient;
+  /** The new client still works while the client of `marginOf` is being closed. */
+  readonly outlastsClose?: boolean;
 }
 
 /** The parts that a client shares with all its namespaces. */
@@ -221,6 +225,7 @@ export class QuorateClient implements AsyncDisposable {
   /** The client that has the connection: this one, unless this is a namespace of it. */
   readonly #root: QuorateClient;
   readonly #marginOf: QuorateClient | undefined;
+  readonly #outlastsClose: boolean;
   readonly #keys: KeySpace;
   readonly #shared: SharedParts;
   #closed = false;
@@ -238,6 +243,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#root = namespace?.root ?? this;
     this.#keys = namespace?.keys ?? KeySpace.whole;
     this.#marginOf = namespace?.marginOf;
+    this.#outlastsClose = namespace?.outlastsClose === true;
     this.#open = this.#marginOf === undefined ? new Set() : this.#marginOf.#open;
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
     this.#subjects = new Subjects(parseClusterName(options.cluster));
@@ -408,11 +414,17 @@ export class QuorateClient implements AsyncDisposable {
    */
   async delete(
     key: Bytes,
-    options: DeleteOptions & { readonly revision?: number | undefined } & CallOptions = {},
+    options: DeleteOptions & {
+      readonly revision?: number | undefined;
+      readonly modRevision?: number | undefined;
+    } & CallOptions = {},
   ): Promise<DeleteResult> {
     const known = checkOptions("delete", options);
-    if (!("revision" in known)) return this.deleteRange(exactly(key), known);
-    const { revision, previous = false, ...callOptions } = known;
+    const { modRevision, ...others } = known;
+    if (!("revision" in known || "modRevision" in known)) return this.deleteRange(exactly(key), others);
+    const { revision = modRevision, previous = false, ...callOptions } = others;
+    if (revision !== (modRevision ?? revision))
+      throw invalidArgument("Give either revision or modRevision, which mean the same");
     if (revision === undefined)
       throw invalidArgument(
         "The option revision is undefined: give a whole number, or leave it out to delete any version",
@@ -602,6 +614,7 @@ export class QuorateClient implements AsyncDisposable {
     return new Queue(name, options, {
       ...this.#transactDependencies(),
       workerClient: this.#withMargin(),
+      closingClient: this.#withMargin(true),
       wallClock: wallClockOf(this.#dependencies.clock),
       expiring: this.#shared.expiring,
       sampledTrace: () => this.#shared.sender.sampledTrace(),
@@ -774,10 +787,12 @@ export class QuorateClient implements AsyncDisposable {
     return { read, range };
   }
 
-  /** Ends watches and informers, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
+  /** Ends watches and informers, releases the jobs that it holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    // At once, so that no handler fails because of the closed client while its job is still held.
+    for (const open of [...this.#open]) if (open instanceof WorkerLease) open.end(clientClosed());
     for (const open of [...this.#open]) await open[Symbol.asyncDispose]();
     // A write that was made before may wait for one of the watches, which have ended now.
     if (this.#root === this) await this.#shared.starting.beforeWrite()?.catch(() => undefined);
@@ -801,6 +816,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   get #isClosed(): boolean {
+    if (this.#outlastsClose) return false;
     return (this.#marginOf ?? this).#closed || this.#root.#closed;
   }
 
@@ -902,8 +918,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /** Returns this client for the writes that are needed to work off a queue. They go on while the store is full. */
-  #withMargin(): QuorateClient {
-    const namespace = { root: this.#root, keys: this.#keys, marginOf: this };
+  #withMargin(outlastsClose = false): QuorateClient {
+    const namespace = { root: this.#root, keys: this.#keys, marginOf: this, outlastsClose };
     return new QuorateClient(this.#options, this.#dependencies, undefined, namespace);
   }
 
@@ -956,7 +972,8 @@ export class QuorateClient implements AsyncDisposable {
         clock: this.#clock,
         scheduler: this.#scheduler,
         login,
-        isClosed: () => this.#closed,
+        // Queues release their jobs while the client is being closed.
+        isClosed: () => this.#closed && ![...this.#open].some((open) => open instanceof LooseEnds),
         beforeWrite: () => this.#shared.starting.beforeWrite(),
       },
     );

@@ -38,6 +38,7 @@ const CHECKS = {
   ignoreValue: BOOLEAN,
   ignoreLease: BOOLEAN,
   revision: NUMBER,
+  modRevision: NUMBER,
   serializable: BOOLEAN,
   limit: NUMBER,
   pageKeys: AMOUNT,
@@ -61,6 +62,7 @@ const CHECKS = {
   concurrency: AMOUNT,
   retryDelayMs: ["a number of milliseconds", (value) => isNumber(value) && (value as number) >= 0],
   delayMs: ["a number of milliseconds", (value) => Number.isFinite(value) && (value as number) >= 0],
+  details: BOOLEAN,
   onDead: FUNCTION,
   onError: FUNCTION,
   since: NUMBER,
@@ -97,7 +99,7 @@ const OPTIONS = {
   put: [...PUT, "ttlSeconds", ...CALL],
   create: ["lease", "ttlSeconds", ...CALL],
   update: ["lease", "ttlSeconds", ...CALL],
-  delete: ["previous", "revision", ...CALL],
+  delete: ["previous", "revision", "modRevision", ...CALL],
   deleteRange: ["previous", ...CALL],
   compact: ["physical", ...CALL],
   watch: ["fromRevision", "previous", "without", "signal", "onInterrupted"],
@@ -115,8 +117,10 @@ const OPTIONS = {
   history: ["limit", "times", "timeoutMs", "signal"],
   deletedKeys: ["limit", "times", "timeoutMs", "signal"],
   queue: ["ttlSeconds", "attemptsMax", "onDead"],
-  "queue.add": ["id", "delayMs", "signal", "timeoutMs"],
-  "queue.in.add": ["delayMs"],
+  "queue.add": ["id", "delayMs", "details", "signal", "timeoutMs"],
+  "queue.in.add": ["id", "delayMs", "details"],
+  "queue.reschedule": ["delayMs", "signal", "timeoutMs"],
+  "job.release": ["delayMs"],
   "queue.retry": ["signal", "timeoutMs"],
   "queue.take": ["signal", "timeoutMs"],
   "queue.work": ["concurrency", "timeoutMs", "retryDelayMs", "onError", "signal"],
@@ -142,6 +146,14 @@ const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
 
 const PREFIX_ADVICE = "Give prefix(p) in place of a key, to range, list, watch or deleteRange.";
 
+/** The calls that write a key. */
+const WRITE = /^(?:\w+\.)?(?:put|create|update|delete|deleteRange)$/;
+/** Names that this library and other clients have for a condition on a number, and for any other condition. */
+const NUMBER_CONDITION = /^(?:(?:min|max)?(?:mod|create)?rev(?:ision)?|version|cas)$/i;
+const CONDITION =
+  /^(?:if|onlyif|unless|nx|xx|compare|conditions?|guard|prev(?:ious)?(?:value|exists?|index|seq|revision))$/i;
+const CONDITION_PREFIX = /^(?:if|expect(?:ed)?)[A-Z_]/;
+
 /** Names that other clients have for an option, and ours. */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
   prevKv: "previous",
@@ -165,7 +177,7 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
  *
  * @param next The call that gets the result, if it has further options. Those stay, because programs may rely on their effect.
  * @returns The options without the unknown ones. Pass these on to another call, which would otherwise warn again.
- * @throws {QuorateError} INVALID_ARGUMENT: an option has a value of the wrong kind.
+ * @throws {QuorateError} INVALID_ARGUMENT: an option has a value of the wrong kind, or is a condition that a write can't check.
  */
 export function checkOptions<Options extends object>(call: CallName, options: Options, next = call): Options {
   if (typeof options === "number" && TAKE_AN_INDEX.has(call)) return options;
@@ -174,9 +186,10 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
   let hasUnknown = false;
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined) continue;
-    if (call === "queue.add" && name === "id") checkJobId(value);
+    if ((call === "queue.add" || call === "queue.in.add") && name === "id") checkJobId(value);
     else if (names.includes(name)) checkValue(name as OptionName, value);
     else {
+      refuseCondition(call, name, value);
       warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
       hasUnknown = true;
     }
@@ -214,11 +227,24 @@ export function checkNames(
 /** Warns of options for a call that has none. Its other arguments may be anything, such as the index that `map` adds. */
 export function checkNoOptions(call: string, extra: unknown): void {
   if (typeof extra !== "object" || extra === null) return;
+  for (const [name, value] of Object.entries(extra)) refuseCondition(call, name, value);
   const name = Object.entries(extra).find(([, value]) => value !== undefined)?.[0];
   if (name !== undefined)
     warnOnce(
       "QUORATE_UNKNOWN_OPTION",
       `There is no option "${name}" of ${call}, which has none. It is ignored`,
+    );
+}
+
+/** Without its condition, a write would destroy what the caller has meant to protect. */
+function refuseCondition(call: string, name: string, value: unknown): void {
+  if (value === undefined || !WRITE.test(call)) return;
+  const plain = name.replaceAll("_", "");
+  const isWhole =
+    typeof value === "bigint" || /^\d+$/.test(typeof value === "object" ? "" : String(value as string));
+  if ((isWhole && NUMBER_CONDITION.test(plain)) || CONDITION.test(plain) || CONDITION_PREFIX.test(name))
+    throw invalidArgument(
+      `${call} can't check the condition "${name}". Use create, update, delete(key, { revision }), or the conditions of txn()`,
     );
 }
 

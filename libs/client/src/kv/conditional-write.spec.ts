@@ -31,6 +31,26 @@ describe("a conditional write", () => {
     expect((await bench.settled(client.get("k")))?.version).toBe(1);
   });
 
+  it("never ignores a condition: it holds, or the call is refused", async () => {
+    const { revision } = await bench.settled(client.put("c", "1"));
+    await expect(bench.settled(client.delete("c", { modRevision: revision - 1 }))).rejects.toBeInstanceOf(
+      KeyConflictError,
+    );
+    const writes = [
+      (options: never) => client.put("c", "2", options),
+      (options: never) => client.delete("c", options),
+      (options: never) => client.deleteRange("c", options),
+      (options: never) => client.transact((tx) => tx.put("c", "2", options)),
+      (options: never) => client.transact((tx) => (tx.delete as (...given: unknown[]) => void)("c", options)),
+    ];
+    for (const condition of [{ version: 7 }, { mod_revision: "7" }, { prevValue: "0" }, { ifMatch: "x" }])
+      for (const write of writes)
+        await expect(bench.settled<unknown>(write(condition as never))).rejects.toThrow(
+          "can't check the condition",
+        );
+    expect((await bench.settled(client.delete("c", { modRevision: revision }))).deleted).toBe(1);
+  });
+
   it("lets only one of many win", async () => {
     const { revision } = await bench.settled(client.put("race", "0"));
     const racers = Array.from({ length: 5 }, (_, at) => client.update("race", `${at + 1}`, revision));

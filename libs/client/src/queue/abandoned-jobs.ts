@@ -1,75 +1,65 @@
-import { compare, operation, type Operation } from "../kv/transaction";
+// Finds the jobs of dead workers. The end of a lease deletes their keys in `taken`, and leaves nothing that leads to them.
+//
+// But members count the keys of a range without reading them all. So a range has abandoned jobs if it has more keys in `jobs` than in
+// `ready` and `taken`, and halving such ranges finds them. An index of the jobs in progress would cost two more writes for each job, and
+// workers of earlier releases wouldn't keep it.
+import { concatBytes, EMPTY_BYTES, utf8 } from "@quorate/base";
+import { operation, type TransactionPlan } from "../kv/transaction";
 import { commit } from "../recipes/repeating-store";
-import { between } from "../values/key-range";
-import type { KeyValue } from "../values/key-value";
+import { between, type KeyRange } from "../values/key-range";
 import type { OperationResult, TransactionResult } from "../values/results";
+import { endTake } from "./end-take";
 import type { QueueContext } from "./queue-context";
-import { CRASH_SUSPECT, attemptsOf, countOf, isExhausted, keysRead } from "./queue-keys";
+import { countOf, keysRead } from "./queue-keys";
 
+/** A range of so many jobs is read instead of halved. */
 const PAGE_JOBS = 256;
+const PARTS = ["jobs", "ready", "taken"] as const;
 
 /** Returns how many jobs are neither ready nor taken, given the counts of `jobs`, `ready` and `taken`. */
 export function abandonedCount([jobs, ready, taken]: readonly OperationResult[]): number {
   return countOf(jobs) - countOf(ready) - countOf(taken);
 }
 
-/**
- * Makes the jobs of dead workers ready again. It reads from the oldest job until none is abandoned. Jobs are taken in order, so
- * it passes those in progress, and not those that wait.
- */
+/** Makes the jobs of dead workers ready again, or gives them up if that was their last attempt. */
 export async function returnAbandoned(context: QueueContext, signal: AbortSignal): Promise<void> {
   const { client, keys } = context;
-  for (let from = ""; ;) {
-    const rest = between(keys.of("jobs", from), keys.all("jobs").end!);
-    const page = operation.range(rest, { limit: PAGE_JOBS, keysOnly: true });
-    const counts = [keys.count("jobs"), keys.count("ready"), keys.count("taken")];
-    const { results } = await client
-      .txn()
-      .then(...counts, page)
-      .commit({ signal });
-    const jobs = new Map(keysRead(results[3]).map((job) => [keys.idOf("jobs", job)!, job]));
-    if (abandonedCount(results) <= 0 || jobs.size === 0) return;
-    const to = `${[...jobs.keys()].at(-1)}\0`;
-    const states = (["ready", "taken"] as const).map((part) =>
-      operation.range(between(keys.of(part, from), keys.of(part, to))),
+  const run = (plan: TransactionPlan): Promise<TransactionResult> => commit(client, plan, { signal });
+  const idAt = utf8(keys.of("jobs")).length;
+
+  /** @param to The end of the ids. Default: none. */
+  async function search(from: Uint8Array, to?: Uint8Array): Promise<void> {
+    const ranges = PARTS.map((part): KeyRange => {
+      const keyOf = (id: Uint8Array): Uint8Array => concatBytes([utf8(keys.of(part)), id]);
+      return between(keyOf(from), to === undefined ? keys.all(part).end! : keyOf(to));
+    });
+    const ends = (["ascending", "descending"] as const).map((order) =>
+      operation.range(ranges[0]!, { keysOnly: true, limit: 1, sortBy: "key", order }),
     );
-    const found = await client
-      .txn()
-      .then(...states)
-      .commit({ signal });
-    for (const state of found.results.flatMap(keysRead))
-      jobs.delete(keys.idOf("ready", state) ?? keys.idOf("taken", state)!);
-    await Promise.all([...jobs].map(([id, job]) => returnOne(id, job, context, signal)));
-    from = to;
+    const counts = ranges.map((range) => operation.range(range, { countOnly: true }));
+    const { results } = await run({ conditions: [], then: [...counts, ...ends], otherwise: [] });
+    if (abandonedCount(results) <= 0) return;
+    if (countOf(results[0]) <= PAGE_JOBS) return returnAmong(ranges);
+    const [first, last] = results.flatMap(keysRead).map(({ key }) => key.subarray(idAt));
+    const middle = middleOf(first!, last!);
+    await search(from, middle);
+    await search(middle, to);
   }
+
+  async function returnAmong(ranges: readonly KeyRange[]): Promise<void> {
+    const then = ranges.map((range) => operation.range(range, { keysOnly: true }));
+    const [jobs, ...states] = (await run({ conditions: [], then, otherwise: [] })).results.map(keysRead);
+    const placed = new Set(states.flat().map((key) => keys.idOf("ready", key) ?? keys.idOf("taken", key)));
+    const takes = jobs!.map((job) => ({ id: keys.idOf("jobs", job)!, revision: job.modRevision }));
+    const abandoned = takes.filter(({ id }) => !placed.has(id));
+    await Promise.all(abandoned.map((take) => endTake({ kind: "crashed" }, take, { commit: run }, context)));
+  }
+
+  await search(EMPTY_BYTES);
 }
 
-async function returnOne(
-  id: string,
-  job: KeyValue,
-  context: QueueContext,
-  signal: AbortSignal,
-): Promise<void> {
-  const { client, keys, attemptsMax, died, wallClock } = context;
-  const isDead = attemptsOf(job) >= attemptsMax;
-  const whole = isDead ? (await client.range({ start: job.key }, { signal })).keyValues[0] : undefined;
-  const conditions = [
-    compare.modRevision(job.key, "=", job.modRevision),
-    compare.missing(keys.of("ready", id)),
-    compare.missing(keys.of("taken", id)),
-  ];
-  const write = (then: readonly Operation[]): Promise<TransactionResult> =>
-    commit(client, { conditions, then, otherwise: [] }, { signal });
-  const cause = {
-    reason: "its worker ended or froze",
-    time: new Date(wallClock()).toISOString(),
-    attempts: attemptsOf(job),
-  };
-  const { succeeded } = await write(
-    whole === undefined ? keys.toReady(id, CRASH_SUSPECT) : keys.toDead(id, whole.value, cause),
-  ).catch((error: unknown) => {
-    if (!isExhausted(error)) throw error;
-    return write(whole === undefined ? keys.toReady(id) : keys.toDead(id, whole.value));
-  });
-  if (succeeded && isDead) died(id, attemptsOf(job));
+/** Returns an id that is above `first`, and not above `last`. */
+function middleOf(first: Uint8Array, last: Uint8Array): Uint8Array {
+  const at = last.findIndex((byte, place) => byte !== first[place]);
+  return Uint8Array.of(...last.subarray(0, at), Math.ceil(((first[at] ?? -1) + last[at]!) / 2));
 }

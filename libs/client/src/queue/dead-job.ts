@@ -1,6 +1,6 @@
 import type { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
-import type { Cause } from "./queue-keys";
+import { causeOf } from "./queue-keys";
 
 /** A job that was given up. The fields below are missing if a worker of an earlier release, or one at its quota, has given it up. */
 export class DeadJob extends StoredJob {
@@ -13,9 +13,9 @@ export class DeadJob extends StoredJob {
   /** @internal */
   constructor(id: string, stored: KeyValue, cause: KeyValue | undefined) {
     super(id, stored);
-    // An earlier release leaves the cause behind when it lets a job wait again.
-    if (cause?.modRevision !== stored.modRevision) return;
-    const { reason, time, attempts } = cause.json() as Cause;
+    const found = causeOf(stored, cause);
+    if (found === undefined) return;
+    const { reason, time, attempts } = found;
     Object.assign(this, { reason, time: new Date(time), attempts });
   }
 }

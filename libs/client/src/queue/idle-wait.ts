@@ -19,7 +19,10 @@ const DELAYED_MS_MAX = 60_000;
 export class IdleWait {
   #spreadMs = 0;
 
-  constructor(private readonly context: QueueContext) {}
+  constructor(
+    private readonly context: QueueContext,
+    private readonly onInterrupted: () => void,
+  ) {}
 
   won(): void {
     this.#spreadMs = this.#spreadMs <= SPREAD_MS_MIN ? 0 : this.#spreadMs / 2;
@@ -31,10 +34,10 @@ export class IdleWait {
 
   /**
    * @param revision A revision at which no job was ready.
-   * @param dueInMs The time until the next delayed job, if there is one.
+   * @param dueInMs The longest wait. May be `Infinity`.
    * @returns Whether it has seen a ready job. It also returns when the signal is aborted or the client is closed.
    */
-  async after(revision: number, dueInMs: number | undefined, signal: AbortSignal): Promise<boolean> {
+  async after(revision: number, dueInMs: number, signal: AbortSignal): Promise<boolean> {
     const { client, clock, keys, wallClock } = this.context;
     const due = new AbortController();
     using either = new FirstAbort([signal, due.signal]);
@@ -51,9 +54,13 @@ export class IdleWait {
       forDelayed?.cancel();
       forDelayed = clock.setTimer(Math.min(DELAYED_MS_MAX, Math.max(1, ms)), () => due.abort());
     };
-    if (dueInMs !== undefined) wakeIn(dueInMs);
+    wakeIn(dueInMs);
     try {
-      const options = { fromRevision: revision + 1, signal: either.signal };
+      const options = {
+        fromRevision: revision + 1,
+        signal: either.signal,
+        onInterrupted: this.onInterrupted,
+      };
       for await (const { type, keyValue } of client.watch([keys.all("delayed"), keys.states], options)) {
         if (keys.idOf("delayed", keyValue) !== undefined) {
           if (type === "put") wakeIn(keys.delayOf(keyValue).untilMs - wallClock());

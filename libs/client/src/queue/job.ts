@@ -1,18 +1,23 @@
 import { utf8 } from "@quorate/base";
 import { deferred } from "../calls/deferred";
+import { untilAborted } from "../calls/abort";
 import { checkOptions } from "../calls/options";
-import { repeat } from "../calls/repeat";
+import { isTemporary, repeat } from "../calls/repeat";
 import { SAMPLED } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
-import type { Condition, Operation } from "../kv/transaction";
+import type { Condition, TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
 import type { TransactOptions } from "../transact/transact";
-import type { Transaction } from "../transact/transaction-scope";
+import { hasRoomFor, type Transaction } from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
+import type { TransactionResult } from "../values/results";
+import { endTake } from "./end-take";
+import type { Ending } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { shownIdOf } from "./job-ids";
-import { attemptsOf, isExhausted, isExhaustedForNow } from "./queue-keys";
+import { reasonOf } from "./reason";
+import { attemptsOf, CRASH_SUSPECT, isBusy, isExhaustedForNow } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
 
@@ -47,6 +52,14 @@ export class StoredJob {
 
 showTexts(StoredJob.prototype);
 
+/** What a take has read. */
+interface TakenKeys {
+  readonly job: KeyValue;
+  readonly excused: KeyValue | undefined;
+  /** The value of the job's key in `ready`. */
+  readonly mark: string;
+}
+
 /**
  * A job that this worker has taken, until it is finished, given back or lost. Disposing of it gives it back.
  *
@@ -54,7 +67,7 @@ showTexts(StoredJob.prototype);
  * other systems `id` or `fencingToken`, so that they can refuse a repetition.
  */
 export class Job extends StoredJob implements AsyncDisposable {
-  /** How often the job was taken, this time included. */
+  /** 1, plus the earlier attempts that have failed. A stop, an outage and `release` use up no attempt. */
   readonly attempt: number;
   /** The revision at which the job was taken. Every later attempt has a higher one. */
   readonly fencingToken: number;
@@ -62,6 +75,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   declare readonly traceparent?: string | undefined;
   /** The id in the job's keys. */
   readonly #storedId: string;
+  readonly #isSuspect: boolean;
   readonly #lease: WorkerLease;
   readonly #use: Disposable;
   readonly #context: QueueContext;
@@ -70,20 +84,27 @@ export class Job extends StoredJob implements AsyncDisposable {
   #state: "held" | "finished" | "given back" | "lost" = "held";
   /** A handler may catch the failure of its `finish`. The job must not be finished without its result then. */
   #hasTriedToFinish = false;
-  /** See {@link waitForRoomUntil}. */
-  #waitEnds: AbortSignal | undefined;
+  /** The error of the last `finish`, if an outage has caused it. */
+  #outage: QuorateError | undefined;
+  /** True once the application has got the job. */
+  #isHandedOut = false;
+  /** Set if the job is held although its attempt has failed. */
+  #failure: Ending | undefined;
+  /** See {@link workUntil}. */
+  #stop: AbortSignal | undefined;
   #waitsForRoom = false;
-  /** The last call of `finish` or `giveBack`. They take turns, so that none mistakes the effect of another for a loss. */
+  /** The last call of `finish`, or of another end. They take turns, so that none mistakes the effect of another for a loss. */
   #last: Promise<unknown> = Promise.resolve();
 
   /** @internal */
-  constructor(stored: KeyValue, lease: WorkerLease, context: QueueContext, trace = "") {
+  constructor({ job: stored, excused, mark }: TakenKeys, lease: WorkerLease, context: QueueContext) {
     const storedId = context.keys.idOf("jobs", stored)!;
     super(shownIdOf(storedId), stored);
     this.#storedId = storedId;
-    this.attempt = attemptsOf(stored);
+    this.attempt = attemptsOf(stored, excused);
+    this.#isSuspect = mark === CRASH_SUSPECT;
     this.fencingToken = stored.modRevision;
-    if (SAMPLED.test(trace)) this.traceparent = trace;
+    if (SAMPLED.test(mark)) this.traceparent = mark;
     this.#lease = lease;
     this.#use = lease.use();
     this.#context = context;
@@ -128,15 +149,22 @@ export class Job extends StoredJob implements AsyncDisposable {
     const claim = keys.of("taken", this.#storedId);
     // Only a refused commit waits for room. An error of `run` goes to the caller, also if its reason is a full store.
     let isCommitting = true;
+    const notes = [keys.of("excused", this.#storedId), keys.nameOf(this.#storedId) ?? []].flat();
+    let hasRoom = true;
+    let isRunning = false;
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
-      isCommitting = false;
+      isCommitting = isRunning = false;
       // The transaction depends on this read, so it fails if the job is lost before it commits.
       if ((await tx.get(claim))?.modRevision !== this.fencingToken) throw this.#lose("its key was deleted");
+      isRunning = true;
       // A function that hangs must not keep the job from its next attempt.
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
+      isRunning = false;
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
+      hasRoom = hasRoomFor(tx, notes.length);
+      if (hasRoom) for (const key of notes) tx.delete(key);
       isCommitting = true;
       return result;
     };
@@ -144,30 +172,74 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#inTurn(async () => {
       this.#hasTriedToFinish = true;
       const commit = (): Promise<unknown> => client.transact(finish, options);
-      const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit);
+      const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit).catch(
+        (error: unknown) => {
+          // A timeout inside `run` is the job's own failure.
+          this.#outage = isTemporary(error) && !isRunning ? (error as QuorateError) : undefined;
+          throw error;
+        },
+      );
       this.#end("finished");
+      // These keys mean nothing without their job, so it does no harm if they stay.
+      if (!hasRoom) await this.#deleteUnlessNewer(notes).catch(() => undefined);
       return result;
     });
   }
 
   /**
-   * Lets the job wait again at its old place, or moves it to the dead jobs if this was its last attempt. Does nothing if it
-   * isn't held any more. While the cluster is unavailable, it tries until the lease ends, which gives the job back as well.
+   * Ends this attempt as a failure. The job waits again at its old place, or is dead if this was its last attempt. While `work` is being
+   * stopped, the call is free like `release`. Does nothing if the job isn't held any more.
    */
-  giveBack(): Promise<void> {
-    return this.fail("the job was given back", 0).then(() => undefined);
+  async giveBack(): Promise<void> {
+    await (this.#stop?.aborted === true ? this.excuse(0) : this.fail("the job was given back", 0));
+  }
+
+  /**
+   * Lets the job wait again at its old place, and uses up no attempt. Does nothing if the job isn't held any more.
+   *
+   * @param options.delayMs Milliseconds before which no worker takes the job. Default: 0.
+   * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota has no room for the delay. The job is still held.
+   */
+  async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
+    checkOptions("job.release", options);
+    if (!(await this.excuse(options.delayMs ?? 0)))
+      throw new QuorateError(
+        "RESOURCE_EXHAUSTED",
+        `there is no room for the delay of the job ${this.id}`,
+        "definite",
+      );
+  }
+
+  /** Makes the job dead now, whatever attempts it has left. Does nothing if the job isn't held any more. @param reason A text or an error. */
+  async giveUp(reason: unknown = "the job was given up"): Promise<void> {
+    await this.#leave({ kind: "given-up", reason: reasonOf(reason) });
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.giveBack();
   }
 
+  /** @internal True if the job may have crashed an earlier worker. */
+  get isSuspect(): boolean {
+    return this.#isSuspect;
+  }
+
+  /** @internal */
+  handOut(): void {
+    this.#isHandedOut = true;
+  }
+
   /**
    * @internal Lets the writes of this job wait while the store has no room. Otherwise a full store would use up the job's attempts.
-   * @param signal Ends the wait.
+   * @param stop Aborted when `work` is stopped. That ends the wait.
    */
-  waitForRoomUntil(signal: AbortSignal): void {
-    this.#waitEnds = signal;
+  workUntil(stop: AbortSignal): void {
+    this.#stop = stop;
+  }
+
+  /** @internal Whether this is the error of a `finish` that could not reach the cluster. */
+  isOutage(error: unknown): boolean {
+    return error !== undefined && error === this.#outage;
   }
 
   /** @internal True while a write waits for room in the store. It stays true if the signal has ended that wait. */
@@ -179,7 +251,9 @@ export class Job extends StoredJob implements AsyncDisposable {
   async finishIfOpen(): Promise<void> {
     await this.#last;
     if (this.#state === "held" && this.#hasTriedToFinish)
-      throw new QuorateError("ABORTED", `the job ${this.id} could not be finished`, "definite");
+      throw (
+        this.#outage ?? new QuorateError("ABORTED", `the job ${this.id} could not be finished`, "definite")
+      );
     if (this.#state === "held" || this.#state === "lost") await this.finish();
   }
 
@@ -188,18 +262,12 @@ export class Job extends StoredJob implements AsyncDisposable {
    * @returns False if the cluster has no room for the delay. The job is still held then.
    */
   fail(reason: string, delayMs: number): Promise<boolean> {
-    const { keys, died, attemptsMax, wallClock } = this.#context;
-    const id = this.#storedId;
-    if (this.attempt < attemptsMax)
-      return delayMs > 0 ? this.#release([keys.toDelayed(id, wallClock() + delayMs)], true) : this.release();
-    const cause = { reason, time: new Date(wallClock()).toISOString(), attempts: this.attempt };
-    const ways = [keys.toDead(id, this.value, cause), keys.toDead(id, this.value)];
-    return this.#release(ways, false, () => died(id, this.attempt));
+    return this.#leave({ kind: "failed", reason, delayMs });
   }
 
-  /** @internal Lets the job wait again, also after its last attempt. */
-  release(): Promise<boolean> {
-    return this.#release([this.#context.keys.toReady(this.#storedId)], false);
+  /** @internal Like {@link fail}, and uses up no attempt. */
+  excuse(delayMs: number): Promise<boolean> {
+    return this.#leave({ kind: "excused", delayMs, isSuspect: this.#isSuspect });
   }
 
   /** @internal Settles after `timeOut`, and rejects unless the job was finished. */
@@ -215,39 +283,54 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#timedOut.reject(error);
   }
 
-  /**
-   * @param ways Each is tried if the cluster has no room for the one before.
-   * @param mayKeep If it has room for none, the job stays held.
-   */
-  #release(ways: readonly Operation[][], mayKeep: boolean, released?: () => void): Promise<boolean> {
+  /** Waits until the ending is written, or the lease is over. The write goes on after that. */
+  #leave(ending: Ending): Promise<boolean> {
+    if (this.#state === "held" && ending.kind !== "excused") this.#failure = ending;
     return this.#inTurn(async () => {
       if (this.#state !== "held") return true;
       this.#state = "given back";
-      const store = new RepeatingStore(this.#lease.over, this.#context);
-      for (const then of ways) {
-        try {
-          const plan = { conditions: [this.guard], then, otherwise: [] };
-          if ((await this.#whenRoom(() => store.write(plan))).succeeded) released?.();
-          break;
-        } catch (error) {
-          if (isExhausted(error) && then !== ways.at(-1)) continue;
-          if (isExhausted(error) && mayKeep && this.#lease.isAlive) {
-            this.#state = "held";
-            return false;
-          }
-          // Otherwise the lease would hold the job for ever.
-          this.#lease.end(error);
-          break;
-        }
+      if (await untilAborted(this.#write(ending), this.#lease.over).catch(() => true)) {
+        this.#end("given back");
+        return true;
       }
-      this.#end("given back");
-      return true;
+      this.#state = "held";
+      if (this.#lease.over.aborted) this.#leaseEnded();
+      return false;
+    });
+  }
+
+  /** @returns False if there is no room for the delay. */
+  #write(ending: Ending): Promise<boolean> {
+    const { looseEnds, closingClient: client, clock, ttlSeconds } = this.#context;
+    const store = new RepeatingStore(looseEnds.closed, { client, clock });
+    // Also a worker that is being stopped waits for a rate limit, because its job would count as crashed otherwise.
+    const patience = { clock, signal: looseEnds.closed, forMs: ttlSeconds * 1000, after: isBusy };
+    const options = {
+      commit: (plan: TransactionPlan): Promise<TransactionResult> =>
+        this.#whenRoom(() => repeat(() => store.write(plan), patience)),
+      mayKeep: () => this.#lease.isAlive,
+    };
+    const take = { id: this.#storedId, revision: this.fencingToken };
+    return looseEnds
+      .add(() => endTake(ending, take, options, this.#context))
+      .catch((error: unknown) => {
+        // Otherwise the lease would hold the job for ever.
+        this.#lease.end(error);
+        return true;
+      });
+  }
+
+  async #deleteUnlessNewer(notes: readonly string[]): Promise<void> {
+    await this.#context.client.transact(async (tx) => {
+      const [excused = "", name] = notes;
+      tx.delete(excused);
+      if (name !== undefined && (await tx.get(name))?.text === this.#storedId) tx.delete(name);
     });
   }
 
   /** Repeats a write of `work` while the store has no room for it. */
   async #whenRoom<T>(write: () => Promise<T>, mayWait = (): boolean => true): Promise<T> {
-    const signal = this.#waitEnds;
+    const signal = this.#stop;
     const after = (error: unknown): boolean => {
       this.#waitsForRoom = signal !== undefined && mayWait() && isExhaustedForNow(error);
       return this.#waitsForRoom && !signal!.aborted;
@@ -284,6 +367,9 @@ export class Job extends StoredJob implements AsyncDisposable {
     const error = new ClaimLostError(this.#claimKey, why, cause === undefined ? {} : { cause });
     if (this.#state === "held") {
       this.#end("lost");
+      const isToBlame = this.#isHandedOut && this.#lease.hasFrozen;
+      const excused = { kind: "excused", delayMs: 0, isSuspect: this.#isSuspect } as const;
+      if (this.#failure !== undefined || !isToBlame) void this.#write(this.#failure ?? excused);
       this.#lost.abort(error);
     }
     return error;

@@ -4,6 +4,7 @@ import type { RecipeClient } from "../recipes/recipe-dependencies";
 import type { CommitDependencies } from "../transact/commit-with-known-outcome";
 import type { TransactOptions } from "../transact/transact";
 import type { Transaction } from "../transact/transaction-scope";
+import type { LooseEnds } from "./loose-ends";
 import type { QueueKeys } from "./queue-keys";
 
 export interface QueueDependencies extends CommitDependencies {
@@ -12,6 +13,8 @@ export interface QueueDependencies extends CommitDependencies {
   };
   /** Takes and finishes jobs. The writes of this client may use the margin beyond the space quota. */
   readonly workerClient: QueueDependencies["client"];
+  /** Like `workerClient`, and still works while the client is being closed. It releases the jobs that are held then. */
+  readonly closingClient: RecipeClient;
   readonly clock: Clock;
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;
@@ -26,6 +29,7 @@ export interface QueueDependencies extends CommitDependencies {
 /** What all parts of one queue share. */
 export interface QueueContext extends QueueDependencies {
   readonly keys: QueueKeys;
+  readonly looseEnds: LooseEnds;
   readonly ttlSeconds: number;
   readonly attemptsMax: number;
   /** Reports a job that this client has moved to `dead`. */

@@ -46,6 +46,70 @@ describe("the cost of a queue", () => {
     },
   );
 
+  /** Returns the calls and the steps of the store for each operation, beside so many waiting, delayed and dead jobs each. */
+  async function costsBeside(count: number): Promise<Record<string, { batches: number; steps: number }>> {
+    const bench = new RecipeBench();
+    const client = bench.client("worker");
+    const idOf = (at: number): string => `${at}`.padStart(16, "0");
+    const keys = Array.from({ length: count }, (_, at) => [
+      ...[`jobs/${idOf(at)}`, `taken/${idOf(at)}`, `delayed/9000000000000000/${idOf(at)}`],
+      ...[`jobs/${idOf(count + at)}`, `ready/${idOf(count + at)}`, `dead/${idOf(2 * count + at)}`],
+    ]);
+    const puts = keys.flat().map((key) => operation.put(`q/${key}`, ""));
+    await bench.settled(
+      client
+        .txn()
+        .then(...puts)
+        .commit(),
+    );
+    const queue = client.queue("q", { onDead: () => undefined });
+    const operations: Record<string, () => Promise<unknown>> = {
+      counts: () => queue.counts(),
+      add: () => queue.add("x", { id: "7", delayMs: 5000 }),
+      get: () => queue.get("7"),
+      reschedule: () => queue.reschedule("7", { delayMs: 9000 }),
+      cancel: () => queue.cancel("7"),
+      "cancel nothing": () => queue.cancel("7"),
+      release: async () => (await queue.take()).release(),
+      "give up and retry": async () => {
+        const job = await queue.take();
+        await job.giveUp();
+        await queue.retry(job.id);
+      },
+      "take after a crash": async () => {
+        const { id } = await bench.client("crashing").queue("q").take();
+        bench.network.crash("crashing");
+        await client.revokeLease((await client.get(`q/taken/${id}`))!.lease);
+        const job = await queue.take();
+        expect(job).toMatchObject({ id, attempt: 2 });
+      },
+    };
+    await bench.settled(queue.counts().then(() => queue.take())); // a member reads each part once
+    const costs: Record<string, { batches: number; steps: number }> = {};
+    for (const [name, run] of Object.entries(operations)) {
+      const before = [bench.cluster.batches, bench.cluster.view.steps] as const;
+      await bench.settled(run());
+      costs[name] = {
+        batches: bench.cluster.batches - before[0],
+        steps: bench.cluster.view.steps - before[1],
+      };
+    }
+    return costs;
+  }
+
+  it("of any operation hardly grows with ten times as many jobs", async () => {
+    const [few, many] = [await costsBeside(MANY / 10), await costsBeside(MANY)];
+    for (const [name, { batches, steps }] of Object.entries(few)) {
+      // The search for abandoned jobs halves ranges, so it grows with the logarithm.
+      const factor = name === "take after a crash" ? 2.5 : 1;
+      expect([
+        name,
+        many[name]!.batches <= factor * batches,
+        many[name]!.steps <= factor * steps + 10,
+      ]).toEqual([name, true, true]);
+    }
+  }, 120_000);
+
   /** Lets each of the workers, which have clients of their own, take jobs and finish them. */
   function startWorkers(bench: RecipeBench, count: number): { readonly finished: Job[] } {
     const finished: Job[] = [];

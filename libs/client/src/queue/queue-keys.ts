@@ -1,4 +1,5 @@
 import { messageOf } from "@quorate/base";
+import { chosenPartOf } from "./job-ids";
 import { invalidArgument, QuorateError } from "../errors";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 import { between, prefix, type KeyRange } from "../values/key-range";
@@ -8,18 +9,20 @@ import type { OperationResult } from "../values/results";
 /**
  * The keys of a job are `NAME/PART/ID`:
  *
- * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the attempts.
+ * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the takes.
  * - `ready` exists while it waits. Until the first take it holds the trace context of a sampled `add`, and after a crash {@link CRASH_SUSPECT}.
  * - `taken` exists while a worker has it, and is attached to that worker's lease.
  * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
  * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that workers of earlier releases
- *   leave the job alone.
- * - `ids` exists for a while if the caller of `add` has chosen the id. Its ID is that one.
+ *   leave the job alone. It holds TIME, by which the other key is found.
+ * - `excused` exists if some takes don't count as attempts: see {@link Excused}.
+ * - `names` leads from an id that the caller of `add` has chosen to the job, as long as that exists. Its ID is the chosen one.
+ * - `ids` remembers a chosen id for an hour, also after the job is finished.
  *
- * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays and causes need room, so
+ * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and causes need room, so
  * workers do without them when a quota is full. No other step replaces a key by a larger one.
  */
-export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | "ids";
+export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | "excused" | "names" | "ids";
 
 /** Marks a job whose worker ended while it had the job. The job may have caused that crash. */
 export const CRASH_SUSPECT = "alone";
@@ -29,6 +32,18 @@ export interface Cause {
   readonly reason: string;
   readonly time: string;
   readonly attempts: number;
+  /** Set if the job has run out of attempts. A worker that was cut off may still excuse one of them. */
+  readonly excused?: Excused;
+}
+
+/** The takes of a job that don't count as attempts, because the job was not to blame for their end. */
+export interface Excused {
+  /** Below 0 if the job was written anew, and keeps attempts from before. */
+  readonly takes: number;
+  /** The revisions of the last of these takes, so that none is excused twice. */
+  readonly revisions: readonly number[];
+  /** The revision from which on takes are counted. */
+  readonly since: number;
 }
 
 /** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
@@ -78,6 +93,7 @@ export class QueueKeys {
       operation.put(this.of("taken", id), "", { lease }),
       operation.put(job, "", { ignoreValue: true }),
       operation.get(job),
+      operation.get(this.of("excused", id)),
     ];
     const [next, ...rest] = others;
     return {
@@ -101,10 +117,15 @@ export class QueueKeys {
     return [operation.delete(this.of("taken", id)), operation.put(this.of("ready", id), value)];
   }
 
-  /** Returns the key that keeps a job from being taken before this time. */
-  delayedUntil(untilMs: number, id: string): string {
-    const time = `${Math.min(Math.ceil(untilMs), Number.MAX_SAFE_INTEGER)}`.padStart(TIME_DIGITS, "0");
+  /** Returns the key that keeps a job from being taken before a time of {@link timeText}. */
+  delayedUntil(time: string, id: string): string {
     return this.of("delayed", `${time}/${id}`);
+  }
+
+  /** Returns the key that leads to a job with a chosen id. */
+  nameOf(id: string): string | undefined {
+    const chosen = chosenPartOf(id);
+    return chosen === undefined ? undefined : this.of("names", chosen);
   }
 
   delayOf(key: KeyValue): { readonly untilMs: number; readonly id: string } {
@@ -112,14 +133,14 @@ export class QueueKeys {
     return { untilMs: Number(name.slice(0, TIME_DIGITS)) || 0, id: name.slice(TIME_DIGITS + 1) };
   }
 
-  toDelayed(id: string, untilMs: number): Operation[] {
-    return [operation.put(this.of("taken", id), ""), operation.put(this.delayedUntil(untilMs, id), "")];
+  toDelayed(id: string, untilMs: number, value = ""): Operation[] {
+    const time = timeText(untilMs);
+    return [operation.put(this.of("taken", id), time), operation.put(this.delayedUntil(time, id), value)];
   }
 
   toDead(id: string, payload: Uint8Array, cause?: Cause): Operation[] {
     const steps = [
-      operation.delete(this.of("taken", id)),
-      operation.delete(this.of("jobs", id)),
+      ...(["taken", "ready", "jobs", "excused"] as const).map((part) => operation.delete(this.of(part, id))),
       operation.put(this.of("dead", id), payload),
     ];
     if (cause === undefined) return steps;
@@ -128,9 +149,39 @@ export class QueueKeys {
   }
 }
 
-/** Returns how often a job was taken, given its key in `jobs`. */
-export function attemptsOf(job: KeyValue): number {
-  return job.version - 1;
+export function timeText(ms: number): string {
+  return `${Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER)}`.padStart(TIME_DIGITS, "0");
+}
+
+/** Reads a job's key in `excused`. Earlier releases leave that key behind when they write a dead job anew, so an older key doesn't count. */
+export function excusedOf(job: KeyValue, excused: KeyValue | undefined): Excused {
+  const { takes, revisions, since } =
+    excused && excused.modRevision >= job.createRevision ? fieldsOf<Excused>(excused) : {};
+  return {
+    takes: Number.isSafeInteger(takes) ? takes! : 0,
+    revisions: Array.isArray(revisions) ? revisions : [],
+    since: since ?? job.createRevision,
+  };
+}
+
+/** Returns the takes of a job that count, given its keys in `jobs` and `excused`. */
+export function attemptsOf(job: KeyValue, excused: KeyValue | undefined): number {
+  return Math.max(0, job.version - 1 - excusedOf(job, excused).takes);
+}
+
+/** Reads a job's key in `causes`. Earlier releases leave that key behind when they let a dead job wait again. */
+export function causeOf(dead: KeyValue, cause: KeyValue | undefined): Cause | undefined {
+  const fields = cause?.modRevision === dead.modRevision ? fieldsOf<Cause>(cause) : {};
+  return fields.reason === undefined ? undefined : (fields as Cause);
+}
+
+/** A key that somebody has overwritten must not stop the workers of the whole queue. */
+function fieldsOf<Fields>(key: KeyValue): Partial<Fields> {
+  try {
+    return { ...(key.json() as Fields) };
+  } catch {
+    return {};
+  }
 }
 
 /** Returns the keys that an operation has read, also inside nested transactions. */
@@ -146,7 +197,11 @@ export function isExhausted(error: unknown): boolean {
 
 /** Whether a call was refused only for now: the store is full or busy, or a rate is used up. */
 export function isExhaustedForNow(error: unknown): boolean {
-  return isExhausted(error) && /space exceeded|too many requests|Try again in/.test(messageOf(error));
+  return isBusy(error) || (isExhausted(error) && messageOf(error).includes("space exceeded"));
+}
+
+export function isBusy(error: unknown): boolean {
+  return isExhausted(error) && /too many requests|Try again in/.test(messageOf(error));
 }
 
 export function countOf(result: OperationResult | undefined): number {

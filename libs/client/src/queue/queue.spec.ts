@@ -77,9 +77,9 @@ describe("a queue", () => {
     const dying = bench.client("dying");
     const first = await done(dying.queue("q", { ttlSeconds: 2 }).take());
     const waiting = queue.take();
-    await dying.close();
-    expect(first.lost.reason).toBeInstanceOf(ClaimLostError);
+    bench.network.disconnect("dying");
     const second = await done(waiting);
+    expect(first.lost.reason).toBeInstanceOf(ClaimLostError);
     expect(second).toMatchObject({ id: first.id, text: "a", attempt: 2 });
     expect(second.fencingToken).toBeGreaterThan(first.fencingToken);
   });
@@ -165,10 +165,10 @@ describe("a queue", () => {
       await leaseOf(await done(worker("two").take())),
     ];
     bench.cluster.revoke(leases[0]!);
-    const { batches } = bench.cluster;
-    // The seventh batch is the read after the first job was given up.
-    bench.cluster.beforeBatch = () =>
-      void (bench.cluster.batches === batches + 6 && bench.cluster.revoke(leases[1]!));
+    // The next batch is the read after the first job was given up.
+    bench.cluster.beforeBatch = () => {
+      if (keys().some((key) => key.startsWith("q/dead/"))) bench.cluster.revoke(leases[1]!);
+    };
     void worker("next", { attemptsMax: 1, onDead: () => undefined }).take();
     await bench.pass(100);
     expect(await done(queue.counts())).toEqual({ waiting: 0, taken: 0, dead: 2 });
@@ -216,7 +216,7 @@ describe("a queue", () => {
     const taking = worker("leaving", { attemptsMax: 1 }).take({ signal: stop.signal });
     await expect(done(taking)).rejects.toMatchObject({ code: "CANCELLED" });
     await bench.pass(50);
-    expect(await done(queue.tryTake())).toMatchObject({ text: "a", attempt: 2 });
+    expect(await done(queue.tryTake())).toMatchObject({ text: "a", attempt: 1 });
   });
 
   it("revokes its lease when it has had no job for a while", async () => {
@@ -378,7 +378,7 @@ describe("a queue", () => {
       await bench.pass(300);
       expect(seen.slice(3)).toEqual(["poison 3", "dead"]);
       expect(errors).toHaveLength(3);
-      await other.close();
+      await done(other.close());
       await done(working);
     });
 
@@ -449,14 +449,14 @@ describe("a queue", () => {
       },
     );
 
-    it("retries the jobs of a crashed worker alone, so that only the bad one dies", async () => {
+    it("retries the jobs of a crashed worker apart, so that only the bad one dies", async () => {
       await add("a", "bad", "b", "c");
       const finished: string[] = [];
       for (let life = 0; life < 4; life += 1) {
         const process = bench.client(`life${life}`);
         const handler = async (job: Job): Promise<void> => {
           await new Promise<void>((resolve) => bench.time.setTimer(job.text === "bad" ? 20 : 100, resolve));
-          if (job.text === "bad") return process.close();
+          if (job.text === "bad") return bench.network.crash(`life${life}`);
           await job.finish();
           finished.push(job.text);
         };
@@ -470,22 +470,22 @@ describe("a queue", () => {
       expect((await done(queue.dead().next())).value).toMatchObject({ text: "bad", attempts: 3 });
     });
 
-    it("keeps no job waiting for ever beside a crashed one, whose handler may need its result", async () => {
+    it("lets no job wait for a crashed one, and no crashed one for ever, whose result a handler may need", async () => {
       await add("parent", "crashed child");
       const crashed = bench.client("crashed");
       const held = crashed.queue("q", { ttlSeconds: 2 });
       await done(Promise.all([held.take(), held.take()]));
-      await done(crashed.close());
+      bench.network.crash("crashed");
       await bench.pass(4000);
       await add("healthy child");
       const begun: string[] = [];
       const handler = (job: Job): Promise<void> => new Promise(() => begun.push(job.text));
       void bench.client("next").queue("q").work(handler, { concurrency: 4 });
-      await bench.pass(4000);
-      expect(begun).toEqual(["parent"]);
-      await bench.pass(4000);
+      await bench.pass(100);
       expect(begun).toEqual(["parent", "healthy child"]);
-      await bench.pass(55_000);
+      await bench.pass(59_000);
+      expect(begun).toHaveLength(2);
+      await bench.pass(2000);
       expect(begun).toEqual(["parent", "healthy child", "crashed child"]);
     });
 

@@ -4,14 +4,17 @@ import type { CallOptions } from "../calls/pending-call";
 import { invalidArgument, QuorateError } from "../errors";
 import { rangePages } from "../kv/range-pages";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
-import { during, type Transaction } from "../transact/transaction-scope";
+import { during, hasWritten, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { DeadJob } from "./dead-job";
+import type { FoundJob } from "./found-job";
 import type { Job } from "./job";
 import { JobIds, shownIdOf, withChosenId } from "./job-ids";
+import { LooseEnds } from "./loose-ends";
 import type { QueueContext, QueueDependencies } from "./queue-context";
-import { countOf, QueueKeys } from "./queue-keys";
+import { countOf, isExhausted, QueueKeys } from "./queue-keys";
+import { StoredJobs } from "./stored-jobs";
 import { Takers } from "./takers";
 import { work, type WorkOptions } from "./work";
 
@@ -28,10 +31,17 @@ export interface QueueOptions {
 export type Payload = Bytes | object;
 
 export interface JobOptions {
-  /** The job's id. For its delay and at least an hour, a second `add` with the same id adds nothing, so the call is safe to repeat. Default: a new id. */
+  /** The job's id. While the job exists, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
   readonly id?: string | undefined;
   /** Milliseconds before which no worker takes the job. */
   readonly delayMs?: number | undefined;
+}
+
+/** What `add` returns with `details: true`. */
+export interface AddResult {
+  readonly id: string;
+  /** False if a job has this id already, or had it lately. */
+  readonly added: boolean;
 }
 
 /** `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller had chosen an `id`. */
@@ -58,9 +68,12 @@ export interface QueueCounts {
 
 /** A queue's part of a transaction. */
 export interface QueueTransaction {
-  /** Adds a job if the transaction commits. @returns Its id. */
-  add(payload: Payload, options?: Pick<JobOptions, "delayMs">): Promise<string>;
+  /** Adds a job if the transaction commits. @returns Its id. With `details: true`, also whether it is added. */
+  add(payload: Payload, options: JobOptions & { readonly details: true }): Promise<AddResult>;
+  add(payload: Payload, options?: JobOptions): Promise<string>;
 }
+
+type AddOptions = JobOptions & { readonly details?: boolean };
 
 const TTL_SECONDS = 10;
 const ATTEMPTS_MAX = 5;
@@ -75,6 +88,7 @@ const ID_SECONDS = 3600;
 export class Queue {
   readonly #context: QueueContext;
   readonly #ids: JobIds;
+  readonly #stored: StoredJobs;
   readonly #takers: Takers;
 
   /** @internal */
@@ -89,7 +103,15 @@ export class Queue {
     // What the callback throws is the application's, and must not stop a step of the queue halfway.
     const died = (id: string, attempts: number): void =>
       queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts)));
-    this.#context = { ...dependencies, keys, ttlSeconds, attemptsMax, died };
+    this.#context = {
+      ...dependencies,
+      keys,
+      ttlSeconds,
+      attemptsMax,
+      died,
+      looseEnds: new LooseEnds(dependencies),
+    };
+    this.#stored = new StoredJobs(this.#context);
     this.#ids = new JobIds(this.#context);
     this.#takers = new Takers({ ...this.#context, client: dependencies.workerClient });
   }
@@ -98,54 +120,78 @@ export class Queue {
    * Adds a job at the end. It is added once, even if an answer is lost.
    *
    * @param options.timeoutMs Default: 30,000.
-   * @returns Its id.
+   * @returns Its id. With `details: true`, also whether this call has added it.
    * @throws {UnknownAddError} The cluster has not told in time whether the job was added.
    */
-  async add(payload: Payload, options: JobOptions & WaitOptions = {}): Promise<string> {
+  add(payload: Payload, options: JobOptions & WaitOptions & { readonly details: true }): Promise<AddResult>;
+  add(payload: Payload, options?: JobOptions & WaitOptions): Promise<string>;
+  async add(payload: Payload, options: AddOptions & WaitOptions = {}): Promise<string | AddResult> {
     checkOptions("queue.add", options);
     const value = payloadBytes(payload);
-    const { client, keys, expiring } = this.#context;
-    const { timeoutMs = ADD_MS, id, delayMs = 0 } = options;
+    const { client, expiring } = this.#context;
+    const { timeoutMs = ADD_MS, id } = options;
     let storedId = "";
-    const add = async (signal: AbortSignal | undefined): Promise<unknown> => {
+    const add = async (signal: AbortSignal | undefined): Promise<boolean> => {
       storedId = withChosenId(await this.#ids.next(signal), id);
-      const write = (tx: Transaction): void => this.#write(tx, storedId, value, delayMs);
-      if (id === undefined) return client.transact(write, { timeoutMs, signal });
-      const ttlSeconds = ID_SECONDS + Math.ceil(delayMs / 1000 / ID_SECONDS) * ID_SECONDS;
-      return expiring.write({ ttlSeconds, timeoutMs, signal }, ({ lease }) =>
-        client.transact(
-          async (tx) => {
-            // The id may also be the `jobId` of a failed `add`, whose job is still there.
-            const found = await Promise.all(
-              (["ids", "jobs", "dead"] as const).map((part) => tx.get(keys.of(part, id))),
-            );
-            if (found.some((key) => key !== undefined)) return;
-            tx.put(keys.of("ids", id), "", { lease });
-            write(tx);
-          },
-          { timeoutMs, signal },
-        ),
+      const write = (lease?: bigint): Promise<boolean> =>
+        client.transact((tx) => this.#write(tx, storedId, value, { ...options, lease }), {
+          timeoutMs,
+          signal,
+        });
+      if (id === undefined) return write();
+      return expiring.write({ ttlSeconds: idSecondsOf(options), timeoutMs, signal }, ({ lease }) =>
+        write(lease),
       );
     };
     try {
-      await withDeadline({ ...options, timeoutMs }, this.#context, add);
+      const added = await withDeadline({ ...options, timeoutMs }, this.#context, add);
+      return resultOf({ id: id ?? storedId, added }, options);
     } catch (error) {
       const isUnknown = error instanceof QuorateError && error.outcome === "unknown";
       throw isUnknown ? new UnknownAddError(error, id ?? storedId) : error;
     }
-    return id ?? storedId;
   }
 
   /** Adds jobs in a transaction of the client that made this queue: `job.finish((tx) => mails.in(tx).add(mail))`. */
   in(tx: Transaction): QueueTransaction {
-    const add: QueueTransaction["add"] = async (payload, options = {}) => {
+    const add = async (payload: Payload, options: AddOptions = {}): Promise<string | AddResult> => {
       checkOptions("queue.in.add", options);
       const value = payloadBytes(payload);
-      const id = await this.#ids.next();
-      this.#write(tx, id, value, options.delayMs);
-      return id;
+      const { id } = options;
+      const storedId = withChosenId(await this.#ids.next(), id);
+      const lease = id === undefined ? undefined : await this.#leaseForId(options);
+      const added = await this.#write(tx, storedId, value, { ...options, lease });
+      return resultOf({ id: id ?? storedId, added }, options);
     };
-    return { add: (payload, options) => during(tx, () => add(payload, options)) };
+    return {
+      add: (payload: Payload, options?: AddOptions) => during(tx, () => add(payload, options)),
+    } as QueueTransaction;
+  }
+
+  /** Looks a job up by the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
+  get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
+    return this.#stored.get(id, options);
+  }
+
+  /**
+   * Deletes a job that is waiting, delayed or dead. Its id may be used again at once.
+   *
+   * @returns False if there is no such job, or if a worker has it.
+   */
+  cancel(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#stored.cancel(id, options);
+  }
+
+  /**
+   * Makes a waiting or delayed job due `delayMs` from now. With 0, it waits at its place in the order.
+   *
+   * @returns False if there is no such job, if it is dead, or if a worker has it.
+   */
+  async reschedule(id: string, options: { readonly delayMs: number } & WaitOptions): Promise<boolean> {
+    const { delayMs, ...rest } = checkOptions("queue.reschedule", options);
+    if (delayMs === undefined)
+      throw invalidArgument("reschedule needs the new delay: reschedule(id, { delayMs })");
+    return this.#stored.reschedule(id, delayMs, rest);
   }
 
   /**
@@ -167,7 +213,7 @@ export class Queue {
 
   /**
    * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler returns, its job is
-   * finished, unless it has called `finish` or `giveBack` itself. If it throws, the job is tried again later.
+   * finished, unless it has ended the job itself. If it throws, the job is tried again later.
    *
    * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user.
    */
@@ -191,7 +237,7 @@ export class Queue {
     return { waiting: jobs - taken, ...(delayed > 0 && { delayed }), taken, dead };
   }
 
-  /** Reads the jobs that were given up after their last attempt, oldest first. They stay until their keys in `NAME/dead/` and `NAME/causes/` are deleted. */
+  /** Reads the jobs that were given up after their last attempt, oldest first. They stay until `retry` or `deleteDead`. */
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     checkOptions("queue.counts", options);
     const { client, keys } = this.#context;
@@ -208,44 +254,52 @@ export class Queue {
   }
 
   /** Lets a dead job wait again at its old place. Its attempts are counted anew. @returns False if there is no such dead job. */
-  async retry(id: string, options: WaitOptions = {}): Promise<boolean> {
-    checkOptions("queue.retry", options);
-    if (typeof id !== "string") throw invalidArgument("retry needs the id of a dead job, as a string");
-    const { client, keys } = this.#context;
-    if (await this.#revive(id, options)) return true;
-    // A chosen id is only the end of its key.
-    for await (const { keyValues } of rangePages(
-      keys.all("dead"),
-      { ...options, keysOnly: true },
-      (part, more) => client.range(part, more),
-    )) {
-      const storedId = keyValues.map((key) => keys.idOf("dead", key)!).find((each) => shownIdOf(each) === id);
-      if (storedId !== undefined) return this.#revive(storedId, options);
+  retry(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#stored.retry(id, options);
+  }
+
+  /** Deletes a dead job. Its id may be used again at once. @returns False if there is no such dead job. */
+  deleteDead(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#stored.deleteDead(id, options);
+  }
+
+  /** A full store grants no lease, and workers must go on in it. The id then holds only as long as its job exists. */
+  async #leaseForId(options: JobOptions): Promise<bigint | undefined> {
+    try {
+      return await this.#context.expiring.write({ ttlSeconds: idSecondsOf(options) }, ({ lease }) =>
+        Promise.resolve(lease),
+      );
+    } catch (error) {
+      if (isExhausted(error)) return undefined;
+      throw error;
     }
-    return false;
   }
 
-  #revive(storedId: string, options: WaitOptions): Promise<boolean> {
-    const { client, keys } = this.#context;
-    return client.transact(async (tx) => {
-      const stored = await tx.get(keys.of("dead", storedId));
-      if (stored === undefined) return false;
-      tx.delete(stored.key);
-      tx.delete(keys.of("causes", storedId));
-      this.#write(tx, storedId, stored.value);
-      return true;
-    }, options);
+  /** @param options.lease Remembers a chosen id. @returns False if the id is used. */
+  async #write(
+    tx: Transaction,
+    storedId: string,
+    value: Uint8Array,
+    { id, delayMs, lease }: JobOptions & { readonly lease: bigint | undefined },
+  ): Promise<boolean> {
+    if (id !== undefined) {
+      const { keys } = this.#context;
+      // Another call in this transaction may have added the id while this one was reading.
+      if ((await this.#stored.isUsed(tx, id)) || hasWritten(tx, keys.nameOf(storedId)!)) return false;
+      if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
+    }
+    this.#stored.write(tx, storedId, value, delayMs);
+    return true;
   }
+}
 
-  #write(tx: Transaction, id: string, value: Uint8Array, delayMs = 0): void {
-    const { keys, sampledTrace, wallClock } = this.#context;
-    tx.put(keys.of("jobs", id), value);
-    if (delayMs > 0) tx.put(keys.of("taken", id), "");
-    tx.put(
-      delayMs > 0 ? keys.delayedUntil(wallClock() + delayMs, id) : keys.of("ready", id),
-      sampledTrace() ?? "",
-    );
-  }
+function resultOf(result: AddResult, { details }: AddOptions): string | AddResult {
+  return details === true ? result : result.id;
+}
+
+/** Producers of earlier releases know only the key in `ids`, so that key outlasts the delay. Whole hours let many ids share a lease. */
+function idSecondsOf({ delayMs = 0 }: JobOptions): number {
+  return ID_SECONDS + Math.ceil(delayMs / 1000 / ID_SECONDS) * ID_SECONDS;
 }
 
 function payloadBytes(payload: Payload): Uint8Array {

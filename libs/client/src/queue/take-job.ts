@@ -10,24 +10,29 @@ import type { WorkerLease } from "./worker-lease";
 
 const ANSWER_MS = 2000;
 
-/** Takes the first of `ids` that is still ready. Returns `undefined` if it got none. */
+/**
+ * Takes the first of `ids` that is still ready. Returns `undefined` if it got none. It waits for the outcome also after the lease has
+ * ended, because only a take that is known can be excused.
+ */
 export async function takeJob(
   ids: readonly [string, ...string[]],
   lease: WorkerLease,
   context: QueueContext,
 ): Promise<Job | undefined> {
   using _use = lease.use();
-  const plan = context.keys.take(ids, lease.id);
-  const options = { timeoutMs: ANSWER_MS, signal: lease.over, decideMs: Infinity };
+  // The marker guards only the branch `then`, and the other candidates are taken in `otherwise`. So the whole take is nested.
+  const plan = { conditions: [], then: [operation.txn(context.keys.take(ids, lease.id))], otherwise: [] };
+  const options = { timeoutMs: ANSWER_MS, signal: context.looseEnds.closed, decideMs: Infinity };
   let isApplied = false;
   try {
     const decision = await commitWithKnownOutcome(plan, options, context);
     if (decision.kind === "never") return undefined;
     isApplied = true;
-    const [ready, job] = decision.kind === "answered" ? decision.result.results.flatMap(keysRead) : [];
-    const stored =
-      decision.kind === "answered" ? job : await takenAt(decision.header.revision, ids, lease, context);
-    return stored === undefined ? undefined : new Job(stored, lease, context, ready?.text);
+    const [ready, job, excused] =
+      decision.kind === "answered"
+        ? decision.result.results.flatMap(keysRead)
+        : [undefined, ...(await takenAt(decision.header.revision, ids, context))];
+    return job && new Job({ job, excused, mark: ready?.text ?? "" }, lease, context);
   } catch (error) {
     const { code, outcome } = error instanceof QuorateError ? error : { code: "UNKNOWN", outcome: "unknown" };
     // The lease is gone, or it may hold a job that nobody knows of.
@@ -37,19 +42,32 @@ export async function takeJob(
   }
 }
 
-/** Finds the job that a transaction has taken whose answer was lost. */
+/** Finds the job that a transaction has taken whose answer was lost. Returns its keys in `jobs` and `excused`. */
 async function takenAt(
   revision: number,
   ids: readonly string[],
-  lease: WorkerLease,
   context: QueueContext,
-): Promise<KeyValue | undefined> {
-  const bounds = { minModRevision: revision, maxModRevision: revision };
-  const then = ids.map((id) => operation.get(context.keys.of("jobs", id), bounds));
-  const { results } = await new RepeatingStore(lease.over, context).read({
-    conditions: [],
-    then,
-    otherwise: [],
+): Promise<(KeyValue | undefined)[]> {
+  const { keys, looseEnds } = context;
+  const store = new RepeatingStore(looseEnds.closed, context);
+  const readAt = async (at: number): Promise<(KeyValue | undefined)[]> => {
+    const then = ids.flatMap((id) => [
+      operation.get(keys.of("jobs", id), {
+        revision: at,
+        minModRevision: revision,
+        maxModRevision: revision,
+      }),
+      operation.get(keys.of("excused", id), { revision: at }),
+    ]);
+    const found = (await store.read({ conditions: [], then, otherwise: [] })).results.map(
+      (each) => keysRead(each)[0],
+    );
+    const jobAt = found.findIndex((key, place) => place % 2 === 0 && key !== undefined);
+    return jobAt < 0 ? [] : found.slice(jobAt, jobAt + 2);
+  };
+  // Another worker may have taken the job since, so the past is read unless it is compacted.
+  return readAt(revision).catch((error: unknown) => {
+    if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") return readAt(0);
+    throw error;
   });
-  return results.flatMap(keysRead)[0];
 }

@@ -1,9 +1,13 @@
+import { setMaxListeners } from "node:events";
+import { maxOf } from "@quorate/base";
+import { untilAborted } from "../calls/abort";
 import { deferred, type Deferred } from "../calls/deferred";
 import { OutageWarning } from "../calls/outage-warning";
 import { retryDelayMs } from "../calls/pending-call";
 import { cancelled, delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
 import type { KeyValue } from "../values/key-value";
+import type { TransactionResult } from "../values/results";
 import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
 import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
 import { IdleWait } from "./idle-wait";
@@ -18,12 +22,13 @@ const CANDIDATES = 8;
 /** The jobs that are taken after one read. */
 const TAKES_MAX = 32;
 const ANSWER_MS = 2000;
-/** A worker that waits to be alone with a job looks this often whether another worker has taken it. */
-const LOOK_MS = 1000;
-/** A suspect, which is a job that may have crashed its worker, and other jobs wait for each other only until a handler has run so long. */
-const ALONE_MS = 5000;
-/** The same for two suspects. A handler may need the result of another job, so this wait must end too. */
+/**
+ * A suspect is a job that may have crashed its worker. `work` begins no second suspect until the handler of the first has run so long. The
+ * wait must end, because a handler may need the result of another job.
+ */
 const SUSPECTS_APART_MS = 60_000;
+/** After an outage, the other workers get this time to excuse their takes, before their jobs count as abandoned. */
+const EXCUSES_MS = 5000;
 
 /** The call that wants a job. "work" waits like "take", and tells when its handler is done. */
 export type TakerKind = "take" | "tryTake" | "work";
@@ -37,7 +42,8 @@ interface ReadyJobs {
   /** The oldest ones. */
   readonly ready: readonly KeyValue[];
   readonly revision: number;
-  readonly dueInMs: number | undefined;
+  /** The time until a job is due or counts as abandoned. May be `Infinity`. */
+  readonly dueInMs: number;
 }
 
 /** The calls of one queue object that want a job. They share reads, a watch and a lease, and are served in order. */
@@ -50,12 +56,18 @@ export class Takers {
   #isIdle = false;
   /** Whether the last wait ended because a job was ready. */
   #expectsJob = false;
-  /** The jobs that handlers of `work` have. */
-  readonly #working = new Map<Job, { readonly isSuspect: boolean; readonly since: number }>();
-  #waitsForHandlers = false;
+  /** The suspects that handlers of `work` have, and since when. */
+  readonly #suspects = new Map<Job, number>();
+  /** The suspects that the last read found. They stand before the other ready jobs. */
+  #suspectsReady = 0;
+  #waitsForSuspect = false;
+  /** When the cluster was last out of reach. */
+  #outageAt = -Infinity;
+  /** Set while abandoned jobs wait for the excuses of their workers. */
+  #excusesUntil: number | undefined;
 
   constructor(private readonly context: QueueContext) {
-    this.#idle = new IdleWait(context);
+    this.#idle = new IdleWait(context, this.#noteOutage);
   }
 
   /** @returns `undefined` if no job is ready and the caller may not wait. */
@@ -71,7 +83,7 @@ export class Takers {
     signal?.addEventListener("abort", abort, { once: true });
     this.#takers.add(taker);
     if (this.#round === undefined) void this.#serve();
-    else if ((this.#isIdle && !mayWait) || (this.#waitsForHandlers && kind !== "work")) this.#round.abort();
+    else if ((this.#isIdle && !mayWait) || (this.#waitsForSuspect && kind !== "work")) this.#round.abort();
     try {
       return await taker.promise;
     } finally {
@@ -81,15 +93,17 @@ export class Takers {
 
   /** Called when `work` is done with a job. */
   workedOn(job: Job): void {
-    this.#working.delete(job);
-    if (this.#waitsForHandlers) this.#round?.abort();
+    if (this.#suspects.delete(job) && this.#waitsForSuspect) this.#round?.abort();
   }
+
+  readonly #noteOutage = (): void => void (this.#outageAt = this.context.clock.now());
 
   async #serve(): Promise<void> {
     const outage = new OutageWarning(`The queue ${this.context.keys.name}`, this.context.clock);
     for (let failures = 0; this.#takers.size > 0;) {
       this.#round = new AbortController();
       const { signal } = this.#round;
+      setMaxListeners(0, signal); // each job that is returned or woken listens
       try {
         // The wait also lets the calls of one turn share the first read.
         await (failures === 0 ? undefined : delay(this.context.clock, retryDelayMs(failures), signal));
@@ -100,6 +114,7 @@ export class Takers {
         if (signal.aborted) continue;
         failures += 1;
         outage.failed(error);
+        if (isTemporary(error)) this.#noteOutage();
         for (const taker of this.#takers) {
           if (taker.mayWait && (isTemporary(error) || isExhausted(error))) continue;
           this.#takers.delete(taker);
@@ -115,77 +130,107 @@ export class Takers {
     const askers = [...this.#takers];
     const takes = Math.min(TAKES_MAX, askers.length);
     const { ready, revision, dueInMs } = await this.#readReady(takes * CANDIDATES, signal);
-    if (ready.length > 0) return this.#takeReady(ready, signal);
+    const suspectInMs = this.#suspectInMs();
+    const ids = this.#allowed(ready, suspectInMs > 0);
+    if (ids.length > 0) return this.#takeAmong(ids, signal);
     if (this.#expectsJob) this.#idle.lost();
     this.#expectsJob = false;
     for (const asker of askers) if (!asker.mayWait && this.#takers.delete(asker)) asker.resolve(undefined);
     if (this.#takers.size === 0 || [...this.#takers].some(({ mayWait }) => !mayWait)) return;
     this.#isIdle = true;
+    this.#waitsForSuspect = ready.length > 0;
+    const waitMs = this.#waitsForSuspect ? Math.min(dueInMs, suspectInMs) : dueInMs;
     this.#expectsJob = await this.#idle
-      .after(revision, dueInMs, signal)
-      .finally(() => (this.#isIdle = false));
+      .after(revision, waitMs, signal)
+      .finally(() => (this.#isIdle = this.#waitsForSuspect = false));
   }
 
   /** Reads the oldest ready jobs, after it has made the abandoned ones ready, and the delayed ones whose time has come. */
   async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs> {
-    const { client, keys, wallClock } = this.context;
-    const first = operation.range(keys.all("ready"), { limit });
-    const delayed = operation.range(keys.all("delayed"), { limit: DELAYED_PAGE_JOBS });
-    const read = client.txn().then(keys.count("jobs"), first, keys.count("taken"), delayed);
-    let answer = await read.commit({ signal });
+    const { clock, keys, wallClock } = this.context;
+    let answer = await this.#read(limit, signal);
     try {
       if (await wakeDueJobs(keysRead(answer.results[3]), this.context, signal))
-        answer = await read.commit({ signal });
+        answer = await this.#read(limit, signal);
       // Another worker may die meanwhile, and the watch begins only after the last read.
-      while (abandonedCount(answer.results) > 0) {
+      while (this.#mustReturn(abandonedCount(answer.results))) {
         await returnAbandoned(this.context, signal);
-        answer = await read.commit({ signal });
+        answer = await this.#read(limit, signal);
       }
     } catch (error) {
       // A quota may leave no room for the key. The other jobs make room.
       if (!isExhausted(error) || keysRead(answer.results[1]).length === 0) throw error;
     }
     const [next] = keysRead(answer.results[3]);
-    const dueInMs = next && keys.delayOf(next).untilMs - wallClock();
+    const dueInMs = Math.min(
+      next === undefined ? Infinity : keys.delayOf(next).untilMs - wallClock(),
+      (this.#excusesUntil ?? Infinity) - clock.now(),
+    );
     return { ready: keysRead(answer.results[1]), revision: answer.revision, dueInMs };
   }
 
-  /**
-   * A job that may have crashed its worker is worked on alone, so that it can't use up the attempts of others. Callers of `take` may hold
-   * jobs while they wait for more, so this holds only for `work`.
-   */
-  async #takeReady(ready: readonly KeyValue[], signal: AbortSignal): Promise<void> {
-    const ids = ready.map((key) => this.context.keys.idOf("ready", key)!);
-    if ([...this.#takers].some(({ kind }) => kind !== "work")) return this.#takeAmong(ids, false, signal);
-    const suspects = new Set(ids.filter((_, at) => ready[at]!.text === CRASH_SUSPECT));
-    const allowed = this.#hasBegun("suspect", SUSPECTS_APART_MS)
-      ? ids.filter((id) => !suspects.has(id))
-      : ids;
-    const suspectAt = allowed.findIndex((id) => suspects.has(id));
-    if (allowed.length > 0 && !this.#hasBegun(suspectAt === 0 ? "job" : "suspect", ALONE_MS)) {
-      const next = suspectAt < 0 ? allowed : allowed.slice(0, Math.max(1, suspectAt));
-      return this.#takeAmong(next, suspectAt === 0, signal);
+  /** Reads on while it finds only suspects, so that they hide no other job. */
+  async #read(limit: number, signal: AbortSignal): Promise<TransactionResult> {
+    const { client, clock, keys, ttlSeconds } = this.context;
+    const delayed = operation.range(keys.all("delayed"), { limit: DELAYED_PAGE_JOBS });
+    for (;;) {
+      const jobsMax = limit + 2 * this.#suspectsReady;
+      const first = operation.range(keys.all("ready"), { limit: jobsMax });
+      const sentAt = clock.now();
+      const answer = await client
+        .txn()
+        .then(keys.count("jobs"), first, keys.count("taken"), delayed)
+        .commit({ signal });
+      if (clock.now() - sentAt > (ttlSeconds * 1000) / 2) this.#noteOutage();
+      this.#suspectsReady = keysRead(answer.results[1]).filter(isSuspect).length;
+      if (this.#suspectsReady < jobsMax) return answer;
     }
-    this.#waitsForHandlers = true;
-    await delay(this.context.clock, LOOK_MS, signal).finally(() => (this.#waitsForHandlers = false));
   }
 
-  /** Whether a running handler has begun with such a job less than `withinMs` ago. */
-  #hasBegun(kind: "job" | "suspect", withinMs: number): boolean {
-    const after = this.context.clock.now() - withinMs;
-    return [...this.#working.values()].some(
-      ({ isSuspect, since }) => since > after && (isSuspect || kind === "job"),
-    );
+  /** An outage that this worker has seen has probably cost the other workers their leases, too. Their jobs are not suspects. */
+  #mustReturn(abandoned: number): boolean {
+    const now = this.context.clock.now();
+    if (now - this.#outageAt < EXCUSES_MS) this.#excusesUntil ??= now + EXCUSES_MS;
+    if (abandoned > 0 && now < (this.#excusesUntil ?? now)) return false;
+    this.#excusesUntil = undefined;
+    return abandoned > 0;
   }
 
-  async #takeAmong(ids: readonly string[], isSuspect: boolean, signal: AbortSignal): Promise<void> {
-    const { client, ttlSeconds } = this.context;
+  /**
+   * Returns the ids that may be taken. If two suspects ran side by side, one could use up all attempts of the other. Callers of `take` may
+   * hold jobs while they wait for more, so only `work` keeps suspects apart.
+   */
+  #allowed(ready: readonly KeyValue[], hasSuspect: boolean): string[] {
+    const takesAny = [...this.#takers].some(({ kind }) => kind !== "work");
+    const nextSuspect = hasSuspect ? undefined : ready.find(isSuspect);
+    return ready
+      .filter((key) => takesAny || !isSuspect(key) || key === nextSuspect)
+      .map((key) => this.context.keys.idOf("ready", key)!);
+  }
+
+  /** Returns the time until `work` may begin another suspect. */
+  #suspectInMs(): number {
+    return maxOf([-Infinity, ...this.#suspects.values()]) + SUSPECTS_APART_MS - this.context.clock.now();
+  }
+
+  async #takeAmong(ids: readonly string[], signal: AbortSignal): Promise<void> {
+    const { client, ttlSeconds, looseEnds } = this.context;
     if (this.#lease?.isAlive !== true) {
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
       const granted = await client.lease(ttlSeconds, { signal, timeoutMs: ANSWER_MS });
+      granted.lost.addEventListener("abort", this.#noteOutage);
       this.#lease = new WorkerLease(granted, this.context);
     }
     const lease = this.#lease;
+    await untilAborted(
+      looseEnds.add(() => this.#takeWith(lease, ids)),
+      lease.over,
+    ).catch((error: unknown) => {
+      if (!lease.over.aborted) throw error;
+    });
+  }
+
+  async #takeWith(lease: WorkerLease, ids: readonly string[]): Promise<void> {
     const takes = Math.min(TAKES_MAX, this.#takers.size, ids.length);
     // Each take has candidates of its own.
     const outcomes = await Promise.allSettled(
@@ -195,19 +240,23 @@ export class Takers {
       }),
     );
     const jobs = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? (outcome.value ?? []) : []));
-    for (const job of jobs) this.#handOut(job, isSuspect);
+    for (const job of jobs) this.#handOut(job);
     this.#expectsJob = false;
     if (jobs.length > 0) return this.#idle.won();
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
     this.#idle.lost();
   }
 
-  #handOut(job: Job, isSuspect: boolean): void {
+  #handOut(job: Job): void {
     const [taker] = this.#takers;
-    // Nobody has worked on it, so it is never moved to the dead jobs.
-    if (taker === undefined || !job.isHeld) return void job.release();
+    if (taker === undefined || !job.isHeld) return void job.excuse(0);
     this.#takers.delete(taker);
-    if (taker.kind === "work") this.#working.set(job, { isSuspect, since: this.context.clock.now() });
+    if (taker.kind === "work" && job.isSuspect) this.#suspects.set(job, this.context.clock.now());
+    job.handOut();
     taker.resolve(job);
   }
+}
+
+function isSuspect(ready: KeyValue): boolean {
+  return ready.text === CRASH_SUSPECT;
 }

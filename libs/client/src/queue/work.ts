@@ -1,17 +1,18 @@
 import { setMaxListeners } from "node:events";
-import { messageOf, type Timer, backOffMs } from "@quorate/base";
+import { type Timer, backOffMs } from "@quorate/base";
 import { FirstAbort } from "../calls/abort";
 import { delay } from "../calls/repeat";
 import { inTraceOf } from "../calls/traces";
 import { QuorateError } from "../errors";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
+import { reasonOf } from "./reason";
 import type { Takers } from "./takers";
 
 export interface WorkOptions {
   /** The jobs that are worked on at once. Default: 1. */
   readonly concurrency?: number | undefined;
-  /** Stops taking jobs. `work` resolves when the handlers have returned, or their time is over. */
+  /** Stops taking jobs. `work` resolves when each job that it took is finished or released. */
   readonly signal?: AbortSignal | undefined;
   /** The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed. Default: no limit. */
   readonly timeoutMs?: number | undefined;
@@ -35,7 +36,7 @@ export async function work(
   handler: (job: Job) => unknown,
   options: WorkOptions,
   takers: Takers,
-  { clock, keys }: QueueContext,
+  { clock, keys, looseEnds, ttlSeconds }: QueueContext,
 ): Promise<void> {
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
   const backOff =
@@ -46,15 +47,19 @@ export async function work(
   const delayed = new Set<Promise<void>>();
 
   function warn(error: unknown, job: Job): void {
-    process.emitWarning(`Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${String(error)}`);
+    process.emitWarning(
+      `Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${reasonOf(error, String)}`,
+    );
   }
 
   async function retryLater(job: Job, error: unknown): Promise<void> {
     const delayMs = backOffMs(backOff, job.attempt);
-    if (await job.fail(messageOf(error), delayMs)) return;
+    const leave = (ms: number): Promise<boolean> =>
+      job.isOutage(error) ? job.excuse(ms) : job.fail(reasonOf(error), ms);
+    if (await leave(delayMs)) return;
     using over = new FirstAbort([stop.signal, job.lost]);
     await delay(clock, delayMs, over.signal).catch(() => undefined);
-    await job.giveBack();
+    await leave(0);
   }
 
   /** Nothing can stop a handler whose time is over. But it can't finish its job, and the next job doesn't wait for it. */
@@ -75,13 +80,15 @@ export async function work(
   }
 
   async function workOn(job: Job): Promise<void> {
-    job.waitForRoomUntil(stop.signal);
+    if (stop.signal.aborted) return void (await job.excuse(0));
+    job.workUntil(stop.signal);
     try {
       await handleInTime(job);
       await job.finishIfOpen();
     } catch (error) {
-      // The job hasn't failed: the worker stops before the store has room for the result.
-      if (job.waitsForRoom && stop.signal.aborted) return void (await job.release());
+      // The job hasn't failed if the stop has interrupted its handler, or its wait for room in the store.
+      if (stop.signal.aborted && (job.waitsForRoom || isCausedBy(stop.signal, error)))
+        return void (await job.excuse(0));
       const retrying: Promise<void> = retryLater(job, error).finally(() => delayed.delete(retrying));
       delayed.add(retrying);
       onError(error, job);
@@ -103,5 +110,15 @@ export async function work(
 
   await Promise.all(Array.from({ length: concurrency }, loop));
   await Promise.all(delayed);
+  await looseEnds.settled(ttlSeconds * 1000);
   failed.signal.throwIfAborted();
+}
+
+/** Calls that take a signal throw its reason, or an error with the reason as its cause. */
+function isCausedBy({ reason }: AbortSignal, thrown: unknown): boolean {
+  try {
+    return thrown === reason || (thrown as { readonly cause?: unknown } | undefined)?.cause === reason;
+  } catch {
+    return false;
+  }
 }

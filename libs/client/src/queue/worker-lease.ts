@@ -6,12 +6,17 @@ import type { QueueContext } from "./queue-context";
 
 /** For so long a lease is kept that holds no job. */
 const UNUSED_MS = 10_000;
+/** How often in a TTL the lease checks that its process runs. */
+const BEATS = 10;
 
 /** The lease of all jobs that one queue object has taken. It ends with the client, or when it isn't used any more. */
 export class WorkerLease implements AsyncDisposable {
   readonly #over = new AbortController();
   #users = 0;
   #unused: Timer | undefined;
+  #beat: Timer | undefined;
+  #beatAt: number;
+  #frozeAt = -Infinity;
 
   constructor(
     private readonly lease: Lease,
@@ -20,6 +25,8 @@ export class WorkerLease implements AsyncDisposable {
     setMaxListeners(0, this.over); // each job listens
     lease.lost.addEventListener("abort", () => this.end(lease.lost.reason), { once: true });
     context.opened(this);
+    this.#beatAt = context.clock.now();
+    this.#beatLater();
     this.#endLater();
   }
 
@@ -34,7 +41,16 @@ export class WorkerLease implements AsyncDisposable {
 
   /** Also compares the clock, since a process that was frozen gets the signal late. */
   get isAlive(): boolean {
-    return this.lease.remainingMs > 0;
+    return !this.over.aborted && this.lease.remainingMs > 0;
+  }
+
+  /**
+   * True if this process has lately stood still for so long that it missed a renewal. A handler may have blocked it, and would do so again.
+   * So the loss of the lease then counts against its jobs, unlike an outage.
+   */
+  get hasFrozen(): boolean {
+    this.#noteBeat();
+    return this.context.clock.now() - this.#frozeAt < this.#ttlMs;
   }
 
   /** Keeps the lease until the result is disposed of, which must happen once. */
@@ -53,15 +69,36 @@ export class WorkerLease implements AsyncDisposable {
   end(reason: unknown): void {
     if (this.over.aborted) return;
     this.#unused?.cancel();
+    this.#beat?.cancel();
     this.context.ended(this);
-    // If this fails, the lease expires, since nothing renews it.
-    this.lease.revoke().catch(() => undefined);
     this.#over.abort(reason);
+    // The jobs excuse their takes first, so that no other worker finds them abandoned. If the revocation fails, the lease expires.
+    this.context.looseEnds
+      .settled(this.#ttlMs)
+      .then(() => this.lease.revoke())
+      .catch(() => undefined);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     this.end(clientClosed());
     return Promise.resolve();
+  }
+
+  get #ttlMs(): number {
+    return this.lease.ttlSeconds * 1000;
+  }
+
+  #beatLater(): void {
+    this.#beat = this.context.clock.setTimer(this.#ttlMs / BEATS, () => {
+      this.#noteBeat();
+      this.#beatLater();
+    });
+  }
+
+  #noteBeat(): void {
+    const now = this.context.clock.now();
+    if (now - this.#beatAt > this.#ttlMs / 3) this.#frozeAt = now;
+    this.#beatAt = now;
   }
 
   #endLater(): void {

@@ -145,6 +145,14 @@ export class TransactionScope implements Transaction {
     return this.#writes.size > 0;
   }
 
+  hasWritten(key: Bytes): boolean {
+    return this.#writes.has(binaryString(bytesOf(key, "key")));
+  }
+
+  get writeCount(): number {
+    return this.#writes.size;
+  }
+
   /** The keys that were read, as text. */
   get keysRead(): string[] {
     return [...this.#found.keys()].map((id) => textOf(bytesOfBinaryString(id)));
@@ -209,4 +217,16 @@ function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
 /** Does a step in a transaction, which fails if its function doesn't await the step. */
 export function during<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
   return tx instanceof TransactionScope ? tx.during(step) : step();
+}
+
+/** A transaction has 128 operations by default, and one of them writes the marker. */
+const WRITES_MAX = 127;
+
+/** Returns whether a transaction may write so many more keys. */
+export function hasRoomFor(tx: Transaction, writes: number): boolean {
+  return !(tx instanceof TransactionScope) || tx.writeCount + writes <= WRITES_MAX;
+}
+
+export function hasWritten(tx: Transaction, key: Bytes): boolean {
+  return tx instanceof TransactionScope && tx.hasWritten(key);
 }

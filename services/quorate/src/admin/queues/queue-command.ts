@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { prefix, type DeadJob, type QuorateClient } from "@quorate/client";
+import { prefix, type DeadJob, type Queue, type QuorateClient } from "@quorate/client";
 import { shortened } from "@quorate/inspection";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
@@ -19,7 +19,7 @@ import { wholeNumber } from "../../terminal/whole-number";
 
 const LIMIT_MAX = 10_000;
 
-/** `quorate queue list`, `dead` and `retry`. */
+/** `quorate queue list`, `dead`, `retry` and `delete-dead`. */
 export function queueCommand(): Command {
   const list = clusterCommand("list")
     .description("show the queues that have jobs, and the number of jobs in each")
@@ -39,8 +39,38 @@ export function queueCommand(): Command {
       };
       return withClient(flags, (client) => printDeadJobs(name, options, client));
     });
-  const retry = clusterCommand("retry")
-    .description("put dead jobs back into the queue, and reset their count of attempts")
+  const retry = deadJobsCommand("retry", {
+    description: "put dead jobs back into the queue, and reset their count of attempts",
+    change: (queue, id, timeoutMs) => queue.retry(id, { timeoutMs }),
+    field: "retried",
+    sentence: (count) => (count === 1 ? "1 job waits again" : `${count} jobs wait again`),
+  });
+  const deleteDead = deadJobsCommand("delete-dead", {
+    description: "delete dead jobs for good",
+    change: (queue, id, timeoutMs) => queue.deleteDead(id, { timeoutMs }),
+    field: "deleted",
+    sentence: (count) => `${count} dead ${count === 1 ? "job was" : "jobs were"} deleted`,
+  });
+  return new Command("queue")
+    .description("show work queues and their dead jobs, and retry or delete dead jobs")
+    .addCommand(list)
+    .addCommand(dead)
+    .addCommand(retry)
+    .addCommand(deleteDead);
+}
+
+interface DeadJobsChange {
+  readonly description: string;
+  /** @returns False if there is no such dead job. */
+  readonly change: (queue: Queue, id: string, timeoutMs: number) => Promise<boolean>;
+  /** The name of the count in JSON. */
+  readonly field: string;
+  readonly sentence: (count: number) => string;
+}
+
+function deadJobsCommand(verb: string, { description, change, field, sentence }: DeadJobsChange): Command {
+  return clusterCommand(verb)
+    .description(description)
     .argument("<queue>")
     .argument("[ids...]")
     .option("--all", "all dead jobs of the queue")
@@ -49,23 +79,27 @@ export function queueCommand(): Command {
       const [format, timeoutMs] = [parseOutputFormat(flags.writeOut), timeoutOf(flags)];
       return withClient(flags, async (client) => {
         const queue = client.queue(name);
+        await warnIfMissing(name, queue);
         // The ids are read first, so that a job which dies again isn't put back for ever.
         const chosen = [...ids];
         if (flags.all === true) for await (const { id } of queue.dead()) chosen.push(id);
         const missing: string[] = [];
-        for (const id of chosen) if (!(await queue.retry(id, { timeoutMs }))) missing.push(id);
-        const retried = chosen.length - missing.length;
-        const sentence = retried === 1 ? "1 job waits again" : `${retried} jobs wait again`;
-        process.stdout.write(renderCounts(sentence, { retried }, format));
+        for (const id of chosen) if (!(await change(queue, id, timeoutMs))) missing.push(id);
+        const count = chosen.length - missing.length;
+        process.stdout.write(renderCounts(sentence(count), { [field]: count }, format));
         if (missing.length > 0 && flags.all !== true)
           throw new CommandError(`The queue ${name} has no dead job ${missing.join(", ")}.`, 1);
       });
     });
-  return new Command("queue")
-    .description("show work queues and their dead jobs, and retry dead jobs")
-    .addCommand(list)
-    .addCommand(dead)
-    .addCommand(retry);
+}
+
+/** A queue exists only as the keys of its jobs. So a mistyped name looks like an empty queue, and is no error. */
+async function warnIfMissing(name: string, queue: Queue): Promise<void> {
+  const { waiting, taken, dead } = await queue.counts();
+  if (waiting + taken + dead === 0)
+    process.stderr.write(
+      textLine(`No queue has the name ${name}, or it is empty. \`quorate queue list\` shows the queues.`),
+    );
 }
 
 async function printQueues(start: Uint8Array, isJson: boolean, client: QuorateClient): Promise<void> {
@@ -86,6 +120,7 @@ async function printDeadJobs(
   client: QuorateClient,
 ): Promise<void> {
   const queue = client.queue(name);
+  await warnIfMissing(name, queue);
   const jobs: DeadJobFields[] = [];
   let more = false;
   for await (const job of queue.dead()) {

@@ -1,0 +1,193 @@
+import { RecipeBench } from "../../testing/recipe-bench";
+import { collectWarnings } from "../../testing/warnings";
+import type { Job } from "./job";
+import type { Queue, QueueOptions } from "./queue";
+
+describe("an attempt", () => {
+  let bench: RecipeBench;
+  let queue: Queue;
+  const warnings = collectWarnings();
+
+  beforeEach(() => {
+    bench = new RecipeBench();
+    queue = worker("producer");
+  });
+
+  const done = <T>(promise: Promise<T>): Promise<T> => bench.settled(promise);
+  const worker = (name: string, options: QueueOptions = {}): Queue =>
+    bench.client(name).queue("q", { ttlSeconds: 2, attemptsMax: 1, onDead: () => undefined, ...options });
+  const add = (count = 1): Promise<string[]> =>
+    done(Promise.all(Array.from({ length: count }, (_, at) => queue.add(`${at}`))));
+  const aborted = (signal: AbortSignal): Promise<unknown> =>
+    new Promise((resolve) => signal.addEventListener("abort", resolve));
+  const hang = (): Promise<void> => new Promise(() => undefined);
+
+  it("is not used by a stop at any moment, and work ends only when nothing is taken", async () => {
+    await add(400);
+    let handled = 0;
+    for (let ms = 0; ms < 25; ms += 1) {
+      const stop = new AbortController();
+      const working = worker(`w${ms}`).work(() => (handled += 1), { concurrency: 4, signal: stop.signal });
+      await bench.pass(ms);
+      stop.abort();
+      await done(working);
+      bench.network.crash(`w${ms}`);
+      expect(await done(queue.counts())).toEqual({ waiting: 400 - handled, taken: 0, dead: 0 });
+    }
+    expect(handled).toBeGreaterThan(0);
+    expect(await done(queue.take())).toMatchObject({ attempt: 1 });
+  });
+
+  it.each<[string, (job: Job, stop: AbortSignal) => unknown]>([
+    ["giveBack", (job) => job.giveBack()],
+    ["release", (job) => job.release()],
+    ["throwing the reason of the stop", (_job, stop) => stop.throwIfAborted()],
+    ["a call that the stop has ended", (_job, signal) => queue.take({ signal })],
+  ])("is not used by a handler that ends at a stop by %s", async (_way, end) => {
+    const [id] = await add();
+    for (let deployments = 0; deployments < 3; deployments += 1) {
+      const stop = new AbortController();
+      const handler = (job: Job): unknown => (stop.abort(), end(job, stop.signal));
+      await done(worker(`w${deployments}`).work(handler, { signal: stop.signal }));
+      expect(await done(queue.get(id!))).toMatchObject({ state: "waiting", attempts: 0 });
+    }
+    await done((await done(queue.take())).finish());
+    expect(bench.cluster.keys.filter((key) => key.startsWith("q/"))).toEqual([]);
+  });
+
+  it("is not used by closing the client", async () => {
+    const [id] = await add();
+    const client = bench.client("closing");
+    await done(client.queue("q").take());
+    await done(client.close());
+    expect(await done(queue.get(id!))).toMatchObject({ state: "waiting", attempts: 0 });
+  });
+
+  it("is not used by release, which may delay the job", async () => {
+    await add();
+    await done((await done(queue.take())).release({ delayMs: 3000 }));
+    await bench.pass(2900);
+    expect(await done(queue.tryTake())).toBeUndefined();
+    expect(await done(queue.take())).toMatchObject({ attempt: 1 });
+  });
+
+  it.each([
+    ["returned", 3, "waiting", 1],
+    ["taken again", 3, "running", 2],
+    ["given up", 2, "waiting", 1],
+  ])(
+    "is excused by a worker that was cut off, after its job was %s",
+    async (fate, attemptsMax, state, attempts) => {
+      const [id] = await add();
+      const [cut, other] = [worker("cut", { attemptsMax }), worker("other", { attemptsMax, ttlSeconds: 60 })];
+      await done((await done(cut.take())).giveBack());
+      await done(cut.take());
+      bench.network.disconnect("cut");
+      await bench.pass(3000);
+      const again = await done(other.tryTake());
+      if (fate === "returned") await done(again!.release());
+      expect(await done(queue.get(id!))).toMatchObject({ attempts: attempts + 1 });
+      bench.network.reconnect("cut");
+      await bench.pass(3000);
+      expect(await done(queue.get(id!))).toMatchObject({ state, attempts });
+    },
+  );
+
+  it("is used by a handler that blocks its process until the lease is over", async () => {
+    const [id] = await add();
+    let blockedMs = 0;
+    const clock = { now: () => bench.time.now() + blockedMs, setTimer: bench.time.setTimer.bind(bench.time) };
+    await done(bench.client("blocked", { clock }).queue("q", { ttlSeconds: 2 }).take());
+    bench.cluster.revoke((await done(bench.client("reader").get(`q/taken/${id}`)))!.lease);
+    blockedMs = 3000;
+    await bench.pass(3000);
+    await done(queue.tryTake());
+    expect(await done(queue.get(id!))).toMatchObject({ state: "dead", reason: "its worker ended or froze" });
+  });
+
+  it("is used by a timeout inside the function of finish", async () => {
+    const [id] = await add();
+    const never = bench.client("other").queue("empty");
+    void queue.work((job) => job.finish(() => never.take({ timeoutMs: 5 }), { attemptsMax: 1 }), {
+      onError: () => undefined,
+    });
+    await bench.pass(500);
+    expect(await done(queue.get(id!))).toMatchObject({ state: "dead" });
+  });
+
+  it("is not used by a take whose answer is lost after another worker got its first candidate", async () => {
+    await add(2);
+    const [one, other] = [worker("one"), worker("other")];
+    let takes = 0;
+    bench.cluster.beforeBatch = ([call]) => {
+      const isTake = /q\/ready\/0.*q\/taken\/0/s.test(Buffer.from(call!.bytes).toString());
+      if (isTake && (takes += 1) === 2) bench.cluster.unanswered = 1;
+    };
+    const jobs = await done(Promise.all([one.take(), other.take()]));
+    expect([takes, ...jobs.map(({ text, attempt }) => `${text} ${attempt}`).sort()]).toEqual([
+      2,
+      "0 1",
+      "1 1",
+    ]);
+  });
+
+  it("is the last one if the handler gives the job up", async () => {
+    const [id] = await add();
+    void worker("w", { attemptsMax: 5 }).work((job) => job.giveUp(new Error("no such mailbox")));
+    await bench.pass(100);
+    expect(await done(queue.get(id!))).toMatchObject({
+      state: "dead",
+      attempts: 1,
+      reason: "no such mailbox",
+    });
+  });
+
+  it("fails, and the worker lives, whatever the handler throws", async () => {
+    const { proxy, revoke } = Proxy.revocable({}, {});
+    revoke();
+    const noText = Object.defineProperty(new Error(), "message", { get: () => Symbol("no text") });
+    const thrown: unknown[] = [Object.create(null), proxy, noText, Symbol("s"), undefined, null, 1n];
+    await add(thrown.length);
+    void queue.work((job) => {
+      throw thrown[Number(job.text)];
+    });
+    await bench.pass(500);
+    expect(await done(queue.counts())).toEqual({ waiting: 0, taken: 0, dead: thrown.length });
+    expect(warnings()).toHaveLength(thrown.length);
+  });
+
+  it("of each job is excused after an outage, and the workers go on at full concurrency", async () => {
+    await add(40);
+    const running = new Set<Job>();
+    const handler = async (job: Job): Promise<void> => {
+      running.add(job);
+      await aborted(job.lost);
+      running.delete(job);
+    };
+    const onDead = jest.fn();
+    for (const name of ["a", "b"])
+      void worker(name, { onDead }).work(handler, { concurrency: 10, onError: () => undefined });
+    await bench.pass(500);
+    for (const name of ["a", "b"]) bench.network.disconnect(name);
+    await bench.pass(6000);
+    expect(running.size).toBe(0);
+    bench.network.reconnect("a");
+    await bench.pass(2000);
+    bench.network.reconnect("b");
+    await bench.pass(6000);
+    expect([...running].map(({ attempt }) => attempt)).toEqual(Array<number>(20).fill(1));
+    expect(onDead).not.toHaveBeenCalled();
+  });
+
+  it("of a healthy job begins at once behind hundreds of suspects", async () => {
+    await add(301);
+    const crashing = worker("crashing");
+    await done(Promise.all(Array.from({ length: 300 }, () => crashing.take())));
+    bench.network.crash("crashing");
+    await bench.pass(2500);
+    const begun: string[] = [];
+    void worker("next", { attemptsMax: 5 }).work((job) => (begun.push(job.text), hang()), { concurrency: 4 });
+    await bench.pass(200);
+    expect(begun).toEqual(["0", "300"]);
+  });
+});

@@ -1,0 +1,131 @@
+// What becomes of a job when a take ends without `finish`.
+//
+// Only the job's own failure may use up an attempt. But a worker that is cut off looks like one that has crashed, and nobody can wait
+// for it. So every take counts at first, and a worker that lives excuses its take afterwards: also when another worker has returned the
+// job meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its workers run for ever.
+import { operation, type Operation } from "../kv/transaction";
+import type { KeyValue } from "../values/key-value";
+import { attemptsOf, causeOf, CRASH_SUSPECT, excusedOf, type Excused, type QueueKeys } from "./queue-keys";
+
+export type Ending =
+  /** The handler has thrown, or its time is over. */
+  | { readonly kind: "failed"; readonly reason: string; readonly delayMs: number }
+  /** The handler says that no further attempt will help. */
+  | { readonly kind: "given-up"; readonly reason: string }
+  /** Another worker has found the job abandoned. */
+  | { readonly kind: "crashed" }
+  /** The job is not to blame. If it was suspected of an earlier crash, it stays so. */
+  | { readonly kind: "excused"; readonly delayMs: number; readonly isSuspect: boolean };
+
+/** The parts whose keys decide an ending. */
+export const ENDING_PARTS = ["jobs", "ready", "taken", "excused", "dead", "causes"] as const;
+
+/** The keys of one job at one revision. */
+export type JobKeys = Readonly<Record<(typeof ENDING_PARTS)[number], KeyValue | undefined>>;
+
+export interface Take {
+  /** The id in the job's keys. */
+  readonly id: string;
+  readonly revision: number;
+}
+
+export interface EndingFacts {
+  readonly keys: QueueKeys;
+  readonly attemptsMax: number;
+  /** Milliseconds since 1970. */
+  readonly now: number;
+  /** A quota is full, so the writes must not need more room than they free. */
+  readonly isFrugal: boolean;
+}
+
+export interface EndingWrites {
+  /** To be written if the job's keys are unchanged. */
+  readonly then: readonly Operation[];
+  /** Set if the job dies: the attempts that it has had. */
+  readonly diesAfter?: number;
+  readonly isDelayed?: boolean;
+}
+
+const CRASH_REASON = "its worker ended or froze";
+/** A worker repeats an excuse only until it has an answer, so few are under way for one job. */
+const EXCUSED_REVISIONS_MAX = 16;
+
+/** @returns `undefined` if there is nothing to write, for example because an earlier call has written it. */
+export function writesFor(
+  ending: Ending,
+  take: Take,
+  found: JobKeys,
+  facts: EndingFacts,
+): EndingWrites | undefined {
+  const { jobs: job, ready, taken } = found;
+  const { keys, attemptsMax, now, isFrugal } = facts;
+  if (job === undefined) return ending.kind === "excused" ? revival(take, found, facts) : undefined;
+  const excused = excusedOf(job, found.excused);
+  const isLastTake = job.modRevision === take.revision;
+  const isAbandoned = isLastTake && ready === undefined && taken === undefined;
+  const isOpen = isAbandoned || taken?.modRevision === take.revision;
+  const isReturned = isLastTake && ready !== undefined;
+  const waitAgain = (delayMs: number, isSuspect: boolean): EndingWrites => {
+    const mark = isSuspect && !isFrugal ? CRASH_SUSPECT : "";
+    if (delayMs === 0 || isFrugal) return { then: keys.toReady(take.id, mark) };
+    const then = [
+      operation.delete(keys.of("ready", take.id)),
+      ...keys.toDelayed(take.id, now + delayMs, mark),
+    ];
+    return { then, isDelayed: true };
+  };
+
+  if (ending.kind === "excused") {
+    const after = withExcuse(excused, take);
+    if (after === undefined) return undefined;
+    const waiting = waitAgain(ending.delayMs, ending.isSuspect);
+    if (isFrugal) return isOpen ? waiting : undefined;
+    const excuse = putExcused(keys, take.id, after);
+    return isOpen || isReturned ? { ...waiting, then: [...waiting.then, excuse] } : { then: [excuse] };
+  }
+
+  const isDue =
+    ending.kind === "crashed" ? isAbandoned : isOpen || (isReturned && ending.kind === "given-up");
+  if (!isDue) return undefined;
+  const attempts = attemptsOf(job, found.excused);
+  if (ending.kind === "failed" && attempts < attemptsMax) return waitAgain(ending.delayMs, false);
+  if (ending.kind === "crashed" && attempts < attemptsMax) return waitAgain(0, true);
+  const reason = ending.kind === "crashed" ? CRASH_REASON : ending.reason;
+  const cause = {
+    reason,
+    time: new Date(now).toISOString(),
+    attempts,
+    ...(ending.kind !== "given-up" && { excused }),
+  };
+  return { then: keys.toDead(take.id, job.value, isFrugal ? undefined : cause), diesAfter: attempts };
+}
+
+/** Brings a job back that has run out of attempts only because this take was counted. It keeps its other attempts. */
+function revival(
+  take: Take,
+  { dead, causes }: JobKeys,
+  { keys, isFrugal }: EndingFacts,
+): EndingWrites | undefined {
+  const cause = dead && causeOf(dead, causes);
+  const after = cause?.excused && withExcuse(cause.excused, take);
+  if (dead === undefined || after === undefined) return undefined;
+  const { id } = take;
+  const then = [
+    operation.delete(keys.of("dead", id)),
+    operation.delete(keys.of("causes", id)),
+    operation.put(keys.of("jobs", id), dead.value),
+    operation.put(keys.of("ready", id), ""),
+  ];
+  if (!isFrugal) then.push(putExcused(keys, id, { ...after, takes: 1 - cause!.attempts }));
+  return { then };
+}
+
+/** @returns `undefined` if the take is excused already, or if `retry` has reset the attempts since. */
+function withExcuse({ takes, revisions, since }: Excused, { revision }: Take): Excused | undefined {
+  if (revision < since || revisions.includes(revision)) return undefined;
+  return { takes: takes + 1, revisions: [...revisions, revision].slice(-EXCUSED_REVISIONS_MAX), since };
+}
+
+function putExcused(keys: QueueKeys, id: string, excused: Excused): Operation {
+  return operation.put(keys.of("excused", id), JSON.stringify(excused));
+}

@@ -1,0 +1,90 @@
+import { RecipeBench } from "../../testing/recipe-bench";
+import { operation } from "../kv/transaction";
+import type { QuorateClient } from "../quorate-client";
+import type { Queue } from "./queue";
+
+describe("a job with an id", () => {
+  let bench: RecipeBench;
+  let client: QuorateClient;
+  let queue: Queue;
+
+  beforeEach(() => {
+    bench = new RecipeBench();
+    client = bench.client("producer");
+    queue = client.queue("q", { attemptsMax: 1, onDead: () => undefined });
+  });
+
+  const done = <T>(promise: Promise<T>): Promise<T> => bench.settled(promise);
+  const keys = (): string[] => bench.cluster.keys.filter((key) => key.startsWith("q/"));
+  const isAdded = async (id: string): Promise<boolean> =>
+    (await done(queue.add("again", { id, details: true }))).added;
+
+  it.each([undefined, "order/7"])("is found, moved and cancelled (chosen: %s)", async (chosen) => {
+    const id = await done(queue.add("remind", { id: chosen, delayMs: 60_000 }));
+    const first = (await done(queue.get(id)))!;
+    expect(first).toMatchObject({ id, text: "remind", state: "delayed", attempts: 0 });
+    expect(await done(queue.reschedule(id, { delayMs: 120_000 }))).toBe(true);
+    const later = (await done(queue.get(id)))!.dueTime!.getTime() - first.dueTime!.getTime();
+    expect(Math.round(later / 1000)).toBe(60);
+    await done(queue.reschedule(id, { delayMs: 0 }));
+
+    const job = await done(queue.take());
+    expect(await done(queue.get(id))).toMatchObject({ state: "running", attempts: 1 });
+    const changes = [queue.cancel(id), queue.reschedule(id, { delayMs: 1 }), queue.deleteDead(id)];
+    expect(await done(Promise.all(changes))).toEqual([false, false, false]);
+    await done(job.release({ delayMs: 1000 }));
+    expect([await done(queue.cancel(id)), await done(queue.cancel(id))]).toEqual([true, false]);
+    expect([await done(queue.get(id)), keys()]).toEqual([undefined, []]);
+  });
+
+  it("keeps its id as long as it exists, also when it is dead", async () => {
+    expect(await isAdded("7")).toBe(true);
+    bench.time.advance(3 * 3_600_000);
+    expect(keys()).not.toContain("q/ids/7");
+    expect(await isAdded("7")).toBe(false);
+    await done((await done(queue.take())).giveBack());
+    expect(await isAdded("7")).toBe(false);
+    expect([await done(queue.deleteDead("7")), keys()]).toEqual([true, []]);
+    expect(await isAdded("7")).toBe(true);
+  });
+
+  it("is added once by transactions, also by two calls in one", async () => {
+    const twice = () =>
+      client.transact((tx) =>
+        Promise.all([1, 2].map(() => queue.in(tx).add("x", { id: "7", details: true }))),
+      );
+    const results = [...(await done(twice())), ...(await done(twice()))];
+    expect(results.map(({ added }) => added)).toEqual([true, false, false, false]);
+    expect(await done(queue.counts())).toMatchObject({ waiting: 1 });
+  });
+
+  it("is finished with as many writes as a job without one", async () => {
+    await done(queue.add("x", { id: "7" }));
+    const job = await done(queue.take());
+    let writes = 0;
+    bench.cluster.beforeBatch = ([call]) => {
+      writes = Math.max(
+        writes,
+        Buffer.from(call!.bytes)
+          .toString()
+          .match(/r\/\d+|q\/names/g)?.length ?? 0,
+      );
+    };
+    await done(job.finish((tx) => Array.from({ length: 125 }, (_, at) => tx.put(`r/${at}`, ""))));
+    expect([writes, keys()]).toEqual([125, ["q/ids/7"]]);
+  });
+
+  it("is cancelled although an earlier release has added it, and added again although one has finished it", async () => {
+    const id = "0000000000000001-a-000000001~7";
+    const written = [`jobs/${id}`, `taken/${id}`, `delayed/9000000000000000/${id}`, "ids/7"];
+    await done(
+      client
+        .txn()
+        .then(...written.map((key) => operation.put(`q/${key}`, "")))
+        .commit(),
+    );
+    expect([await done(queue.cancel("7")), keys()]).toEqual([true, []]);
+    await done(client.put("q/names/7", id));
+    expect([await done(queue.get("7")), await isAdded("7")]).toEqual([undefined, true]);
+  });
+});

@@ -1,0 +1,183 @@
+import { checkOptions } from "../calls/options";
+import { invalidArgument } from "../errors";
+import { rangePages } from "../kv/range-pages";
+import { operation } from "../kv/transaction";
+import type { WaitOptions } from "../recipes/recipe-dependencies";
+import type { Transaction } from "../transact/transaction-scope";
+import type { KeyValue } from "../values/key-value";
+import { ENDING_PARTS, type JobKeys } from "./ending";
+import { FoundJob, stateOf } from "./found-job";
+import { chosenPartOf, escapedId, shownIdOf } from "./job-ids";
+import type { QueueContext } from "./queue-context";
+import { keysRead, timeText } from "./queue-keys";
+
+/** The keys of a job, with the one in `delayed`. */
+interface Stored extends JobKeys {
+  /** The id in these keys. */
+  readonly id: string;
+  readonly delayed: KeyValue | undefined;
+}
+
+/** Writes new jobs, and finds and changes jobs by the id that the application knows. */
+export class StoredJobs {
+  constructor(private readonly context: QueueContext) {}
+
+  /** @param id The id in the job's keys. */
+  write(tx: Transaction, id: string, value: Uint8Array, delayMs = 0): void {
+    const { keys, sampledTrace } = this.context;
+    const name = keys.nameOf(id);
+    tx.put(keys.of("jobs", id), value);
+    if (name !== undefined) tx.put(name, id);
+    this.#letWait(tx, id, delayMs, sampledTrace() ?? "");
+  }
+
+  /** Returns whether a job has this id, or had it lately. The id may also be the `jobId` of a failed `add`. */
+  async isUsed(tx: Transaction, id: string): Promise<boolean> {
+    const { keys } = this.context;
+    const exists = async (storedId: string): Promise<boolean> =>
+      (await Promise.all([tx.get(keys.of("jobs", storedId)), tx.get(keys.of("dead", storedId))])).some(
+        Boolean,
+      );
+    const [isStored, remembered, name] = await Promise.all([
+      exists(id),
+      tx.get(keys.of("ids", id)),
+      tx.get(keys.of("names", escapedId(id))),
+    ]);
+    // Workers of earlier releases leave the name behind when they finish a job.
+    return isStored || remembered !== undefined || (name !== undefined && (await exists(name.text)));
+  }
+
+  get(id: string, options: WaitOptions): Promise<FoundJob | undefined> {
+    return this.#withJob("get", id, options, (_tx, stored) => {
+      const untilMs = stored.delayed && this.context.keys.delayOf(stored.delayed).untilMs;
+      return new FoundJob(shownIdOf(stored.id), stored, untilMs);
+    });
+  }
+
+  async cancel(id: string, options: WaitOptions): Promise<boolean> {
+    const cancel = (tx: Transaction, stored: Stored): Promise<boolean> | false =>
+      stateOf(stored) !== "running" && this.#delete(tx, stored);
+    return (await this.#withJob("cancel", id, options, cancel)) === true;
+  }
+
+  async deleteDead(id: string, options: WaitOptions): Promise<boolean> {
+    const remove = (tx: Transaction, stored: Stored): Promise<boolean> | false =>
+      stateOf(stored) === "dead" && this.#delete(tx, stored);
+    return (await this.#withJob("deleteDead", id, options, remove)) === true;
+  }
+
+  async reschedule(id: string, delayMs: number, options: WaitOptions): Promise<boolean> {
+    const move = (tx: Transaction, stored: Stored): boolean => {
+      if (!["waiting", "delayed"].includes(stateOf(stored))) return false;
+      const { ready, taken, delayed } = stored;
+      for (const old of [ready, taken, delayed]) if (old !== undefined) tx.delete(old.key);
+      this.#letWait(tx, stored.id, delayMs, (ready ?? delayed)?.text ?? "");
+      return true;
+    };
+    return (await this.#withJob("reschedule", id, options, move)) === true;
+  }
+
+  async retry(id: string, options: WaitOptions): Promise<boolean> {
+    const revive = (tx: Transaction, { id: storedId, dead, causes, excused }: Stored): boolean => {
+      if (dead === undefined) return false;
+      for (const old of [dead, causes, excused]) if (old !== undefined) tx.delete(old.key);
+      this.write(tx, storedId, dead.value);
+      return true;
+    };
+    return (await this.#withJob("retry", id, options, revive)) === true;
+  }
+
+  #letWait(tx: Transaction, id: string, delayMs: number, mark: string): void {
+    const { keys, wallClock } = this.context;
+    if (delayMs === 0) return tx.put(keys.of("ready", id), mark);
+    const time = timeText(wallClock() + delayMs);
+    tx.put(keys.of("taken", id), time);
+    tx.put(keys.delayedUntil(time, id), mark);
+  }
+
+  /** Also frees the job's id, so that the application can add it again. */
+  async #delete(tx: Transaction, stored: Stored): Promise<true> {
+    const { keys } = this.context;
+    for (const part of [...ENDING_PARTS, "delayed"] as const) if (stored[part]) tx.delete(stored[part].key);
+    const name = keys.nameOf(stored.id);
+    // A producer of an earlier release may have given the id to a second job.
+    if (name === undefined || ![undefined, stored.id].includes((await tx.get(name))?.text)) return true;
+    tx.delete(name);
+    tx.delete(keys.of("ids", shownIdOf(stored.id)));
+    return true;
+  }
+
+  /** Calls `run` in a transaction that has read the job's keys. @returns `undefined` if no job has the id. */
+  async #withJob<T>(
+    call: "get" | "cancel" | "reschedule" | "retry" | "deleteDead",
+    id: string,
+    given: WaitOptions,
+    run: (tx: Transaction, stored: Stored) => T | Promise<T>,
+  ): Promise<T | undefined> {
+    const options = checkOptions("queue.retry", given);
+    if (typeof id !== "string") throw invalidArgument(`${call} needs the id of a job, as a string`);
+    const { client, keys } = this.context;
+    const storedId = await this.#storedIdOf(id, call === "retry" || call === "deleteDead", options);
+    if (storedId === undefined) return undefined;
+    return client.transact(async (tx) => {
+      const entries = ENDING_PARTS.map(async (part) => [part, await tx.get(keys.of(part, storedId))]);
+      const found = Object.fromEntries(await Promise.all(entries)) as JobKeys;
+      if ((found.jobs ?? found.dead) === undefined) return undefined;
+      const delayedKey =
+        stateOf(found) === "delayed" ? await this.#delayedKey(storedId, found.taken!, options) : undefined;
+      return run(tx, {
+        ...found,
+        id: storedId,
+        delayed: delayedKey === undefined ? undefined : await tx.get(delayedKey),
+      });
+    }, options);
+  }
+
+  /** Earlier releases don't write the time into `taken`, so their key is searched by the revision that it shares with `taken`. */
+  async #delayedKey(
+    id: string,
+    { text, modRevision }: KeyValue,
+    options: WaitOptions,
+  ): Promise<string | undefined> {
+    const { client, keys } = this.context;
+    if (text !== "") return keys.delayedUntil(text, id);
+    const bounds = { minModRevision: modRevision, maxModRevision: modRevision };
+    const { keyValues } = await client.range(keys.all("delayed"), { ...options, ...bounds, keysOnly: true });
+    return keyValues.find((key) => keys.delayOf(key).id === id)?.keyText;
+  }
+
+  /** Earlier releases write no key in `names`, so their jobs with chosen ids are searched. */
+  async #storedIdOf(id: string, wantsDead: boolean, options: WaitOptions): Promise<string | undefined> {
+    const { client, keys } = this.context;
+    const { results } = await client
+      .txn()
+      .then(
+        operation.get(keys.of("jobs", id), { keysOnly: true }),
+        operation.get(keys.of("dead", id), { keysOnly: true }),
+        operation.get(keys.of("names", escapedId(id))),
+        operation.get(keys.of("ids", id)),
+      )
+      .commit(options);
+    const [job, dead, name, remembered] = results.map((result) => keysRead(result)[0]);
+    if ((job ?? dead) !== undefined) return id;
+    const isEarlier = remembered?.text === "" && remembered.createRevision > (name?.modRevision ?? 0);
+    if (!isEarlier && name !== undefined) return name.text;
+    const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
+    if (isEarlier && !wantsDead) {
+      const { createRevision } = remembered;
+      const bounds = { minCreateRevision: createRevision, maxCreateRevision: createRevision };
+      const { keyValues } = await client.range(keys.all("jobs"), { ...options, ...bounds, keysOnly: true });
+      const found = keyValues.map((key) => keys.idOf("jobs", key)!).find(hasId);
+      if (found !== undefined) return found;
+    }
+    if (!isEarlier && !wantsDead) return undefined;
+    const pages = rangePages(keys.all("dead"), { ...options, keysOnly: true }, (part, more) =>
+      client.range(part, more),
+    );
+    for await (const { keyValues } of pages) {
+      const found = keyValues.map((key) => keys.idOf("dead", key)!).find(hasId);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+}
