@@ -25,6 +25,7 @@ import { GatewayMetrics } from "../../services/kv-gateway/dist/monitoring/gatewa
 import {
   registerCertificateMetrics,
   registerNamedMetrics,
+  registerQueueMetrics,
   registerQuotaMetrics,
 } from "../../services/kv-gateway/dist/monitoring/inspection-metrics.js";
 import { natsSubjectOf, OPERATIONS } from "../../services/kv-gateway/dist/operations/operations.js";
@@ -250,6 +251,9 @@ async function gatewayMetrics() {
   registerAuditMetrics(registry, { counters: { entries: 0, lost: 0 }, isBehind: false });
   registerCertificateMetrics(registry, { expiries: [{ flag: "--cert-file", expiresAt: 1 }] });
   registerNamedMetrics(registry, gateway.activity, { rows: [{ name: "a/", depth: 1, keys: 1, bytes: 1 }] });
+  registerQueueMetrics(registry, registry, {
+    queues: [{ name: "a", waiting: 1, delayed: 1, running: 1, dead: 1, oldestSeconds: 1 }],
+  });
   registerQuotaMetrics(registry, registry, {
     fullest: [{ kind: "prefix", name: "a/", resource: "keys", limit: 1, used: 1 }],
     fullestParts: new Map([["keys", 1]]),

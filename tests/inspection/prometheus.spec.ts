@@ -137,6 +137,14 @@ function suite(): void {
     );
   });
 
+  it("warns of a dead job, and of one that is long overdue", async () => {
+    const id = "0000000000000001-a";
+    await raises("QuorateQueueHasDeadJobs", {}, () => scene.quorate("put", `mails/dead/${id}`, "x"));
+    await raises("QuorateQueueWaits", {}, () =>
+      scene.quorate("put", `mails/delayed/0000000000000001/${id}`, "x"),
+    );
+  });
+
   it("warns of a slow disk", async () => {
     await raises("QuorateDiskSlow", { instance: "m2" }, () => stallSyncs(scene.diskOf("m2"), { eachMs: 80 }));
     release(scene.diskOf("m2"));

@@ -70,6 +70,22 @@ groups:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/operating/alerts.md#quoratequotanearlyused"
           summary: "A prefix or user has used {{ $value | humanizePercentage }} of its quota on {{ $labels.resource }}."
           description: "`quorate doctor` names it."
+      - alert: QuorateQueueHasDeadJobs
+        expr: max(quorate_queues_dead_jobs) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/operating/alerts.md#quoratequeuehasdeadjobs"
+          summary: "Work queues have given up {{ $value }} jobs."
+          description: "`quorate queue list` names the queues, and `quorate queue dead` tells why."
+      - alert: QuorateQueueWaits
+        expr: max(quorate_queues_oldest_job_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/operating/alerts.md#quoratequeuewaits"
+          summary: "A job has waited {{ $value | humanizeDuration }} for a worker."
+          description: "`quorate doctor` names the queue."
       - alert: QuorateDiskFull
         expr: quorate_disk_free_bytes < clamp_max(0.1 * quorate_disk_size_bytes, 16 * 2 ^ 30)
         for: 1m

@@ -8,6 +8,7 @@ export * from "./latencies";
 export * from "./overview";
 export * from "./problems";
 export * from "./processes";
+export * from "./queues";
 export * from "./quota-problems";
 export * from "./quotas";
 export * from "./timeline";

@@ -1,6 +1,7 @@
 import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
 import type { Activity } from "./activity";
 import type { ProcessFacts, ServiceOverview } from "./processes";
+import type { QueueFacts } from "./queues";
 import type { QuotaGauge } from "./quotas";
 import type { NamedWatchers } from "./watchers";
 
@@ -34,6 +35,8 @@ export interface OverviewDetails {
   readonly backups?: BackupFacts | undefined;
   /** The limits of prefixes and users that are used most, fullest first. Missing from earlier builds. */
   readonly quotas?: readonly QuotaGauge[] | undefined;
+  /** The work queues, by name. Missing if there are none, and from earlier builds. */
+  readonly queues?: readonly QueueFacts[] | undefined;
 }
 
 /** A member in an overview. */

@@ -26,6 +26,7 @@ import {
   type Overview,
   type MemoryFacts,
 } from "./overview";
+import { queueProblems } from "./queues";
 import { fullQuotaProblems } from "./quota-problems";
 
 /** A good disk syncs within 10 ms nearly always. */
@@ -117,6 +118,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     ...machineProblems(overview),
     versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
     ...fullQuotaProblems(details?.quotas ?? []),
+    ...queueProblems(details?.queues ?? []),
     details?.backups && backupProblem(details.backups),
   ]
     .filter((problem) => problem !== undefined)

@@ -19,6 +19,8 @@ export interface CountedViewOptions {
   readonly bytesMax?: number;
   /** See `KeyCountsOptions`. */
   readonly segmentKeys?: number;
+  /** Gets each key that is counted or created, and so every key once all are counted. The key is borrowed, and may come again. */
+  readonly sawKey?: ((key: Uint8Array) => void) | undefined;
 }
 
 /** Past revisions whose counts are kept, for example while a client reads a list page by page. */
@@ -33,11 +35,13 @@ export class CountedView implements ReadView {
   readonly #past = new Map<Revision, KeyCounts>();
 
   readonly #options: KeyCountsOptions;
+  readonly #sawKey: CountedViewOptions["sawKey"];
 
   constructor(
     private readonly view: ReadView,
-    { bytesMax = 4 << 20, ...options }: CountedViewOptions = {},
+    { bytesMax = 4 << 20, sawKey, ...options }: CountedViewOptions = {},
   ) {
+    this.#sawKey = sawKey;
     this.#options = { bytesMax, ...options };
     this.#present = new KeyCounts((from, to) => this.#presentKeys(from, to), this.#options);
   }
@@ -86,6 +90,7 @@ export class CountedView implements ReadView {
     for (const span of removed) this.#present.remove(span);
     for (const row of rows) {
       const difference = differenceOf(row);
+      if (difference === 1) this.#sawKey?.(row.key);
       const grownBytes = liveBytesOf(row.key, row.row) - row.liveBytesBefore;
       if (difference !== 0 || grownBytes !== 0) this.#present.change(row.key, difference, grownBytes);
     }
@@ -128,6 +133,7 @@ export class CountedView implements ReadView {
     return {
       next: () => {
         const row = rows.next();
+        if (row !== undefined) this.#sawKey?.(row.key);
         return row && { key: row.key, bytes: liveBytesOf(row.key, row.value) };
       },
       [Symbol.dispose]: () => rows[Symbol.dispose](),

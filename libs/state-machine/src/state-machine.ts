@@ -29,6 +29,7 @@ import {
   type HashRun,
   type ReadView,
   type RangeRequest,
+  type RangeResponse,
   type Revision,
   type TxnRequest,
   type TxnStore,
@@ -125,6 +126,8 @@ const NOTHING_APPLIED = {
 export interface StateMachineDependencies {
   /** The current store. A batch of `apply` or `compactStep` must be visible here before the next call. */
   readonly view: StateView;
+  /** See `CountedViewOptions`. It must not influence the state. */
+  readonly sawKey?: (key: Uint8Array) => void;
 }
 
 /**
@@ -168,7 +171,7 @@ export class StateMachine {
     this.#format = loadFormat(this.#view, maxOf([...this.#formats.keys()]));
     this.#recorder = new EventRecorder({ rowBytesMax: options.eventRowBytesMax ?? EVENT_ROW_BYTES });
     this.#cache = new RowCache(options.cacheBytesMax ?? 32 << 20);
-    this.#counted = new CountedView(this.#view);
+    this.#counted = new CountedView(this.#view, { sawKey: dependencies.sawKey });
     const { scannedBytesMax = 16 << 20 } = options;
     this.#values = new ValueCache(new RecentRows(this.#counted, this.#cache), scannedBytesMax);
     this.#scanned = new ScannedRows(this.#values, scannedBytesMax);
@@ -508,6 +511,11 @@ export class StateMachine {
   /** Reads about `readMax` uncounted keys, so that later commands needn't. */
   countAhead(readMax: number): void {
     this.#counted.countAhead(readMax);
+  }
+
+  /** Reads a range for the member's own figures. It checks no permission. */
+  inspect(request: RangeRequest): RangeResponse {
+    return range(this.#scanned, request, this.#position.revision, true);
   }
 
   /** Begins to measure a prefix and its parts; see {@link prefixSizes}. */

@@ -17,12 +17,15 @@ export type MaintenanceQuery =
   | { readonly kind: "hash" }
   /** Returns the sizes of a prefix and its parts. */
   | { readonly kind: "usage"; readonly prefix: Uint8Array; readonly from: Uint8Array }
+  /** Returns the numbers of jobs in the work queues. */
+  | { readonly kind: "queues" }
   /** Answered after the member has deleted the data that a compaction at `revision` made unreachable. */
   | { readonly kind: "compacted"; readonly revision: Revision };
 
 /** Like {@link MaintenanceQuery}, with the clients' requests still encoded. */
 export type RawMaintenanceQuery =
   | { readonly kind: "hash-kv" | "hash" | "usage"; readonly bytes: Uint8Array }
+  | { readonly kind: "queues" }
   | { readonly kind: "compacted" | "hash-state"; readonly revision: Revision };
 
 export interface MaintenanceRequest {
@@ -41,6 +44,8 @@ export function encodeMaintenanceRequest(query: RawMaintenanceQuery, timeoutMs: 
       return wire.MaintenanceRequest.encode({ hash: query.bytes, ...timeout }).finish();
     case "usage":
       return wire.MaintenanceRequest.encode({ usage: query.bytes, ...timeout }).finish();
+    case "queues":
+      return wire.MaintenanceRequest.encode({ queues: true, ...timeout }).finish();
     case "hash-state":
       return wire.MaintenanceRequest.encode({ hashState: query.revision, ...timeout }).finish();
     case "compacted":
@@ -74,6 +79,7 @@ function queryOf(message: quorate.internal.v1.MaintenanceRequest.$Properties): M
   if (message.hashKv) return { kind: "hash-kv", revision: decodeHashKvRequest(message.hashKv) };
   if (message.hash) return { kind: "hash" };
   if (message.usage) return { kind: "usage", ...decodeUsageRequest(message.usage) };
+  if (message.queues === true) return { kind: "queues" };
   if (message.hashState != null) {
     return { kind: "hash-state", revision: saturatingNumber(message.hashState) as Revision };
   }

@@ -7,6 +7,7 @@ import type { Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import { ResponseEncoder } from "@quorate/wire";
+import { QueueCensus } from "../src/disk/queue-census";
 import { ThreadMeters } from "../src/meters/thread-meters";
 import { BACKGROUND_WORK_DEFAULTS, BackgroundWork } from "../src/apply/background-work";
 
@@ -48,7 +49,7 @@ async function measure(directory: string, updates: number): Promise<void> {
   while (written < updates) apply(puts());
   const answers = new Map<number, () => void>();
   const work = new BackgroundWork(BACKGROUND_WORK_DEFAULTS, {
-    state: { store, stateMachine, reload: () => undefined },
+    state: { store, stateMachine, reload: () => undefined, queues: new QueueCensus() },
     encoder: new ResponseEncoder({ clusterId: 1n, memberId: 1n }),
     reports: { tell: (report) => void (report.kind === "maintenance-answer" && answers.get(report.id)?.()) },
     clock: systemClock,

@@ -4,6 +4,7 @@ import {
   growthText,
   historyText,
   numberText,
+  queueTable,
   quotaTable,
   ROWS_MAX,
   shareText,
@@ -40,6 +41,11 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
           </p>
         </Card>
       </div>
+      {overview.details?.queues && (
+        <Card title="Work queues">
+          <Table {...queueTable(overview.details.queues)} numeric={[1, 2, 3, 4, 5]} empty="" />
+        </Card>
+      )}
       {overview.details?.quotas && <Quotas gauges={overview.details.quotas} />}
       <Prefixes />
       <Leases />

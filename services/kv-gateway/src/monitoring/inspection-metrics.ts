@@ -1,3 +1,5 @@
+import { maxOf } from "@quorate/base";
+import { JOB_STATES, type QueueFacts } from "@quorate/inspection";
 import type { MetricRegistry, Sample } from "@quorate/service";
 import type { ActivityMeter } from "../middleware/metrics/activity-meter";
 import type { Certificates } from "./certificates";
@@ -97,6 +99,37 @@ export function registerQuotaMetrics(
     "quorate_quota_fullest_ratio",
     "The greatest part of its limit that any prefix or user uses.",
     () => Array.from(sampler.fullestParts, ([resource, value]) => ({ labels: { resource }, value })),
+  );
+}
+
+/** @param named Gets the metrics that name queues. */
+export function registerQueueMetrics(
+  registry: MetricRegistry,
+  named: MetricRegistry,
+  sample: { readonly queues: readonly QueueFacts[] },
+): void {
+  named.observe("gauge", "quorate_queue_jobs", "Jobs of each work queue, by their state.", () =>
+    sample.queues.flatMap((queue) =>
+      JOB_STATES.map((state) => ({ labels: { queue: queue.name, state }, value: queue[state] })),
+    ),
+  );
+  named.observe(
+    "gauge",
+    "quorate_queue_oldest_job_seconds",
+    "How long the oldest job of each work queue has waited for a worker.",
+    () =>
+      sample.queues.flatMap(({ name, oldestSeconds: value }) =>
+        value === undefined ? [] : { labels: { queue: name }, value },
+      ),
+  );
+  registry.observe("gauge", "quorate_queues_dead_jobs", "Dead jobs of all work queues.", () => [
+    { labels: {}, value: sample.queues.reduce((sum, { dead }) => sum + dead, 0) },
+  ]);
+  registry.observe(
+    "gauge",
+    "quorate_queues_oldest_job_seconds",
+    "How long the oldest job of any work queue has waited for a worker.",
+    () => [{ labels: {}, value: maxOf([0, ...sample.queues.map(({ oldestSeconds = 0 }) => oldestSeconds)]) }],
   );
 }
 

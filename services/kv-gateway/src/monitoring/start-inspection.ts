@@ -6,11 +6,17 @@ import { MetricRegistry, processFacts } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { withoutCertificates } from "./open-addresses";
 import type { Gateway } from "../gateway";
-import { registerCertificateMetrics, registerNamedMetrics, registerQuotaMetrics } from "./inspection-metrics";
+import {
+  registerCertificateMetrics,
+  registerNamedMetrics,
+  registerQueueMetrics,
+  registerQuotaMetrics,
+} from "./inspection-metrics";
 import type { GatewayProcessOptions } from "../options";
 import type { MemberId } from "../routing/leader-view";
 import { Certificates, type CertificateFiles } from "./certificates";
 import { GatewayReporter } from "./gateway-reporter";
+import { QueueSampler } from "../api/inspection/queue-sampler";
 import { UsageSampler } from "../api/inspection/usage-sampler";
 
 export interface RunningInspection extends Disposable {
@@ -68,12 +74,15 @@ export async function startInspection(
   registerNamedMetrics(namedMetrics, gateway.activity, sampler);
   gateway.quotaSampler.start();
   registerQuotaMetrics(registry, namedMetrics, gateway.quotaSampler);
+  const queueSampler = new QueueSampler(gateway.inspection, clock);
+  registerQueueMetrics(registry, namedMetrics, gateway.inspection);
   registerCertificateMetrics(registry, certificates);
   return {
     namedMetrics,
     [Symbol.dispose]: () => {
       reporter.close();
       sampler.close();
+      queueSampler.close();
       gateway.quotaSampler.close();
     },
   };

@@ -10,6 +10,7 @@ import {
   saturatingNumber,
   type MaintenanceQuery,
 } from "@quorate/wire";
+import { QueueCensus } from "../disk/queue-census";
 import { ThreadMeters } from "../meters/thread-meters";
 import { BackgroundWork, type BackgroundWorkDependencies } from "./background-work";
 
@@ -20,6 +21,7 @@ const PAUSE_MS = 10;
 class Bench {
   readonly time = new VirtualTime();
   readonly store: MemoryKeyValueStore<StateColumn>;
+  readonly queues = new QueueCensus();
   stateMachine: StateMachine;
   readonly reports: Parameters<BackgroundWorkDependencies["reports"]["tell"]>[0][] = [];
   readonly work: BackgroundWork;
@@ -27,7 +29,7 @@ class Bench {
 
   constructor(readonly disk = new MemoryDisk<StateColumn>(STATE_COLUMNS)) {
     this.store = new MemoryKeyValueStore<StateColumn>(disk);
-    this.stateMachine = new StateMachine({}, { view: this.store });
+    this.stateMachine = new StateMachine({}, { view: this.store, sawKey: this.queues.sawKey });
     this.work = new BackgroundWork(
       { stepWork: 4, stepPauseMs: PAUSE_MS },
       {
@@ -42,7 +44,7 @@ class Bench {
   }
 
   reload(): void {
-    this.stateMachine = new StateMachine({}, { view: this.store });
+    this.stateMachine = new StateMachine({}, { view: this.store, sawKey: this.queues.sawKey });
   }
 
   apply(...commands: Command[]): void {
@@ -242,5 +244,38 @@ describe("BackgroundWork", () => {
     bench.time.advance(1000);
     expect(bench.answer(failed)).toBe("internal");
     expect(bench.answer(next)).toBeInstanceOf(Uint8Array);
+  });
+});
+
+describe("the census of queues", () => {
+  const id = (number: number): string => `${number}`.padStart(16, "0");
+  const puts = (...keys: string[]): Command[] => keys.map((key) => put(key, ""));
+
+  it("finds queues by new keys and after a restart, and counts their jobs", () => {
+    const bench = new Bench();
+    bench.apply(...puts("jobs/7", `a/jobs/${id(1).slice(1)}x`, `shop/mails/dead/${id(1)}`));
+    bench.apply(...puts(...[2, 3, 4, 5].map((number) => `q/jobs/${id(number)}`)));
+    bench.apply(
+      ...puts(`q/taken/${id(3)}`, `q/taken/${id(4)}`, `q/delayed/${id(99)}/${id(4)}`, `q/ready/${id(2)}`),
+    );
+    const readyRevision = bench.stateMachine.position.revision;
+    const expected = [
+      { name: "q", waiting: 2, delayed: 1, running: 1, dead: 0, readyRevision, dueTime: 99 },
+      { name: "shop/mails", waiting: 0, delayed: 0, running: 0, dead: 1 },
+    ];
+    expect(bench.queues.count(bench.stateMachine)).toEqual(expected);
+
+    const census = new QueueCensus();
+    const restarted = new StateMachine({}, { view: bench.store, sawKey: census.sawKey });
+    while (!restarted.isCounted) restarted.countAhead(4);
+    expect(census.count(restarted)).toEqual(expected);
+  });
+
+  it("forgets empty queues to make room for others", () => {
+    const bench = new Bench();
+    for (let number = 0; number < 200; number += 1) bench.queues.sawKey(utf8(`gone${number}/jobs/${id(1)}`));
+    expect(bench.queues.count(bench.stateMachine)).toEqual([]);
+    bench.apply(...puts(`q/dead/${id(1)}`));
+    expect(bench.queues.count(bench.stateMachine)).toMatchObject([{ name: "q", dead: 1 }]);
   });
 });

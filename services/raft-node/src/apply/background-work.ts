@@ -1,4 +1,4 @@
-import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer } from "@quorate/base";
+import { type ActorRef, assertNever, type Clock, EMPTY_BYTES, type Timer, utf8 } from "@quorate/base";
 import type { HashRun, Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import { failureOf, type ResponseEncoder, type Result } from "@quorate/wire";
@@ -27,7 +27,7 @@ export const BACKGROUND_WORK_DEFAULTS: BackgroundWorkOptions = { stepWork: 250, 
 
 export interface BackgroundWorkDependencies {
   /** Read again at each step, because a snapshot replaces the store and the state machine. */
-  readonly state: Pick<AppliedState, "store" | "stateMachine" | "reload">;
+  readonly state: Pick<AppliedState, "store" | "stateMachine" | "reload" | "queues">;
   readonly encoder: ResponseEncoder;
   /** Default: no history is kept. */
   readonly kept?: Pick<KeptHistory, "compactRevision">;
@@ -150,8 +150,25 @@ export class BackgroundWork {
         const isAdded = this.#usage.add({ ...query, deadline, answer: (result) => this.#answer(id, result) });
         return isAdded ? this.#schedule() : this.#refuse(message);
       }
+      case "queues":
+        return this.#countQueues(message);
       default:
         assertNever(query);
+    }
+  }
+
+  /** Until all keys are counted, the names are incomplete, and one count could read any number of keys. */
+  #countQueues(message: MaintenanceMessage): void {
+    const { state, reports } = this.dependencies;
+    if (this.#isPaused || state.stateMachine.keyCount === undefined || state.stateMachine.isUnfinished)
+      return this.#refuse(message);
+    try {
+      this.#answer(message.id, {
+        ok: true,
+        bytes: utf8(JSON.stringify(state.queues.count(state.stateMachine))),
+      });
+    } catch (error) {
+      this.#answer(message.id, internalFailure(answerFailed(reports, "the jobs of queues", error)));
     }
   }
 

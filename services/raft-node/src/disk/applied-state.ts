@@ -7,10 +7,12 @@ import {
   type StateMachineOptions,
 } from "@quorate/state-machine";
 import type { KeyValueStore, SnapshotStorage } from "@quorate/storage";
+import { QueueCensus } from "./queue-census";
 
 /** The current database and the state machine on it. A snapshot replaces both. */
 export class AppliedState {
   readonly storage: SnapshotStorage<StateColumn>;
+  readonly queues = new QueueCensus();
   #stateMachine: StateMachine;
 
   constructor(
@@ -57,7 +59,7 @@ export class AppliedState {
    * @throws {UnsupportedVersionError}
    */
   stateMachineOn(store: KeyValueStore<StateColumn>): StateMachine {
-    return new StateMachine(this.options, { view: store });
+    return new StateMachine(this.options, { view: store, sawKey: this.queues.sawKey });
   }
 
   /** Replaces the state by the sealed snapshot. Until `installed` is called nothing may be read or applied. */

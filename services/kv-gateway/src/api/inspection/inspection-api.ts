@@ -1,7 +1,9 @@
-import { afterPrefix, textOf, type Clock, messageOf } from "@quorate/base";
+import { afterPrefix, copyOf, textOf, type Clock, messageOf } from "@quorate/base";
 import {
   TIMED_REVISIONS_MAX,
+  type CountedQueue,
   type Overview,
+  type QueueFacts,
   type RevisionTimes,
   type Timeline,
   type TimelineQuery,
@@ -26,6 +28,7 @@ import type { CallOutcome } from "../../call/routed-call";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { isReadable } from "../api-calls";
 import { newestOf, overviewOf } from "./overview";
+import { withAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
 import { eventsIn, timesIn } from "./timeline";
 import { LastSeenServices } from "./last-seen-services";
@@ -47,11 +50,16 @@ export interface InspectionApiDependencies {
 const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
 /** A member that takes longer counts as down. The page asks twice a second, and so shows a loss within two seconds. */
 const ANSWER_MS = 1000;
+const QUEUES_MS = 5000;
+const QUEUE_FAILURES_MAX = 12;
 /** The lowest key. As the end of a range it means no end. */
 const ZERO = Uint8Array.of(0);
 
 /** The Inspection service. */
 export class InspectionApi {
+  /** The result of the last {@link countQueues}. */
+  queues: readonly QueueFacts[] = [];
+  #queueFailures = 0;
   readonly #growth = new UsageGrowth();
   readonly #lastSeen = new LastSeenServices();
   /** The last known members, so that they keep their names while none answers. */
@@ -136,20 +144,39 @@ export class InspectionApi {
     });
   }
 
+  /** Asks a member for the jobs of the work queues. The last figures outlast a short failure, which would reset the timers of alerts. */
+  async countQueues(): Promise<void> {
+    const { maintenance, wallClock } = this.dependencies;
+    const outcome = await new Promise<CallOutcome>((resolve) =>
+      maintenance.ask({ kind: "queues" }, { timeoutMs: QUEUES_MS, requireLeader: false }, (answer) =>
+        resolve(answer.kind === "ok" ? { ...answer, bytes: copyOf(answer.bytes) } : answer),
+      ),
+    );
+    this.#queueFailures = outcome.kind === "ok" ? 0 : this.#queueFailures + 1;
+    if (outcome.kind !== "ok" && this.#queueFailures <= QUEUE_FAILURES_MAX) return;
+    const counted = outcome.kind === "ok" ? (JSON.parse(textOf(outcome.bytes)) as CountedQueue[]) : [];
+    const revisions = counted.flatMap(({ readyRevision }) => readyRevision ?? []);
+    const times = revisions.length === 0 ? [] : timesIn(await this.#timelines({ revisions }));
+    this.queues = counted.map((queue) => withAge(queue, times, wallClock()));
+  }
+
   #askTimeline(
     query: TimelineQuery,
     done: (outcome: CallOutcome) => void,
     report: (statuses: readonly NodeStatus[]) => Timeline | RevisionTimes,
   ): void {
-    const { directory, queries } = this.dependencies;
-    const ask = (member: MemberId): Promise<NodeStatus | undefined> =>
-      new Promise((resolve) => queries.timeline(member, query, ANSWER_MS, resolve));
-    void Promise.all([...directory.all].map(ask))
-      .then((answers) => answers.filter((status) => status !== undefined))
+    void this.#timelines(query)
       // An empty timeline would say that nothing has happened.
       .then((statuses) => (statuses.length === 0 ? definite("timeout") : report(statuses)))
       .catch(unreadable)
       .then((result) => done(outcomeOf(result)));
+  }
+
+  async #timelines(query: TimelineQuery): Promise<NodeStatus[]> {
+    const { directory, queries } = this.dependencies;
+    const ask = (member: MemberId): Promise<NodeStatus | undefined> =>
+      new Promise((resolve) => queries.timeline(member, query, ANSWER_MS, resolve));
+    return (await Promise.all([...directory.all].map(ask))).filter((status) => status !== undefined);
   }
 
   async #survey(): Promise<Overview> {
@@ -166,7 +193,8 @@ export class InspectionApi {
     const notes = [...statuses, ...ofNew].flatMap((status) => status.notes ?? []);
     const services = this.#lastSeen.services(notes, members, overview.time);
     const activity = this.#lastSeen.activity(notes, overview.time);
-    const details = { ...overview.details, quotas: quotas.fullest, services, activity };
+    const queues = this.queues.length === 0 ? undefined : this.queues;
+    const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity };
     return { ...overview, cluster: this.dependencies.clusterName, members, watchFault, details };
   }
 
