@@ -26,7 +26,7 @@ import {
   type Overview,
   type MemoryFacts,
 } from "./overview";
-import { queueProblems } from "./queues";
+import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
 
 /** A good disk syncs within 10 ms nearly always. */

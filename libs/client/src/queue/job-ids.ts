@@ -9,30 +9,6 @@ const COUNT_DIGITS = 9;
 const READ_MS = 10_000;
 const ANSWER_MS = 2000;
 
-const MADE_ID = /^\d{16}-[0-9a-z]+-[0-9a-z]{9}~/;
-
-/**
- * An id that the caller has chosen stands behind one of `JobIds`, so that the job keeps its place in the queue. Slashes are
- * escaped, because workers in other languages take the last part of a key for the id.
- */
-export function withChosenId(madeId: string, chosenId: string | undefined): string {
-  return chosenId === undefined ? madeId : `${madeId}~${escapedId(chosenId)}`;
-}
-
-export function escapedId(chosenId: string): string {
-  return chosenId.replace(/[%/]/g, encodeURIComponent);
-}
-
-/** Returns the escaped id that the caller has chosen, given the id in the job's keys. */
-export function chosenPartOf(storedId: string): string | undefined {
-  return MADE_ID.test(storedId) ? storedId.replace(MADE_ID, "") : undefined;
-}
-
-/** Returns the id that the application knows, given the id in the job's keys. */
-export function shownIdOf(storedId: string): string {
-  return chosenPartOf(storedId)?.replace(/%25|%2F/g, decodeURIComponent) ?? storedId;
-}
-
 /**
  * Makes the ids of new jobs, whose order is that of the queue: `REVISION-PRODUCER-COUNT`, where the revision was read just before. A job
  * that is added after another has a higher revision. So producers need no clock, and no counter on which they would conflict.

@@ -15,7 +15,7 @@ import type { TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
 import type { Ending } from "./ending";
 import type { QueueContext } from "./queue-context";
-import { shownIdOf } from "./job-ids";
+import { shownIdOf } from "./chosen-ids";
 import { reasonOf } from "./reason";
 import { attemptsOf, CRASH_SUSPECT, isBusy, isExhaustedForNow } from "./queue-keys";
 import { jsonOf } from "../json";

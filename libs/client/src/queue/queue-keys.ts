@@ -1,5 +1,5 @@
 import { messageOf } from "@quorate/base";
-import { chosenPartOf } from "./job-ids";
+import { chosenPartOf } from "./chosen-ids";
 import { invalidArgument, QuorateError } from "../errors";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 import { between, prefix, type KeyRange } from "../values/key-range";

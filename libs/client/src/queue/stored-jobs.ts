@@ -7,7 +7,7 @@ import type { Transaction } from "../transact/transaction-scope";
 import type { KeyValue } from "../values/key-value";
 import { ENDING_PARTS, type JobKeys } from "./ending";
 import { FoundJob, stateOf } from "./found-job";
-import { chosenPartOf, escapedId, shownIdOf } from "./job-ids";
+import { chosenPartOf, escapedId, shownIdOf } from "./chosen-ids";
 import type { QueueContext } from "./queue-context";
 import { keysRead, timeText } from "./queue-keys";
 
