@@ -1,6 +1,12 @@
 import { setMaxListeners } from "node:events";
+import type { Clock } from "@quorate/base";
 import { deferred } from "../calls/deferred";
-import type { QueueDependencies } from "./queue-context";
+
+interface LooseEndsDependencies {
+  readonly clock: Clock;
+  readonly opened: (opened: AsyncDisposable) => void;
+  readonly ended: (ended: AsyncDisposable) => void;
+}
 
 /** How long `close` waits for a cluster that doesn't answer. */
 const CLOSE_MS = 2000;
@@ -13,7 +19,7 @@ export class LooseEnds implements AsyncDisposable {
   readonly #pending = new Set<Promise<unknown>>();
   readonly #closed = new AbortController();
 
-  constructor(private readonly dependencies: Pick<QueueDependencies, "clock" | "opened" | "ended">) {
+  constructor(private readonly dependencies: LooseEndsDependencies) {
     setMaxListeners(0, this.closed); // each ending listens
   }
 
