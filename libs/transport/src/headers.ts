@@ -52,6 +52,9 @@ export interface ServiceError {
   readonly unknownOutcome?: boolean;
 }
 
+/** The refusal of a request for which there is no memory. It has etcd's words, and gRPC's code RESOURCE_EXHAUSTED. */
+export const NO_ROOM: ServiceError = { code: 8, message: "etcdserver: too many requests" };
+
 /** The first two are those of NATS's framework for services. */
 const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR_TEXT = "Nats-Service-Error";

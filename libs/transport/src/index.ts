@@ -5,7 +5,7 @@ export { isProof, proofOf } from "./direct/greeting";
 export type * from "./direct/peer-channels";
 export * from "./errors";
 export * from "./core/fragment";
-export { headerOf, serviceErrorHeaders, serviceErrorOf, TAKES_PARTS, takesParts } from "./headers";
+export { headerOf, NO_ROOM, serviceErrorHeaders, serviceErrorOf, TAKES_PARTS, takesParts } from "./headers";
 export * from "./process-exchange";
 export * from "./core/reassembler";
 export * from "./subject";

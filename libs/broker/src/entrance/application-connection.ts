@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
-import { serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
+import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { GatewayLink } from "./gateway-link";
 import { guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
@@ -56,8 +56,6 @@ const INBOX = /inbox\..*\.[*>]$/i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
 const MESSAGE_END = utf8(LINE_END);
 const PONG = `PONG${LINE_END}`;
-/** As a gateway says it. 8 is gRPC's RESOURCE_EXHAUSTED. */
-const NO_ROOM = { code: 8, message: "etcdserver: too many requests" };
 const TOO_LATE = "the rest of a message did not arrive in time";
 
 /**

@@ -1,8 +1,7 @@
-import { randomInt } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isEncryptedUrl, socketPathOf } from "@quorate/service";
-import { freePort } from "@quorate/programs";
+import { PortReservations } from "@quorate/programs";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { LoopbackTls } from "./loopback-tls";
 import type { PeerOptions } from "./peer-options";
@@ -13,8 +12,6 @@ import { peerDialerOf, peerTlsOf } from "./peer-tls";
 const NOWHERE = "http://unix.invalid:1";
 /** More members than any cluster has, also over the years. */
 const PEERS_MAX = 100;
-/** Linux gives lower ports to outgoing connections. Such a connection could take the port before the broker listens there. */
-const BROKER_PORTS = { lowest: 61_000, highest: 65_536 };
 
 /**
  * This process listens at the peer URLs and connects to the other members, since nats-server doesn't know what the options demand. The
@@ -29,7 +26,8 @@ export async function relayedRoutes(
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const loopback = new LoopbackTls();
-  const brokerPort = await freePort("127.0.0.1", randomInt(BROKER_PORTS.lowest, BROKER_PORTS.highest));
+  const ports = new PortReservations();
+  const brokerPort = await ports.choose("127.0.0.1", []);
   const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {
@@ -65,7 +63,10 @@ export async function relayedRoutes(
       broker = running;
     },
     connect: (peerUrls) => peerUrls.forEach(connect),
-    close: () => relay.close(),
+    close: () => {
+      ports[Symbol.dispose]();
+      relay.close();
+    },
   };
 }
 

@@ -3,8 +3,10 @@ import type { IncompleteRequests } from "./incomplete-requests";
 import type { MemoryPressure } from "./memory-pressure";
 
 /**
- * Counts the requests that come in parts over NATS among the incomplete requests of all doors, but only while memory is short. The client
- * library sends the first parts of all its requests before any second part. So an ordinary burst is large, although it is soon complete.
+ * Lets the requests that come in parts over NATS share the limit for the incomplete requests of all doors, while memory is short.
+ *
+ * With enough memory they don't count. The client library sends the first part of each of its requests before any second part, so a
+ * harmless burst of requests would exceed the limit for a moment, and be refused.
  */
 export function requestRoom(incomplete: IncompleteRequests, memory: MemoryPressure): RequestRoom {
   return {

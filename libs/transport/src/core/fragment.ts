@@ -64,7 +64,7 @@ export class Fragmenter {
   }
 }
 
-/** Returns the `idPrefix` of the client that has sent the part. */
+/** Names the client that has sent the part. The id of a message is its client's `idPrefix`, a dash and a number. */
 export function fragmenterOf({ id }: Fragment): string {
   return id.slice(0, id.lastIndexOf("-"));
 }

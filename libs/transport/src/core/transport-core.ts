@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
-import { headerBytesOf, serviceErrorHeaders } from "../headers";
+import { headerBytesOf, NO_ROOM, serviceErrorHeaders } from "../headers";
 import { inboxOf, isAnswerSubject, isSendable } from "../subject";
 import type {
   InboundMessage,
@@ -46,9 +46,6 @@ export interface TransportCoreDependencies {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
-
-/** As etcd says it, with gRPC's code RESOURCE_EXHAUSTED. */
-const NO_ROOM = { code: 8, message: "etcdserver: too many requests" };
 
 export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 

@@ -14,7 +14,7 @@ const WITHIN_MS: Readonly<Record<GreetingPurpose, number>> = {
   find: 2000,
   join: 2000,
 };
-/** The time more for a process that accepts a connection, and may be busy or far away. */
+/** A peer that has accepted the connection is running, but may be busy or far away. It gets this much longer to send its greeting. */
 const GRACE_MS = 5000;
 const REFRESH_MS = 1000;
 const PEER_URL = "Give a member's peer URL, which usually has port 2380";

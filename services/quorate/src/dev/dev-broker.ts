@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
 import { openFilesMax, SILENT_LOGGER } from "@quorate/service";
 import { brokerConfig, developmentUsersText, keepOrWriteCredentials, NatsEntrance } from "@quorate/broker";
-import { PortReservations } from "@quorate/programs";
+import type { PortReservations } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { localNatsUrl } from "@quorate/member";
 import { brokerConfigPath, serviceCredentialsPath } from "../connection/cluster-file";
@@ -27,15 +27,18 @@ export interface DevBroker extends Disposable {
 /**
  * Writes the configuration of the broker, and accepts applications for it.
  *
+ * @param ports Holds the broker's own port, at which it listens only later.
  * @throws {CommandError} The address can't be used.
  */
-export async function prepareDevBroker(options: DevBrokerOptions): Promise<DevBroker> {
+export async function prepareDevBroker(
+  options: DevBrokerOptions,
+  ports: PortReservations,
+): Promise<DevBroker> {
   const { cluster, dataDir, url, isOpen } = options;
   if (isOpen) {
     writeConfig(dataDir, url);
     return { url, [Symbol.dispose]: () => undefined };
   }
-  using ports = new PortReservations();
   const brokerUrl = localNatsUrl(await ports.choose("127.0.0.1", []));
   const credentials = serviceCredentialsPath(dataDir);
   const serviceKey = keepOrWriteCredentials(credentials);

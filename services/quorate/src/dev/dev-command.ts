@@ -102,7 +102,9 @@ async function supervise(
   const { brokerPort = await ports.choose("127.0.0.1", NATS_PORTS) } = options;
   const natsUrl = options.natsUrl ?? `nats://127.0.0.1:${brokerPort}`;
   using ownBroker =
-    natsServer === undefined ? undefined : await prepareDevBroker({ cluster, dataDir, url: natsUrl, isOpen });
+    natsServer === undefined
+      ? undefined
+      : await prepareDevBroker({ cluster, dataDir, url: natsUrl, isOpen }, ports);
   const broker = ownBroker ?? { url: natsUrl };
   const plan = (): ProcessPlan[] =>
     planProcesses({

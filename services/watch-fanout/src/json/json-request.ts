@@ -109,16 +109,15 @@ function fromOf(start: JsonValue | undefined): EventPlace {
   if (start === undefined || start === null) return NOW;
   const place = typeof start === "object" || typeof start === "boolean" ? undefined : placeOf(`${start}`);
   if (place !== undefined) return place;
-  // Parsed JSON may hold bigints, which `JSON.stringify` refuses.
-  const given =
-    typeof start === "object"
-      ? "a list or an object"
-      : typeof start === "string"
-        ? JSON.stringify(start)
-        : `${start}`;
   throw new JsonRequestError(
-    `start_revision: it must be a revision, or the next_revision of a message, not ${given}`,
+    `start_revision: it must be a revision, or the next_revision of a message, not ${described(start)}`,
   );
+}
+
+/** Parsed JSON may hold bigints, which `JSON.stringify` refuses. */
+function described(value: NonNullable<JsonValue>): string {
+  if (typeof value === "object") return "a list or an object";
+  return typeof value === "string" ? JSON.stringify(value) : `${value}`;
 }
 
 const UNBOUNDED = Uint8Array.of(0);
