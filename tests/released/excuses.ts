@@ -47,6 +47,16 @@ export const EXCUSES: readonly Excuse[] = [
         "QueueDependencies.watchKey is now required",
         "QueueDependencies.workerClient is now required",
         "SessionDependencies.watchKey is now required",
+        "Job(trace) is gone",
+        "QueueContext.closingClient is now required",
+        "QueueContext.looseEnds is now required",
+        "QueueDependencies.closingClient is now required",
+      ],
+      "71829f28": [
+        "Job(trace) is gone",
+        "QueueContext.closingClient is now required",
+        "QueueContext.looseEnds is now required",
+        "QueueDependencies.closingClient is now required",
       ],
     },
   },
@@ -79,6 +89,34 @@ export const EXCUSES: readonly Excuse[] = [
     reason: "The test takes a failed job again at once, but retries now back off",
     items: {
       "10c51d1d": ["doesn't finish a job without its result if the handler hides that finish has failed"],
+    },
+  },
+  {
+    reason:
+      "A stop, and a take whose caller has left, no longer use an attempt. The tests expect that, or let `close` stand for a crash",
+    items: {
+      "10c51d1d": [
+        "gives back a job that arrives after its caller has left",
+        "gives the job of a dead worker to one that waits",
+      ],
+      "71829f28": [
+        "gives back a job that arrives after its caller has left",
+        "gives the job of a dead worker to one that waits",
+        "retries the jobs of a crashed worker alone, so that only the bad one dies",
+      ],
+    },
+  },
+  {
+    reason: "A healthy job no longer waits for a crashed one",
+    items: {
+      "71829f28": ["keeps no job waiting for ever beside a crashed one, whose handler may need its result"],
+    },
+  },
+  {
+    reason: "The test counts the client's batches to find its moment",
+    items: {
+      "10c51d1d": ["finds the jobs of a worker that dies while those of another are returned"],
+      "71829f28": ["finds the jobs of a worker that dies while those of another are returned"],
     },
   },
 ];

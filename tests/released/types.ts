@@ -150,15 +150,25 @@ class Comparison {
         this.findings.push(`${owner}.${name} is now required`);
     for (const form of [ts.SignatureKind.Call, ts.SignatureKind.Construct]) {
       checker.getSignaturesOfType(old, form).forEach((signature) => {
-        const today = checker
-          .getSignaturesOfType(now, form)
-          .toSorted((a, b) => b.parameters.length - a.parameters.length);
+        const overloads = checker.getSignaturesOfType(now, form);
+        // An overload that needs more arguments takes none of the old calls that lack them.
+        const fitting = overloads.filter((one) => this.#requiredBy(one) <= this.#requiredBy(signature));
+        const today = (fitting.length > 0 ? fitting : overloads).toSorted(
+          (a, b) => b.parameters.length - a.parameters.length,
+        );
         const firsts = today.map((one) => one.getTypeParameterAtPosition(0));
         const match = today[firsts.indexOf(this.#closest(signature.getTypeParameterAtPosition(0), firsts)!)];
         if (match === undefined) this.findings.push(`${owner} can't be called`);
         else this.#signatures(signature, match, owner, isInput);
       });
     }
+  }
+
+  #requiredBy({ parameters }: ts.Signature): number {
+    return parameters.filter(
+      ({ valueDeclaration }) =>
+        !this.checker.isOptionalParameter(valueDeclaration as ts.ParameterDeclaration),
+    ).length;
   }
 
   #signatures(old: ts.Signature, now: ts.Signature, place: string, isInput: boolean): void {

@@ -58,8 +58,9 @@ describe("an attempt", () => {
   it("is not used by closing the client", async () => {
     const [id] = await add();
     const client = bench.client("closing");
-    await done(client.queue("q").take());
+    const job = await done(client.queue("q").take());
     await done(client.close());
+    expect(job.lost.reason).toMatchObject({ name: "ClaimLostError" });
     expect(await done(queue.get(id!))).toMatchObject({ state: "waiting", attempts: 0 });
   });
 
