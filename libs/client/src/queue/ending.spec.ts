@@ -72,6 +72,22 @@ describe("an attempt", () => {
     expect(await done(queue.take())).toMatchObject({ attempt: 1 });
   });
 
+  it.each([0, 20])(
+    "of a later job is not kept waiting by jobs that are released again and again for %d ms",
+    async (delayMs) => {
+      await add(30);
+      const finished: string[] = [];
+      void queue.work(async (job) => {
+        await new Promise<void>((resolve) => bench.time.setTimer(50, resolve));
+        if (Number(job.text) % 10 < 9 && finished.length < 3) return job.release({ delayMs });
+        finished.push(job.text);
+      });
+      await bench.pass(10_000);
+      expect(finished.slice(0, 3)).toEqual(["9", "19", "29"]);
+      expect(finished).toHaveLength(30);
+    },
+  );
+
   it.each([
     ["returned", 3, "waiting", 1],
     ["taken again", 3, "running", 2],

@@ -88,6 +88,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   #outage: QuorateError | undefined;
   /** True once the application has got the job. */
   #isHandedOut = false;
+  #isReleased = false;
   /** Set if the job is held although its attempt has failed. */
   #failure: Ending | undefined;
   /** See {@link workUntil}. */
@@ -202,6 +203,7 @@ export class Job extends StoredJob implements AsyncDisposable {
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
     checkOptions("job.release", options);
+    this.#isReleased = true;
     if (!(await this.excuse(options.delayMs ?? 0)))
       throw new QuorateError(
         "RESOURCE_EXHAUSTED",
@@ -222,6 +224,11 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** @internal True if the job may have crashed an earlier worker. */
   get isSuspect(): boolean {
     return this.#isSuspect;
+  }
+
+  /** @internal The stored id, if the caller has released the job. */
+  get releasedId(): string | undefined {
+    return this.#isReleased ? this.#storedId : undefined;
   }
 
   /** @internal */

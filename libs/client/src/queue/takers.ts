@@ -6,6 +6,7 @@ import { OutageWarning } from "../calls/outage-warning";
 import { retryDelayMs } from "../calls/pending-call";
 import { cancelled, delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
+import { between } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
@@ -61,6 +62,11 @@ export class Takers {
   /** The suspects that the last read found. They stand before the other ready jobs. */
   #suspectsReady = 0;
   #waitsForSuspect = false;
+  /**
+   * The last job that a handler of `work` has released since the last read. It keeps its place and its attempts, so a few such jobs at the
+   * front could occupy the worker for ever. The next read therefore prefers the jobs behind it.
+   */
+  #releasedId: string | undefined;
   /** When the cluster was last out of reach. */
   #outageAt = -Infinity;
   /** Set while abandoned jobs wait for the excuses of their workers. */
@@ -93,6 +99,8 @@ export class Takers {
 
   /** Called when `work` is done with a job. */
   workedOn(job: Job): void {
+    const { releasedId } = job;
+    if (releasedId !== undefined && releasedId > (this.#releasedId ?? "")) this.#releasedId = releasedId;
     if (this.#suspects.delete(job) && this.#waitsForSuspect) this.#round?.abort();
   }
 
@@ -131,7 +139,7 @@ export class Takers {
     const takes = Math.min(TAKES_MAX, askers.length);
     const { ready, revision, dueInMs } = await this.#readReady(takes * CANDIDATES, signal);
     const suspectInMs = this.#suspectInMs();
-    const ids = this.#allowed(ready, suspectInMs > 0);
+    const ids = this.#allowed(await this.#inTurn(ready, takes * CANDIDATES, signal), suspectInMs > 0);
     if (ids.length > 0) return this.#takeAmong(ids, signal);
     if (this.#expectsJob) this.#idle.lost();
     this.#expectsJob = false;
@@ -167,6 +175,22 @@ export class Takers {
       (this.#excusesUntil ?? Infinity) - clock.now(),
     );
     return { ready: keysRead(answer.results[1]), revision: answer.revision, dueInMs };
+  }
+
+  /** Puts the ready jobs behind the last released one in front of `ready`. */
+  async #inTurn(
+    ready: readonly KeyValue[],
+    limit: number,
+    signal: AbortSignal,
+  ): Promise<readonly KeyValue[]> {
+    const { client, keys } = this.context;
+    const releasedId = this.#releasedId;
+    this.#releasedId = undefined;
+    if (releasedId === undefined || ready.length === 0) return ready;
+    const behind = between(keys.of("ready", `${releasedId}\0`), keys.all("ready").end!);
+    const { keyValues } = await client.range(behind, { limit, signal });
+    const ahead = new Set(keyValues.map(({ keyText }) => keyText));
+    return [...keyValues, ...ready.filter(({ keyText }) => !ahead.has(keyText))];
   }
 
   /** Reads on while it finds only suspects, so that they hide no other job. */
