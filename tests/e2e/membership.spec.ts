@@ -56,10 +56,10 @@ describe("the membership of a running cluster", () => {
     const add: MembershipChange = {
       kind: "add",
       member: { id: JOINER, name: "", peerUrls: ["nats://n4"], clientUrls: [] },
-      learner: true,
+      role: "learner",
       learnersMax: 1,
     };
-    expect(await changed(add)).toContainEqual(expect.objectContaining({ id: JOINER, learner: true }));
+    expect(await changed(add)).toContainEqual(expect.objectContaining({ id: JOINER, role: "learner" }));
     startJoiner();
     await cluster.untilWritable(10_000);
     // Refused until it has caught up and answers.
@@ -71,7 +71,7 @@ describe("the membership of a running cluster", () => {
         return membersIn(answer);
       },
     );
-    expect(members).toContainEqual(expect.objectContaining({ id: JOINER, learner: false }));
+    expect(members).toContainEqual(expect.objectContaining({ id: JOINER, role: "voter" }));
     await eventually("the new member to agree", { withinMs: 10_000, everyMs: 100 }, async () => {
       const [own, theirs] = [await statusOf(JOINER), await statusOf(idOf("n1"))];
       return own.appliedIndex === theirs.appliedIndex && own.effectHash === theirs.effectHash;
@@ -122,7 +122,7 @@ describe("the membership of a running cluster", () => {
     const member = { id: JOINER, name: "", peerUrls: ["nats://n5"], clientUrls: [] };
     const answer = await order({
       kind: "change",
-      request: request({ kind: "add", member, learner: true, learnersMax: 1 }),
+      request: request({ kind: "add", member, role: "learner", learnersMax: 1 }),
     });
     expect(answer).toMatchObject({ results: [{ ok: false, failure: { code: "member-not-found" } }] });
   }, 30_000);

@@ -233,7 +233,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "one-half-counts",
     breaks: "in a joint configuration both halves must store an entry",
-    file: "libs/raft/src/quorum/quorum.ts",
+    file: "libs/quorum/src/quorum.ts",
     find: "majorityValue(configuration.outgoing, valueOf),",
     replace: "Infinity,",
     suites: CORE,
@@ -241,7 +241,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "one-half-votes",
     breaks: "in a joint configuration both halves must elect a leader",
-    file: "libs/raft/src/quorum/quorum.ts",
+    file: "libs/quorum/src/quorum.ts",
     find: "const outgoing = majorityVote(configuration.outgoing, voteOf);",
     replace: "const outgoing = incoming;",
     suites: CORE,
@@ -249,7 +249,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "minority-is-enough",
     breaks: "a majority is more than a half",
-    file: "libs/raft/src/quorum/quorum.ts",
+    file: "libs/quorum/src/quorum.ts",
     find: "  let granted = 0;",
     replace:
       '  if (half.filter((member) => voteOf(member) === true).length * 2 >= half.length) return "won";\n  let granted = 0;',
@@ -258,7 +258,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "half-commits",
     breaks: "an entry on half of the voters is not committed",
-    file: "libs/raft/src/quorum/quorum.ts",
+    file: "libs/quorum/src/quorum.ts",
     find: "if (reached >= majority) best = value;",
     replace: "if (reached * 2 >= half.length) best = value;",
     suites: CORE,
@@ -266,7 +266,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "large-cluster-needs-one-more",
     breaks: "a majority is enough to commit, also of eight or nine voters",
-    file: "libs/raft/src/quorum/quorum.ts",
+    file: "libs/quorum/src/quorum.ts",
     find: "if (reached >= majority) best = value;",
     replace: "if (reached >= majority + (half.length > 7 ? 1 : 0)) best = value;",
     suites: ["paper"],

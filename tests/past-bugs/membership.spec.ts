@@ -20,7 +20,7 @@ const clusterMember = (id: number): ClusterMember => ({
 const addLearner = (id: number): MembershipChange => ({
   kind: "add",
   member: clusterMember(id),
-  learner: true,
+  role: "learner",
   learnersMax: 1,
 });
 
@@ -217,7 +217,7 @@ describe("membership as applied", () => {
     one.elect(2, 3);
     for (const follower of [2, 3]) one.acknowledge(follower, 1);
     expect(one.status.established).toBe(true); // 4 and 5 never answered
-    const grow: MembershipChange = { kind: "add", member: clusterMember(6), learner: false, learnersMax: 1 };
+    const grow: MembershipChange = { kind: "add", member: clusterMember(6), role: "voter", learnersMax: 1 };
     expect(judgeReconfiguration(grow, one.status)).toBeDefined();
     expect(judgeReconfiguration({ kind: "remove", id: member(2) }, one.status)).toBeDefined();
     expect(judgeReconfiguration({ kind: "remove", id: member(5) }, one.status)).toBeUndefined();

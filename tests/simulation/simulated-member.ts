@@ -1,5 +1,6 @@
 import type { Prng, VirtualTime } from "@quorate/base";
 import { readEvents, type Event, type Revision } from "@quorate/mvcc";
+import { hasVote } from "@quorate/quorum";
 import type { EntryId, MemberId, Term } from "@quorate/raft";
 import {
   isUnfinished,
@@ -208,7 +209,7 @@ export class SimulatedMember implements CheckedMember {
 
   /** The number of voters as far as it knows. 0 if it is down or doesn't belong to a cluster yet. */
   get voters(): number {
-    const voters = this.node?.status().members.filter(({ learner }) => !learner) ?? [];
+    const voters = this.node?.status().members.filter(hasVote) ?? [];
     return voters.length === 0 ? Infinity : voters.length;
   }
 

@@ -1,4 +1,5 @@
 import type { Prng } from "@quorate/base";
+import { hasVote } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
@@ -76,12 +77,12 @@ export class SimulatedOperator {
     known: readonly NodeMember[],
   ): MembershipChangeRequest["order"] | undefined {
     const of = (ids: readonly MemberId[]): MemberId => ids[pick % ids.length]!;
-    const voters = known.filter(({ learner }) => !learner).map(({ id }) => id);
-    const learners = known.filter(({ learner }) => learner).map(({ id }) => id);
+    const voters = known.filter(hasVote).map(({ id }) => id);
+    const learners = known.filter((member) => !hasVote(member)).map(({ id }) => id);
     switch (action) {
       case "add": {
         const member = this.#spare();
-        return member && this.#change({ kind: "add", member, learner: true, learnersMax: LEARNERS_MAX });
+        return member && this.#change({ kind: "add", member, role: "learner", learnersMax: LEARNERS_MAX });
       }
       case "promote":
         return learners[0] && this.#change({ kind: "promote", id: learners[0] });

@@ -262,7 +262,7 @@ export class SimulatedProcess {
     const { memberId, name, configuration, limits = LARGE_LIMITS } = options;
     const { prng, subjects, connect, durability, removed, outdated, damaged } = this.dependencies;
     const { incarnation, hardState, promised } = decision;
-    const self = { id: memberId, name, peerUrls: [], clientUrls: [], learner: false };
+    const self = { id: memberId, name, peerUrls: [], clientUrls: [], role: "voter" as const };
     return new RaftNode(
       {
         raft: {

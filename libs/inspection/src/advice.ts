@@ -7,8 +7,10 @@ import {
   type OtherCluster,
   type Remedy,
 } from "@quorate/lifecycle";
+import { includesMajority, isMajority } from "@quorate/quorum";
 import { durationText, sizeText } from "./amounts";
 import type { BackupFacts, MemberOverview, SpaceFacts } from "./overview";
+import { isShownAsVoter } from "./shown-role";
 
 /** Something that an operator should know, and the next step. */
 export interface Problem {
@@ -126,7 +128,7 @@ export function silenceProblem(
     mayRemove
       ? `${condition}, remove it: quorate member remove ${id}.`
       : `If ${name} is only restarting, wait: it catches up by itself.`;
-  if (role === "learner")
+  if (!isShownAsVoter({ role }))
     return problem("It has no vote, so the majority doesn't need it.", removal("If it won't come"));
   if (heals !== true || isUnstarted)
     return problem(removal("If it won't come"), heals === false && !isUnstarted && WITHOUT_PERSON);
@@ -226,10 +228,10 @@ export interface VoterFacts {
 export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | undefined {
   const silent = voters.filter(({ answers }) => !answers);
   const unstarted = silent.filter(({ isUnstarted }) => isUnstarted);
-  if (unstarted.length === 0 || silent.length * 2 < voters.length) return undefined;
+  if (unstarted.length === 0 || includesMajority(voters, ({ answers }) => answers)) return undefined;
   const ids = unstarted.map(({ id }) => id);
   const started = voters.length - unstarted.length;
-  const canRemove = started * 2 > voters.length;
+  const canRemove = isMajority(started, voters.length);
   const survivor =
     started === 1
       ? "stop the member that runs, and start it"

@@ -14,3 +14,4 @@ export * from "./quotas";
 export * from "./timeline";
 export * from "./usage";
 export * from "./watchers";
+export { shownRole, type ShownRole } from "./shown-role";

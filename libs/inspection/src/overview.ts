@@ -3,6 +3,7 @@ import type { Activity } from "./activity";
 import type { ProcessFacts, ServiceOverview } from "./processes";
 import type { QueueFacts } from "./queues";
 import type { QuotaGauge } from "./quotas";
+import type { ShownRole } from "./shown-role";
 import type { NamedWatchers } from "./watchers";
 
 /** The state of a whole cluster, as one gateway finds it. It needs no majority. Times are milliseconds since 1970. */
@@ -47,7 +48,7 @@ export interface MemberOverview {
   readonly clientUrls: readonly string[];
   /** Empty for a raft-node that runs alone. Missing from earlier builds. */
   readonly peerUrls?: readonly string[] | undefined;
-  readonly role: "leader" | "follower" | "learner";
+  readonly role: ShownRole;
   /** Set for a learner that waits to take the place of a silent voter. */
   readonly isSpare?: boolean | undefined;
   /** Set if the member was added, and has not published its name yet. */

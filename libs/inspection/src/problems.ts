@@ -1,3 +1,4 @@
+import { spareVoters } from "@quorate/quorum";
 import {
   absenceProblem,
   alarmProblem,
@@ -28,6 +29,7 @@ import {
 } from "./overview";
 import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
+import { isShownAsVoter } from "./shown-role";
 
 /** A good disk syncs within 10 ms nearly always. */
 const SYNC_MS_MAX = 25;
@@ -66,9 +68,9 @@ export function isUp({ state, absence }: Participant): boolean {
 
 /** Counts the voters that are up. Every "survives the loss of" comes from here. */
 export function reserveOf(members: readonly Participant[]): Reserve {
-  const voters = members.filter(({ role }) => role !== "learner");
+  const voters = members.filter(isShownAsVoter);
   const up = voters.filter(isUp).length;
-  const spare = up - (Math.floor(voters.length / 2) + 1);
+  const spare = spareVoters(up, voters.length);
   // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
   const isAtRisk = up < voters.length || (spare === 0 && voters.length > 1);
   return { voters: voters.length, up, spare, state: spare < 0 ? "error" : isAtRisk ? "warning" : "ok" };
@@ -147,7 +149,7 @@ function hasMajority(members: readonly MemberOverview[]): boolean {
 export function majorityProblem({ members }: Overview): Problem | undefined {
   return unstartedVoterProblem(
     members
-      .filter(({ role }) => role !== "learner")
+      .filter(isShownAsVoter)
       .map(({ id, isUnstarted = false, state }) => ({ id, isUnstarted, answers: state !== undefined })),
   );
 }

@@ -1,3 +1,4 @@
+import { roleOfLearnerFlag } from "@quorate/quorum";
 import { reportForAwaitedVoter } from "./admission";
 import type { MemberReport } from "./facts";
 
@@ -8,7 +9,7 @@ function report(from: string, members: string, appliedIndex = 5): MemberReport {
     id: idOf(name),
     peerUrls: [],
     clientUrls: "st".includes(name) ? [] : ["http://client:1"],
-    learner: name < "a",
+    role: roleOfLearnerFlag(name < "a"),
   }));
   return { clusterId: 1n, memberId: idOf(from), appliedIndex, members: listed };
 }

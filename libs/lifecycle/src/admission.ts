@@ -1,4 +1,5 @@
 import { hexId } from "@quorate/base";
+import { hasVote, majorityOf } from "@quorate/quorum";
 import type { Application, Facts, ListedMember, MemberReport, Verdict, RequestedRole } from "./facts";
 import type { Lineage } from "./history";
 import { isOfHistory, leaderAmong } from "./leaders";
@@ -149,11 +150,11 @@ export function reportForAwaitedVoter(
   isSelf: (member: ListedMember) => boolean,
 ): MemberReport | undefined {
   const newest = reports.toSorted((one, other) => other.appliedIndex - one.appliedIndex)[0];
-  const voters = newest?.members.filter(({ learner }) => !learner) ?? [];
+  const voters = newest?.members.filter(hasVote) ?? [];
   const self = voters.find(isSelf);
   if (self === undefined) return undefined;
   const answering = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
-  const majority = Math.floor(voters.length / 2) + 1;
+  const majority = majorityOf(voters.length);
   if (answering.includes(self) || answering.length >= majority) return undefined;
   const coming = voters.filter((voter) => voter === self || voter.clientUrls.length === 0);
   return new Set([...answering, ...coming]).size >= majority ? newest : undefined;

@@ -1,3 +1,4 @@
+import { isMajority } from "@quorate/quorum";
 import type { History } from "./history";
 import type { Agreement, MemberRecord } from "./record";
 
@@ -81,8 +82,9 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
   const present = [{ ...situation, id: self }, ...others.flatMap(emptyOne)];
   const leftOut = new Set(present.flatMap(({ without }) => without));
   const silent = others.filter(({ answer }) => answer === undefined);
-  const isMajority = present.length > (others.length + 1) / 2;
-  const missing = isMajority ? silent.filter(({ id }) => !leftOut.has(id)) : silent;
+  const missing = isMajority(present.length, others.length + 1)
+    ? silent.filter(({ id }) => !leftOut.has(id))
+    : silent;
   if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
 
   const directories = new Map(present.map((founder) => [founder.id, founder.directoryId]));

@@ -249,7 +249,7 @@ describe("a member without data", () => {
   ])("takes the id that a person has added only if it has never run: %j", (clientUrls, kind) => {
     const members = {
       clusterId: 8n,
-      members: [{ id: 4n, peerUrls: FLAGS.peerUrls, clientUrls, learner: false }],
+      members: [{ id: 4n, peerUrls: FLAGS.peerUrls, clientUrls, role: "voter" }],
     };
     expect(next({ whenEmpty: "added" }, empty, { members, notices: [LEADER] }).kind).toBe(kind);
   });

@@ -1,3 +1,4 @@
+import type { MemberRole } from "@quorate/quorum";
 import type { Copy } from "./compare-copies";
 import type { AskedFounder } from "./decide-founding";
 import type { Ancestor, History, Lineage, LogEnd } from "./history";
@@ -205,7 +206,7 @@ export interface ListedMember {
   readonly peerUrls: readonly string[];
   /** A member publishes them at its first start. So one that has them has run. */
   readonly clientUrls: readonly string[];
-  readonly learner: boolean;
+  readonly role: MemberRole;
 }
 
 export interface MemberList {

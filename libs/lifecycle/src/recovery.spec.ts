@@ -1,7 +1,8 @@
+import { roleOfLearnerFlag } from "@quorate/quorum";
 import { ancestorsOf, fullestFirst, livingReason, lossLines, type FoundData, type Survey } from "./recovery";
 
 const members = ["m1", "m2", "m3", "m3"].map((name, at) => ({
-  ...{ id: BigInt(at + 1), name, peerUrls: [], clientUrls: [], learner: at === 3 },
+  ...{ id: BigInt(at + 1), name, peerUrls: [], clientUrls: [], role: roleOfLearnerFlag(at === 3) },
 }));
 const copy = (name: string, term: number, index: number, more: Partial<FoundData> = {}): FoundData => ({
   ...{ name, memberId: members.find((member) => member.name === name)?.id, where: "" },

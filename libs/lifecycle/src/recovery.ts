@@ -1,3 +1,4 @@
+import { type MemberRole, hasVote, includesMajority, type VoterSets } from "@quorate/quorum";
 import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
 import { ANCESTORS_MAX, isSameHistory, type Ancestor, type Fork, type Lineage } from "./history";
 
@@ -31,14 +32,14 @@ export interface KnownMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  readonly learner: boolean;
+  readonly role: MemberRole;
 }
 
 /** What is left of a cluster. */
 export interface Survey {
   readonly members: readonly KnownMember[];
   /** Set while one voter replaces another. Then the cluster needs a majority of the voters before, and one of those after. */
-  readonly joint?: Readonly<Record<"incoming" | "outgoing", readonly bigint[]>> | undefined;
+  readonly joint?: VoterSets<bigint> | undefined;
   readonly copies: readonly FoundData[];
   readonly gaps: readonly Gap[];
   /** The ids of the members that run with their data. Names don't count: during a healing, a voter and a learner share one. */
@@ -77,12 +78,10 @@ export function livingReason(survey: Survey): string | undefined {
 
 /** Returns the names of the voters with these ids, if they are a majority. */
 function majorityAmong(ids: readonly (bigint | undefined)[], { members, joint }: Survey): string | undefined {
-  const voters = members.filter(({ learner }) => !learner);
+  const voters = members.filter(hasVote);
   const present = voters.filter(({ id }) => ids.includes(id));
   const groups = joint === undefined ? [voters.map(({ id }) => id)] : [joint.incoming, joint.outgoing];
-  const isMajority = groups.every(
-    (group) => group.filter((id) => ids.includes(id)).length * 2 > group.length,
-  );
+  const isMajority = groups.every((group) => includesMajority(group, (id) => ids.includes(id)));
   return isMajority ? present.map(({ name }) => name).join(", ") : undefined;
 }
 

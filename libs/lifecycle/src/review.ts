@@ -1,3 +1,4 @@
+import { isMajority } from "@quorate/quorum";
 import { describeCopies, type AskedFounder, type CopyStatus, type FoundCopy } from "./decide-founding";
 import type { Answers, BrokerName, Flags } from "./facts";
 import { isSameHistory, type Lineage } from "./history";
@@ -88,8 +89,11 @@ function behindOtherBrokers({ flags, cluster, lineage, heard }: RunningFacts): O
   const isFormer = lineage.ancestors.some((ancestor) => brokersOf(ancestor) === other.brokerCluster);
   // A former member gives way unless it has had a leader. A forced or recovered cluster begins with a leader. But the members that a
   // forced cluster has left behind have one only if they are a majority.
-  const isMajority = new Set(running.map(({ name }) => name)).size > Math.max(3, flags.founders.length) / 2;
-  const mayBeIdle = !isFormer && other.brokerCluster === cluster && !isMajority;
+  const areMajority = isMajority(
+    new Set(running.map(({ name }) => name)).size,
+    Math.max(3, flags.founders.length),
+  );
+  const mayBeIdle = !isFormer && other.brokerCluster === cluster && !areMajority;
   return { url: other.url, isSuccessor: false, isUnrelated: !isFormer, mayBeIdle };
 }
 
@@ -98,7 +102,7 @@ function superseded(facts: RunningFacts): Refusal | undefined {
   const { flags, cluster, own, heard } = facts;
   const voters = 1 + (heard.founders?.length ?? 0);
   const { inOtherCluster } = sortVoters(facts);
-  if (voters - inOtherCluster.length > voters / 2) return undefined;
+  if (isMajority(voters - inOtherCluster.length, voters)) return undefined;
   return refuse(
     "member-identity",
     `${describeCopies(inOtherCluster)} began another cluster named ${cluster}, without the data of ` +

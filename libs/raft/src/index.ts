@@ -1,4 +1,5 @@
 export {
+  ADDING,
   changeConfiguration,
   isJoint,
   type ChangeResult,
@@ -12,7 +13,6 @@ export * from "./types";
 export { type ChainHash, crcChainHash } from "./chain-hash";
 export { RAFT_DEFAULTS, type RaftOptions } from "./options";
 export { isAtLeast } from "./log/entry-order";
-export { isVoter, membersOf, quorumValue, votersOf } from "./quorum/quorum";
 export { Raft } from "./raft";
 export type { RaftStart } from "./start";
 export type { PeerStatus, RaftStatus } from "./status";

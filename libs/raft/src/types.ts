@@ -1,4 +1,5 @@
 import type { Brand } from "@quorate/base";
+import type { Configuration as ConfigurationOf } from "@quorate/quorum";
 
 /** Raft term: 0 before the first election. Rises with each election, at most 2^53-1. */
 export type Term = Brand<number, "Term">;
@@ -40,15 +41,8 @@ export interface HardState {
   readonly commit: LogIndex;
 }
 
-/**
- * Voters and learners. `outgoing` is empty unless the configuration is joint (thesis §4.3). Then every decision needs
- * a majority in both halves.
- */
-export interface Configuration {
-  readonly incoming: readonly MemberId[];
-  readonly outgoing: readonly MemberId[];
-  readonly learners: readonly MemberId[];
-}
+/** Voters and learners. */
+export type Configuration = ConfigurationOf<MemberId>;
 
 /** The position of a view of the state, and the membership there. */
 export interface StateView extends EntryId {

@@ -70,7 +70,7 @@ function founded(clusterVersion: number = SINCE.corruptByMember): StateFixture {
     kind: "membership",
     request: { changeId: 0n, change: { kind: "found", clusterId: 9n, members } },
   });
-  const learner = { kind: "add", member: member(4n), learner: true, learnersMax: 1 } as const;
+  const learner = { kind: "add", member: member(4n), role: "learner", learnersMax: 1 } as const;
   applied(state, { kind: "membership", request: { changeId: 1n, change: learner } });
   const raise = { kind: "raise-version", version: clusterVersion } as const;
   applied(state, { kind: "membership", request: { changeId: 0n, change: raise } });

@@ -1,5 +1,6 @@
 import { afterPrefix, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import { mayPut } from "@quorate/mvcc";
+import { isQuorum } from "@quorate/quorum";
 import { SINCE } from "./cluster-version";
 import type { Membership } from "./membership/membership";
 import type { Alarm, AlarmError, AlarmRequest, AlarmsResponse, AlarmType, Command } from "./types";
@@ -113,9 +114,7 @@ function isMajoritySound(
   const isNamed = (id: bigint): boolean => corrupt.some(({ memberId }) => memberId === id);
   const isKnown = ({ memberId }: Alarm): boolean =>
     members.some(({ id }) => id === memberId) || removed.some((id) => id === memberId);
-  const isSound = (voters: readonly bigint[]): boolean =>
-    voters.length === 0 || voters.filter((id) => !isNamed(id)).length * 2 > voters.length;
-  return corrupt.every(isKnown) && isSound(configuration.incoming) && isSound(configuration.outgoing);
+  return corrupt.every(isKnown) && isQuorum(configuration, (id) => !isNamed(id));
 }
 
 /** As in etcd, a put counts even if it makes a value smaller, and a transaction if it contains a put anywhere. */

@@ -20,7 +20,7 @@ const found = change({
   clusterId: 0xcn,
   members: [memberOf(1n), memberOf(0xffff_ffff_ffff_ffffn)],
 });
-const add = change({ kind: "add", member: memberOf(3n), learner: true, learnersMax: 1 }, 5n);
+const add = change({ kind: "add", member: memberOf(3n), role: "learner", learnersMax: 1 }, 5n);
 /** After `found`, `add` and `publish`. */
 const FIRST_VERSION_HASH = 2484101674;
 const put: Command = { kind: "put", request: putRequest("a") };
@@ -120,7 +120,7 @@ describe("the membership in applied state", () => {
     expect(together.rows("meta")).toEqual(apart.rows("meta"));
 
     const other = new StateFixture();
-    const another = change({ kind: "add", member: memberOf(4n), learner: true, learnersMax: 1 }, 5n);
+    const another = change({ kind: "add", member: memberOf(4n), role: "learner", learnersMax: 1 }, 5n);
     other.apply(
       [found, another, put].map((command, at) => ({ index: at + 1, term: 1, commands: [command] })),
     );

@@ -81,7 +81,7 @@ function statusOf(number: number): NodeStatus {
       name: `n${each}`,
       peerUrls: [],
       clientUrls: [],
-      learner: false,
+      role: "voter",
     })),
     version: "0.1.0",
     incarnation: 1,

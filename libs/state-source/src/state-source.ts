@@ -1,4 +1,5 @@
 import { type Clock, EMPTY_BYTES, hexId, pause } from "@quorate/base";
+import type { ByRole } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
@@ -148,8 +149,8 @@ export class StateSource {
 function inOrder(members: readonly NodeStatus[], wantedIndex: number): NodeStatus[] {
   const rank = ({ memberId, leader, members: known, appliedIndex }: NodeStatus): number => {
     if (appliedIndex < wantedIndex) return 3;
-    if (known.find(({ id }) => id === memberId)?.learner === true) return 2;
-    return leader === memberId ? 1 : 0;
+    const ranks: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };
+    return ranks[known.find(({ id }) => id === memberId)?.role ?? "voter"];
   };
   return members
     .filter(isSound)

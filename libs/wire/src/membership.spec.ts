@@ -31,7 +31,12 @@ const admitted = fc.tuple(member, place).map(([one, its]): ClusterMember => ({ .
 
 const change: fc.Arbitrary<Exclude<MembershipChange, { kind: "leave-joint" }>> = fc.oneof(
   fc.record({ kind: kind("found"), clusterId: identity, members: fc.array(member, { maxLength: 4 }) }),
-  fc.record({ kind: kind("add"), member, learner: fc.boolean(), learnersMax: fc.nat() }),
+  fc.record({
+    kind: kind("add"),
+    member,
+    role: fc.constantFrom("voter" as const, "learner" as const),
+    learnersMax: fc.nat(),
+  }),
   fc.record({ kind: fc.constantFrom("promote" as const, "remove" as const), id }),
   fc.record({ kind: kind("replace"), id, by: member }),
   fc.record({ kind: kind("update"), id, peerUrls: urls }),
@@ -75,7 +80,9 @@ describe("membership messages", () => {
   });
 
   it("list the members after a change", () => {
-    const members = [{ id: 7n as MemberId, name: "n7", peerUrls: ["a"], clientUrls: [], learner: true }];
+    const members = [
+      { id: 7n as MemberId, name: "n7", peerUrls: ["a"], clientUrls: [], role: "learner" as const },
+    ];
     const result = { clusterId: 2n ** 64n - 1n, raftTerm: 3 as Term, members };
     expect(decodeMembershipResult(encodeMembershipResult(result))).toEqual(result);
   });

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
+import { roleOfLearnerFlag, type MemberRole } from "@quorate/quorum";
 import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
 import { DecodeError } from "./errors";
@@ -88,25 +89,25 @@ function wireEntry({ changeId, change }: MembershipRequest): WireEntry {
 function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
   switch (change.kind) {
     case "found": {
-      const members = change.members.map((member) => wireClusterMember(member, false));
+      const members = change.members.map((member) => wireClusterMember(member, "voter"));
       return { found: { clusterId: wireId(change.clusterId), members } };
     }
     case "add":
       return {
-        add: { member: wireClusterMember(change.member, change.learner), learnersMax: change.learnersMax },
+        add: { member: wireClusterMember(change.member, change.role), learnersMax: change.learnersMax },
       };
     case "promote":
       return { promote: wireId(change.id) };
     case "remove":
       return { remove: wireId(change.id) };
     case "replace":
-      return { replace: { id: wireId(change.id), by: wireClusterMember(change.by, false) } };
+      return { replace: { id: wireId(change.id), by: wireClusterMember(change.by, "voter") } };
     case "admit": {
       const { member, former = 0n, at } = change;
       const { standing, replaces = 0n } = member;
       return {
         admit: {
-          member: wireClusterMember(member, true),
+          member: wireClusterMember(member, "learner"),
           joining: standing === "joining",
           spare: standing === "spare",
           replaces: wireId(replaces),
@@ -132,7 +133,7 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       };
     case "refound":
       return {
-        refound: { clusterId: wireId(change.clusterId), member: wireClusterMember(change.member, false) },
+        refound: { clusterId: wireId(change.clusterId), member: wireClusterMember(change.member, "voter") },
       };
     case "raise-version":
       return { raiseVersion: change.version };
@@ -153,7 +154,12 @@ function changeOf(entry: WireEntry): MembershipChange {
   }
   if (add) {
     const member = clusterMemberOf(add.member);
-    return { kind: "add", member, learner: add.member?.learner ?? false, learnersMax: add.learnersMax ?? 0 };
+    return {
+      kind: "add",
+      member,
+      role: roleOfLearnerFlag(add.member?.learner),
+      learnersMax: add.learnersMax ?? 0,
+    };
   }
   if (entry.promote != null) return { kind: "promote", id: memberId(entry.promote) };
   if (entry.remove != null) return { kind: "remove", id: memberId(entry.remove) };
@@ -199,9 +205,9 @@ function admissionOf(admit: quorate.internal.v1.AdmitMember.$Properties): Member
 
 function wireClusterMember(
   member: ClusterMember,
-  learner: boolean,
+  role: MemberRole,
 ): quorate.internal.v1.NodeMember.$Properties {
-  return wireMember({ ...member, learner });
+  return wireMember({ ...member, role });
 }
 
 function clusterMemberOf(

@@ -207,7 +207,7 @@ describe("the status of a node", () => {
       repairing: true,
       heldIndex: 11,
       voidedRequests: 4,
-      members: [{ id: leader, name: "n1", peerUrls: ["nats://x"], clientUrls: [], learner: true }],
+      members: [{ id: leader, name: "n1", peerUrls: ["nats://x"], clientUrls: [], role: "learner" }],
       version: "0.1.0",
       incarnation: 3,
       clusterVersion: 2,

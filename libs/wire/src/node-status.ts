@@ -1,6 +1,7 @@
 import type { LeaseId } from "@quorate/lease";
 import type { Ancestor, Lineage } from "@quorate/lifecycle";
 import type { Revision } from "@quorate/mvcc";
+import { type MemberRole, isLearnerRole, roleOfLearnerFlag, type VoterSets } from "@quorate/quorum";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
 import { alarmsFromWire, wireAlarm } from "./alarms";
@@ -29,7 +30,7 @@ export interface NodeStatus {
   /** The term of that entry. Missing from earlier builds. */
   readonly lastTerm?: Term;
   /** Set during a joint configuration, which needs a majority of each of the two. */
-  readonly joint?: Readonly<Record<"incoming" | "outgoing", readonly bigint[]>> | undefined;
+  readonly joint?: VoterSets<bigint> | undefined;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly revision: Revision;
@@ -115,7 +116,7 @@ export interface NodeMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  readonly learner: boolean;
+  readonly role: MemberRole;
 }
 
 /** A node's view of who leads. */
@@ -327,7 +328,7 @@ export function wireMember(member: NodeMember): quorate.internal.v1.NodeMember.$
     name: member.name,
     peerUrls: [...member.peerUrls],
     clientUrls: [...member.clientUrls],
-    learner: member.learner,
+    learner: isLearnerRole(member.role),
   };
 }
 
@@ -337,6 +338,6 @@ export function memberOf(member: quorate.internal.v1.NodeMember.$Properties): No
     name: member.name ?? "",
     peerUrls: member.peerUrls ?? [],
     clientUrls: member.clientUrls ?? [],
-    learner: member.learner ?? false,
+    role: roleOfLearnerFlag(member.learner),
   };
 }

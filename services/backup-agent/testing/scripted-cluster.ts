@@ -136,7 +136,7 @@ export class ScriptedCluster {
       ...{ term: 1, lastIndex: 10, commitIndex: 10, appliedIndex, effectHash: 0, incarnation: 1 },
       ...{ dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [], repairing: false },
       ...{ version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },
-      members: MEMBERS.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], learner: false })),
+      members: MEMBERS.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], role: "voter" })),
       integrity: { stateScrubs: 0, logScrubs: 0, hashChecks: 0 },
     } as unknown as NodeStatus;
   }

@@ -1,4 +1,5 @@
 import { hexId, parseHexId, pause } from "@quorate/base";
+import { hasVote } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 import type { GatewayProcessOptions } from "./options";
 import { NODE_ANSWER_MS } from "./routing/node-queries";
@@ -51,7 +52,7 @@ async function successorOf(
   );
   if (status === undefined || status.members.some(({ id }) => id === home)) return undefined;
   const heirs = status.members.filter(
-    ({ learner, clientUrls }) => !learner && clientUrls.some((url) => urls.includes(url)),
+    (member) => hasVote(member) && member.clientUrls.some((url) => urls.includes(url)),
   );
   return heirs.length === 1 ? heirs[0]!.id : undefined;
 }

@@ -204,7 +204,7 @@ export class ScriptedNode {
         name: `member-${id}`,
         peerUrls: [`nats://${id}`],
         clientUrls: [`http://10.0.0.${id}:2379`],
-        learner: false,
+        role: "voter",
       })),
       version: "0.1.0",
       clusterVersion: 1,

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { keptRevisionsText, remedyText, type OtherCluster, type Verdict } from "@quorate/lifecycle";
+import { hasVote } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import {
@@ -227,7 +228,7 @@ function foundStatus(
     peerUrls: [],
     ...founder,
     clientUrls: [],
-    learner: false,
+    role: "voter" as const,
   }));
   return {
     revision: position.revision,
@@ -275,7 +276,7 @@ function runningNode(
   const history = { clusterId, mark: lineage?.mark };
   const stop = async (): Promise<void> => {
     const isLeader = (): boolean => node.status().leader === memberId;
-    const isOnlyVoter = node.status().members.filter(({ learner }) => !learner).length <= 1;
+    const isOnlyVoter = node.status().members.filter(hasVote).length <= 1;
     const hasLed = isLeader() && !isOnlyVoter;
     await node.handOver(handOverMs(options));
     if (hasLed && isLeader()) logger.warn("nobody has taken the leadership over in time");
@@ -382,7 +383,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
         id,
         peerUrls,
         clientUrls: [],
-        learner: false,
+        role: "voter",
       }),
     ),
     version: QUORATE_VERSION,
@@ -397,5 +398,5 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
 
 function selfOf(options: NodeOptions): NodeMember {
   const { memberId, name, clientUrls } = options;
-  return { id: memberId, name, clientUrls, peerUrls: shownPeerUrls(options), learner: false };
+  return { id: memberId, name, clientUrls, peerUrls: shownPeerUrls(options), role: "voter" };
 }

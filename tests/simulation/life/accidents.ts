@@ -141,7 +141,7 @@ export class Accidents {
       const id = world.nextId();
       const machine = world.addMachine(addedFlags(id, node));
       const member = { id, name: "", peerUrls: [machine.url], clientUrls: [] };
-      if (node.leader.command({ kind: "add", member, learner: false, learnersMax: 1 })) machine.start();
+      if (node.leader.command({ kind: "add", member, role: "voter", learnersMax: 1 })) machine.start();
       else world.lose(machine);
     },
     remove: (machine: Machine) => {

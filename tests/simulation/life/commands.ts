@@ -10,6 +10,7 @@ import {
   type FoundData,
   type Survey,
 } from "@quorate/lifecycle";
+import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { etcdserverpb, type NodeStatus } from "@quorate/wire";
 import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
@@ -72,7 +73,7 @@ export function mayUpdate({ id: own, leader, machine }: Node): boolean {
 function isEndpointHealthy({ id, leader, isStalled, membership }: Node): boolean {
   const members = membership.members.map((one) => ({
     ...one,
-    learner: membership.configuration.learners.includes(one.id),
+    role: roleIn(membership.configuration, one.id),
   }));
   const queries: Pick<NodeQueries, "status"> = {
     status: (_member, _ms, answer) => answer({ members } as unknown as NodeStatus),
@@ -128,7 +129,7 @@ function surveyFrom(machine: Machine): { survey: Survey; holders: Map<FoundData,
     compareLogEnds(endOf(b.data), endOf(a.data)),
   );
   const { members: all, configuration } = fullest?.membership ?? listed;
-  const members = all.map((member) => ({ ...member, learner: configuration.learners.includes(member.id) }));
+  const members = all.map((member) => ({ ...member, role: roleIn(configuration, member.id) }));
   const joint = configuration.outgoing.length > 0 ? configuration : undefined;
   const others = [...listed.members, ...members]
     .flatMap(({ peerUrls }) => machine.world.network.reach(machine, peerUrls[0]!) ?? [])

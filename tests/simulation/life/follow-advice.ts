@@ -1,5 +1,6 @@
 import { hexId, randomPick } from "@quorate/base";
 import type { Remedy } from "@quorate/lifecycle";
+import { roleOfLearnerFlag } from "@quorate/quorum";
 import { doctor, hasCopy, recover } from "./commands";
 import { emptyDisk } from "./data";
 import { addedFlags, forcingFlags, nodeFlags } from "./flags";
@@ -202,7 +203,14 @@ function addMember(machine: Machine, leader: Node | undefined, mayVote = false):
   const learner = !mayVote || leader.acknowledging().length < leader.membership.members.length;
   const member = { id: world.nextId(), name: "", peerUrls: [url], clientUrls: [] };
   const standing = learner && ({ standing: "joining" } as const);
-  if (!leader.command({ kind: "add", member: { ...member, ...standing }, learner, learnersMax: 8 }))
+  if (
+    !leader.command({
+      kind: "add",
+      member: { ...member, ...standing },
+      role: roleOfLearnerFlag(learner),
+      learnersMax: 8,
+    })
+  )
     return undefined;
   return { ...startWith(machine, addedFlags(member.id, leader)), commands: learner ? 3 : 2 };
 }

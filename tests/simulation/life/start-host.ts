@@ -14,6 +14,7 @@ import {
   type UnfinishedWork,
   type Wait,
 } from "@quorate/lifecycle";
+import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { pastOf } from "../../../services/raft-node/src/healing/ask-leader";
 import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
@@ -271,6 +272,6 @@ const NO_ANSWER = { kind: "wait", why: "the leader doesn't answer" } as const;
 function listOf({ data, membership: { members, configuration } }: Node): MemberList {
   return {
     clusterId: data.clusterId,
-    members: members.map((member) => ({ ...member, learner: configuration.learners.includes(member.id) })),
+    members: members.map((member) => ({ ...member, role: roleIn(configuration, member.id) })),
   };
 }

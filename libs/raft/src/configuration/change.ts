@@ -1,3 +1,4 @@
+import type { ByRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "../types";
 
 /**
@@ -15,6 +16,11 @@ export type ConfigurationChange =
   /** `by` is new or a learner. */
   | { readonly kind: "replace"; readonly member: MemberId; readonly by: MemberId }
   | { readonly kind: "leave-joint" };
+
+/** The step that adds a new member in each role. */
+export const ADDING = { voter: "add-voter", learner: "add-learner" } as const satisfies ByRole<
+  ConfigurationChange["kind"]
+>;
 
 export type ConfigurationError =
   /** The configuration is joint: the previous change must end first. */

@@ -1,4 +1,5 @@
 import { invariant, type Prng } from "@quorate/base";
+import { isVoter } from "@quorate/quorum";
 import type { ChainHash } from "../chain-hash";
 import type { LogRestart, RaftEffect } from "../effect";
 import { RaftLog } from "../log/raft-log";
@@ -6,7 +7,6 @@ import type { Message } from "../message";
 import type { RaftOptions } from "../options";
 import { Outbox } from "../outbox";
 import { Persistence } from "../persistence";
-import { isVoter } from "../quorum/quorum";
 import type { RaftStart } from "../start";
 import type { Configuration, EntryId, HardState, LogIndex, MemberId, Term } from "../types";
 import { ElectionTimer } from "./election-timer";

@@ -1,6 +1,6 @@
+import { voteResult, votersOf } from "@quorate/quorum";
 import type { Message } from "../message";
 import { NO_HOLD } from "../snapshot/log-compaction";
-import { voteResult, votersOf } from "../quorum/quorum";
 import type { MemberId, Term } from "../types";
 import type { RaftMember } from "../member/member";
 import type { RoleBehaviour, Transitions } from "./role-behaviour";

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, invariant } from "@quorate/base";
+import { isVoter } from "@quorate/quorum";
 import { isJoint, isSafeStep } from "../configuration/change";
 import { entrySize } from "../log/entry-size";
 import type { RefusalReason, TransferOutcome } from "../effect";
@@ -11,7 +12,6 @@ import { Rounds } from "../tracker/rounds";
 import { Tracker } from "../tracker/tracker";
 import type { Configuration, Entry, EntryType, LogIndex, MemberId, StateView, Term } from "../types";
 import type { RaftMember } from "../member/member";
-import { isVoter } from "../quorum/quorum";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 

@@ -1,4 +1,4 @@
-import { membersOf, quorumValue } from "../quorum/quorum";
+import { membersOf, quorumValue } from "@quorate/quorum";
 import type { Configuration, LogIndex, MemberId } from "../types";
 import type { InflightLimits } from "./inflights";
 import { Peer } from "./peer";

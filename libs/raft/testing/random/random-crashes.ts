@@ -1,6 +1,6 @@
 import { randomChance, randomInteger, type Prng } from "@quorate/base";
+import { membersOf } from "@quorate/quorum";
 import type { RaftEffect } from "../../src/effect";
-import { membersOf } from "../../src/quorum/quorum";
 import type { Configuration, LogIndex, MemberId } from "../../src/types";
 import { isQuorum } from "../naive-quorum";
 import type { SimulatedMember } from "../simulated-member";

@@ -1,6 +1,6 @@
 import { randomInteger } from "@quorate/base";
+import { membersOf } from "@quorate/quorum";
 import { isJoint } from "../../src/configuration/change";
-import { membersOf } from "../../src/quorum/quorum";
 import { describeConfiguration, nameOf } from "../describe";
 import { isQuorum } from "../naive-quorum";
 import type { SimulatedMember } from "../simulated-member";

@@ -1,3 +1,5 @@
+import { majorityOf, spareVoters } from "@quorate/quorum";
+
 /** A hint for an operator about a setting that works but has a disadvantage. */
 export interface Advice {
   /** The fact, and why it matters. One sentence. */
@@ -11,17 +13,17 @@ const VOTERS_MAX = 7;
 
 /** @param voters Number of members without learners. */
 export function voterCountAdvice(voters: number): Advice | undefined {
-  const mayBeLost = Math.ceil(voters / 2) - 1;
+  const mayBeLost = spareVoters(voters, voters);
   if (voters > 1 && voters % 2 === 0)
     return {
       text:
-        `${voters} voters survive the loss of ${mayBeLost}, as ${voters - 1} do: a majority is ${voters / 2 + 1}, and one machine more can ` +
+        `${voters} voters survive the loss of ${mayBeLost}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and one machine more can ` +
         "fail",
       remedy: `Run ${voters - 1} or ${voters + 1}.`,
     };
   if (voters > VOTERS_MAX)
     return {
-      text: `${voters} voters: each write waits for ${Math.floor(voters / 2) + 1} disks, and the leader sends everything ${voters - 1} times`,
+      text: `${voters} voters: each write waits for ${majorityOf(voters)} disks, and the leader sends everything ${voters - 1} times`,
       remedy: `Run 5, or ${VOTERS_MAX}; let others be learners, or gateways.`,
     };
   return undefined;

@@ -13,7 +13,7 @@ const memberOf = (id: number, peerUrl = `http://n${id}`): ClusterMember => ({
 const add = (id: number, options: { learner?: boolean; url?: string } = {}): MembershipChange => ({
   kind: "add",
   member: memberOf(id, options.url),
-  learner: options.learner ?? false,
+  role: options.learner === true ? "learner" : "voter",
   learnersMax: 1,
 });
 

@@ -1,12 +1,13 @@
 import { assertNever } from "@quorate/base";
+import { membersOf, type ByRole } from "@quorate/quorum";
 import {
   changeConfiguration,
   isJoint,
-  membersOf,
   type Configuration,
   type ConfigurationChange,
   type ConfigurationError,
   type MemberId,
+  ADDING,
 } from "@quorate/raft";
 import { assertApplicable, CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
 import type {
@@ -130,14 +131,17 @@ function refound(membership: Membership, clusterId: bigint, member: ClusterMembe
 
 function add(
   membership: Membership,
-  { member, learner, learnersMax }: Extract<MembershipChange, { kind: "add" }>,
+  { member, role, learnersMax }: Extract<MembershipChange, { kind: "add" }>,
 ): MembershipResult {
   if (membership.removed.includes(member.id)) return failed("member-not-found");
   if (find(membership, member.id) !== undefined) return failed("member-exists");
   if (urlsInUse(membership, member.peerUrls)) return failed("peer-urls-exist");
-  if (learner && membership.configuration.learners.length >= learnersMax) return failed("too-many-learners");
-  const kind = learner ? "add-learner" : "add-voter";
-  return reconfigured(withMember(membership, member), { kind, member: member.id });
+  const hasRoom: ByRole<boolean> = {
+    voter: true,
+    learner: membership.configuration.learners.length < learnersMax,
+  };
+  if (!hasRoom[role]) return failed("too-many-learners");
+  return reconfigured(withMember(membership, member), { kind: ADDING[role], member: member.id });
 }
 
 function replace(membership: Membership, id: MemberId, by: ClusterMember): MembershipResult {

@@ -1,3 +1,4 @@
+import type { MemberRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_FIRST } from "../cluster-version";
 
@@ -75,7 +76,7 @@ export type MembershipChange =
   | {
       readonly kind: "add";
       readonly member: ClusterMember;
-      readonly learner: boolean;
+      readonly role: MemberRole;
       /**
        * The request is refused if there are already this many learners. It is the proposer's option, so that all members decide
        * alike.

@@ -1,4 +1,5 @@
 import { everyKey, QuorateClient, QuorateError } from "@quorate/client";
+import { isMajority } from "@quorate/quorum";
 import { TestClusterError } from "./errors";
 import { isReady, leasesOf, statusOf } from "./member-requests";
 import type { TestCluster } from "./test-cluster";
@@ -201,7 +202,7 @@ export class ClusterControls implements TestCluster {
   /** Waits for members, and for the client. Returns at once if too few members run to serve anybody. */
   async #untilServing(members: readonly ControlledMember[]): Promise<void> {
     const running = [...this.#states.values()].filter((state) => state === "running").length;
-    if (running * 2 <= this.fields.members.length) return;
+    if (!isMajority(running, this.fields.members.length)) return;
     await Promise.all(members.map(({ name, clientEndpoint }) => untilReady(name, clientEndpoint)));
     await untilWritable(this.client);
   }

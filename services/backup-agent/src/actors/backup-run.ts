@@ -12,6 +12,7 @@ import {
   type RepositoryProgress,
 } from "@quorate/backup";
 import { hexId, type Clock } from "@quorate/base";
+import { isLearnerRole } from "@quorate/quorum";
 import { stateDigest } from "@quorate/state-source";
 import { type Logger, QUORATE_VERSION, type TraceContext, type Tracer } from "@quorate/service";
 import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
@@ -257,7 +258,11 @@ export class BackupRun {
       parent: parent && { id: parent.id, sha256: parent.data.sha256 },
       clusterId: view.clusterId,
       memberId: reading.member,
-      members: view.members.map(({ id: member, name, learner }) => ({ id: member, name, learner })),
+      members: view.members.map(({ id: member, name, role }) => ({
+        id: member,
+        name,
+        learner: isLearnerRole(role),
+      })),
       sinceRevision: parent?.revision ?? 0,
     };
     const progressUnlessAborted = (step: RepositoryProgress): void => {

@@ -1,4 +1,5 @@
 import { type Clock, type Timer, onBeat } from "@quorate/base";
+import type { ByRole } from "@quorate/quorum";
 import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
@@ -67,8 +68,10 @@ export class MemberDirectory {
     if (target === undefined) return;
     this.queries.status(target, NODE_ANSWER_MS, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;
-      this.#voters = status.members.filter(({ learner }) => !learner).map(({ id }) => id);
-      this.#learners = status.members.filter(({ learner }) => learner).map(({ id }) => id);
+      const lists: ByRole<MemberId[]> = { voter: [], learner: [] };
+      for (const { id, role } of status.members) lists[role].push(id);
+      this.#voters = lists.voter;
+      this.#learners = lists.learner;
     });
   }
 

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { AccessError, QuorateClient } from "@quorate/client";
 import type { MemberList, MemberReport } from "@quorate/lifecycle";
+import { roleOfLearnerFlag } from "@quorate/quorum";
 import { answerTo, type Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
@@ -32,7 +33,10 @@ export class ClusterView {
     if ((await this.#answerOf(this.#subjects.api("cluster", "memberlist"))) === undefined) return undefined;
     const client = new QuorateClient({ cluster, timeoutMs: TIMEOUT_MS }, { transport });
     try {
-      const members = (await client.members()).map((member) => ({ ...member, learner: member.isLearner }));
+      const members = (await client.members()).map((member) => ({
+        ...member,
+        role: roleOfLearnerFlag(member.isLearner),
+      }));
       return { members, clusterId: (await client.status()).clusterId };
     } catch (error) {
       return error instanceof AccessError ? await this.#leaderStatus() : undefined;

@@ -1,3 +1,4 @@
+import { isMajority } from "@quorate/quorum";
 import type { OptionsOf } from "@quorate/service";
 import { parseInitialCluster } from "../folder/member-ids";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
@@ -58,6 +59,6 @@ function checkLeftOut({ initialCluster, initialClusterWithout: without }: Founde
   const unknown = without.filter((name) => !names.includes(name));
   if (unknown.length > 0)
     return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
-  if (new Set(without).size < names.length / 2) return [];
+  if (isMajority(names.length - new Set(without).size, names.length)) return [];
   return ["--initial-cluster-without leaves no majority of the founders"];
 }

@@ -1,3 +1,4 @@
+import { hasVote } from "@quorate/quorum";
 import { instantCheck, type HealthCheck } from "@quorate/service";
 import type { NodeStatus } from "@quorate/wire";
 
@@ -19,6 +20,6 @@ export function voteCheck(status: () => Pick<NodeStatus, "memberId" | "members">
     const { memberId, members } = status();
     const self = members.find(({ id }) => id === memberId);
     if (self === undefined) return "the member does not know the members of the cluster yet";
-    return self.learner ? "the member is a learner" : undefined;
+    return hasVote(self) ? undefined : `the member is a ${self.role}`;
   });
 }

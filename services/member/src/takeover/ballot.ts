@@ -1,6 +1,7 @@
 import { maxOf } from "@quorate/base";
 import type { EtcdEntryId } from "@quorate/etcd-data";
 import { compareLogEnds } from "@quorate/lifecycle";
+import { includesMajority } from "@quorate/quorum";
 
 /*
  * The members of a stopped etcd cluster choose the one whose data the new cluster continues. They do it with one instance of Paxos
@@ -83,7 +84,7 @@ export function missingVoters(
 ): readonly bigint[] {
   const present = new Set(reports.map(({ memberId }) => memberId));
   const missing = (newest?.voters ?? [])
-    .filter((voters) => voters.filter((id) => present.has(id)).length * 2 <= voters.length)
+    .filter((voters) => !includesMajority(voters, (id) => present.has(id)))
     .flatMap((voters) => voters.filter((id) => !present.has(id)));
   return [...new Set(missing)];
 }

@@ -1,7 +1,8 @@
 import { assertNever, EMPTY_BYTES } from "@quorate/base";
 import { encodeAuth } from "@quorate/auth";
+import { roleIn } from "@quorate/quorum";
 import type { Term } from "@quorate/raft";
-import { isLearner, type CommandOutcome, type Membership, type ReadOutcome } from "@quorate/state-machine";
+import type { CommandOutcome, Membership, ReadOutcome } from "@quorate/state-machine";
 import {
   encodeMembershipResult,
   failureOf,
@@ -52,7 +53,10 @@ function encodeMembers(membership: Membership, raftTerm: Term): Uint8Array {
 
 /** Returns all members with their attributes, sorted by id. */
 export function listMembers(membership: Membership): NodeMember[] {
-  return membership.members.map((member) => ({ ...member, learner: isLearner(membership, member.id) }));
+  return membership.members.map((member) => ({
+    ...member,
+    role: roleIn(membership.configuration, member.id),
+  }));
 }
 
 /** The outcome of a read that is complete. */

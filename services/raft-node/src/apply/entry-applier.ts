@@ -1,5 +1,6 @@
 import { type ActorRef, type Clock, invariant, asError } from "@quorate/base";
-import { membersOf, type MemberId } from "@quorate/raft";
+import { membersOf } from "@quorate/quorum";
+import type { MemberId } from "@quorate/raft";
 import {
   OPERATOR,
   type AppliedPosition,

@@ -10,7 +10,6 @@ import {
 import {
   crcChainHash,
   Raft,
-  votersOf,
   type Configuration,
   type EntryId,
   type LogIndex,
@@ -18,6 +17,7 @@ import {
   type RaftOptions,
 } from "@quorate/raft";
 import type { Lineage } from "@quorate/lifecycle";
+import { votersOf } from "@quorate/quorum";
 import { SINCE, type ClusterMember, type Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
 import type { Logger, Tracer } from "@quorate/service";

@@ -1,4 +1,5 @@
 import type { Clock, Instant } from "@quorate/base";
+import { majorityOf } from "@quorate/quorum";
 import type { Configuration, Envelope, MemberId, Message } from "@quorate/raft";
 import { HeldMessages, type PeerSender } from "./held-messages";
 
@@ -69,7 +70,7 @@ export class HeartbeatSaver {
     const { memberId } = this.options;
     const counts = outgoing.length === 0 && incoming.includes(memberId);
     this.#others = counts ? incoming.filter((id) => id !== memberId) : [];
-    this.#needed = Math.floor(incoming.length / 2);
+    this.#needed = majorityOf(incoming.length) - 1; // this member is the one more
   }
 
   send(envelopes: readonly Envelope[]): void {

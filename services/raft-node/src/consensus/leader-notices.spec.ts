@@ -11,7 +11,7 @@ import {
 import { LeaderNotices } from "./leader-notices";
 
 const MEMBER = 1n as MemberId;
-const SELF: NodeMember = { id: MEMBER, name: "n1", peerUrls: [], clientUrls: [], learner: false };
+const SELF: NodeMember = { id: MEMBER, name: "n1", peerUrls: [], clientUrls: [], role: "voter" };
 
 function build(startedIn: number) {
   const time = new VirtualTime();

@@ -9,8 +9,8 @@ const member = (number: number): ClusterMember => ({
   peerUrls: [],
   clientUrls: [],
 });
-const addVoter: MembershipChange = { kind: "add", member: member(9), learner: false, learnersMax: 1 };
-const addLearner: MembershipChange = { kind: "add", member: member(9), learner: true, learnersMax: 1 };
+const addVoter: MembershipChange = { kind: "add", member: member(9), role: "voter", learnersMax: 1 };
+const addLearner: MembershipChange = { kind: "add", member: member(9), role: "learner", learnersMax: 1 };
 const remove = (number: number): MembershipChange => ({ kind: "remove", id: id(number) });
 const promote = (number: number): MembershipChange => ({ kind: "promote", id: id(number) });
 

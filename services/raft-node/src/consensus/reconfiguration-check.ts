@@ -1,9 +1,11 @@
+import { isQuorum, isVoter } from "@quorate/quorum";
 import {
   changeConfiguration,
   type ConfigurationChange,
   type MemberId,
   type PeerStatus,
   type RaftStatus,
+  ADDING,
 } from "@quorate/raft";
 import type { MembershipChange } from "@quorate/state-machine";
 import type { LeaderRefusal } from "@quorate/wire";
@@ -33,21 +35,17 @@ export function judgeReconfiguration(
   if (!result.ok) return undefined;
   // A cluster of one must be able to grow. A learner has no vote, so it may always be removed.
   if (step.kind === "add-voter" && configuration.incoming.length === 1) return undefined;
-  if (step.kind === "remove" && configuration.learners.includes(step.member)) return undefined;
+  if (step.kind === "remove" && !isVoter(configuration, step.member)) return undefined;
 
   const { memberId, peers } = status;
   const peerOf = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
   const isStarted = (id: MemberId): boolean =>
     id === memberId || started.includes(id) || (peerOf(id)?.match ?? 0) > 0;
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(peerOf(id));
-  const decidable = (counts: (id: MemberId) => boolean): boolean =>
-    [result.configuration.incoming, result.configuration.outgoing].every(
-      (half) => half.length === 0 || half.filter(counts).length * 2 > half.length,
-    );
-  if (!decidable(isStarted)) return "not-enough-started";
+  if (!isQuorum(result.configuration, isStarted)) return "not-enough-started";
   // The removal of a member that does not answer can only help.
   if (step.kind === "remove" && !isActive(step.member)) return undefined;
-  return decidable(isActive) ? undefined : "unhealthy-cluster";
+  return isQuorum(result.configuration, isActive) ? undefined : "unhealthy-cluster";
 }
 
 function isLaggingLearner(id: MemberId, { configuration, peers, last }: RaftStatus): boolean {
@@ -65,7 +63,7 @@ function isHealthy(peer: PeerStatus | undefined): boolean {
 function stepOf(change: MembershipChange): ConfigurationChange | undefined {
   switch (change.kind) {
     case "add":
-      return { kind: change.learner ? "add-learner" : "add-voter", member: change.member.id };
+      return { kind: ADDING[change.role], member: change.member.id };
     case "promote":
     case "remove":
       return { kind: change.kind, member: change.id };

@@ -186,7 +186,7 @@ describe("a learner", () => {
   });
 
   it("is left alone if a person has added it, also after it has lost its data", () => {
-    const added = applied(three, { kind: "add", member: memberOf(4), learner: true, learnersMax: 1 });
+    const added = applied(three, { kind: "add", member: memberOf(4), role: "learner", learnersMax: 1 });
     const healed = applied(added, asks(seen(added, { 4: GONE }), { name: "m4" }));
     expect(healed.configuration.learners).toEqual([13n]);
     for (const membership of [added, healed])

@@ -1,5 +1,6 @@
 import { hexId } from "@quorate/base";
 import { compareCopies, type Copy, type Verdict } from "@quorate/lifecycle";
+import { isMajority } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
   isLearner,
@@ -377,7 +378,7 @@ function obstacle(situation: Situation): Wait | undefined {
 
 function withoutMajority(voters: readonly MemberId[], { healthOf }: Situation): Wait | undefined {
   const healthy = voters.filter((id) => healthOf(id).isHealthy).length;
-  if (healthy * 2 > voters.length) return undefined;
+  if (isMajority(healthy, voters.length)) return undefined;
   return wait(
     `only ${healthy} of ${voters.length} voters are healthy and have equal hashes, which is no majority`,
   );

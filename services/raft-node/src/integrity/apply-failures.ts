@@ -1,5 +1,6 @@
 import { type ActorRef, type Clock, hexId } from "@quorate/base";
-import { votersOf, type MemberId } from "@quorate/raft";
+import { votersOf } from "@quorate/quorum";
+import type { MemberId } from "@quorate/raft";
 import type { Alarm, ApplyReport } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import { encodeApplyReport, type IntegrityNote } from "@quorate/wire";

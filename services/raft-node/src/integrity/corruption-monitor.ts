@@ -1,5 +1,6 @@
 import { type ActorRef, type Clock, hexId } from "@quorate/base";
-import { type MemberId, type RaftStatus, type Term, membersOf } from "@quorate/raft";
+import { membersOf, isMajority } from "@quorate/quorum";
+import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import { encodeAlarmRequest, type Damage, type EffectDigest, type IntegrityNote } from "@quorate/wire";
@@ -252,7 +253,7 @@ export class CorruptionMonitor {
     if (this.#removed.includes(id as MemberId)) return true;
     if (id !== this.options.memberId) return this.#sound.has(id as MemberId);
     const agreeing = configuration.incoming.filter((voter) => this.#sound.has(voter)).length + 1;
-    return configuration.incoming.length > 1 && agreeing * 2 > configuration.incoming.length;
+    return configuration.incoming.length > 1 && isMajority(agreeing, configuration.incoming.length);
   }
 
   #propose(term: Term, requests: readonly AlarmRequest[]): void {

@@ -1,3 +1,4 @@
+import { isMajority } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 
 export type HashVerdict =
@@ -19,7 +20,7 @@ export function judgeHashes(voters: readonly MemberId[], hashes: ReadonlyMap<Mem
     const hash = hashes.get(voter);
     if (hash !== undefined) votes.set(hash, (votes.get(hash) ?? 0) + 1);
   }
-  const chosen = [...votes].find(([, count]) => count * 2 > voters.length)?.[0];
+  const chosen = [...votes].find(([, count]) => isMajority(count, voters.length))?.[0];
   if (chosen === undefined) return { kind: "undecided" };
   return { kind: "minority", members: [...hashes.keys()].filter((member) => hashes.get(member) !== chosen) };
 }

@@ -14,6 +14,7 @@ import {
   type Refusal,
   type RunningFacts,
 } from "@quorate/lifecycle";
+import { hasVote } from "@quorate/quorum";
 import type { Logger } from "@quorate/service";
 import type { NodeStatus } from "@quorate/wire";
 import { collectNotices, type PeerAccess } from "../healing/ask-leader";
@@ -80,7 +81,7 @@ export class RivalClusterMonitor implements Disposable {
         self: options.memberId,
         others: () =>
           status()
-            .members.filter(({ id, learner }) => !learner && id !== options.memberId)
+            .members.filter((member) => hasVote(member) && member.id !== options.memberId)
             .map(({ id, name }) => ({ id, name: name || hexId(id) })),
         answer: () => ({ kind: "begun", agreement: this.#record.agreement, copy: this.#own() }),
       },
@@ -169,7 +170,7 @@ export class RivalClusterMonitor implements Disposable {
     const { empty, silent, copies } = sortVoters(facts);
     const unstarted = unstartedVoterProblem(
       status()
-        .members.filter(({ learner }) => !learner)
+        .members.filter(hasVote)
         .map(({ id, name }) => ({
           id: hexId(id),
           isUnstarted: name === "",

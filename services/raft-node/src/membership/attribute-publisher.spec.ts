@@ -16,7 +16,7 @@ const SELF = {
   name: "n1",
   peerUrls: [],
   clientUrls: ["http://10.0.0.1:2379"],
-  learner: false,
+  role: "voter" as const,
 };
 
 function membershipWith(members: Membership["members"]): Membership {

@@ -1,5 +1,6 @@
 import { type ActorRef, minOf } from "@quorate/base";
-import { membersOf, type MemberId, type PeerStatus, type RaftStatus } from "@quorate/raft";
+import { membersOf } from "@quorate/quorum";
+import type { MemberId, PeerStatus, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { RaftMessage } from "../messages/raft-messages";
 

@@ -1,3 +1,4 @@
+import { isMajority } from "@quorate/quorum";
 import type { Configuration, MemberId } from "@quorate/raft";
 
 /**
@@ -36,7 +37,7 @@ export class RemovalHandshake {
   told(by: MemberId): void {
     this.#confirmedBy.add(by);
     const confirmed = this.#voters.filter((id) => this.#confirmedBy.has(id)).length;
-    if (this.#retired || confirmed * 2 <= this.#voters.length) return;
+    if (this.#retired || !isMajority(confirmed, this.#voters.length)) return;
     this.#retired = true;
     this.dependencies.retire(`${confirmed} of ${this.#voters.length} other voters have applied its removal`);
   }

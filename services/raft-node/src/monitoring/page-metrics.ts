@@ -1,3 +1,4 @@
+import { isLearnerRole } from "@quorate/quorum";
 import { MetricRegistry, registerMemberMetrics } from "@quorate/service";
 import type { NodeStatus } from "@quorate/wire";
 
@@ -27,7 +28,7 @@ export function pageMetrics(node: () => MeasuredNode | undefined): MetricRegistr
   });
   registry.observe("gauge", "etcd_server_is_learner", "1 if the member is a learner.", () => {
     const known = status();
-    return known && flag(known.members.some(({ id, learner }) => id === known.memberId && learner));
+    return known && flag(known.members.some(({ id, role }) => id === known.memberId && isLearnerRole(role)));
   });
   registry.observe("gauge", "etcd_server_id", "The member's id, in hex.", () => {
     const known = status();

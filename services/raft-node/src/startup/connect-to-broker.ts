@@ -1,10 +1,10 @@
 import { hexId } from "@quorate/base";
+import { membersOf } from "@quorate/quorum";
 import { connectService, type ServiceConnection, type Logger } from "@quorate/service";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { ConnectRetryOptions } from "@quorate/transport-nats";
 import type { LogStart } from "@quorate/storage";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
-import { membersOf } from "@quorate/raft";
 import type { NodeOptions } from "../options";
 
 export interface BrokerConnectionOptions

@@ -1,3 +1,4 @@
+import { roleOfLearnerFlag } from "@quorate/quorum";
 import { startNatsServer, type NatsServer } from "@quorate/testing";
 import type { NodeMember } from "@quorate/wire";
 import { startAdvice } from "./start-advice";
@@ -5,7 +6,7 @@ import { startAdvice } from "./start-advice";
 function members(voters: number, learners = 0): NodeMember[] {
   return Array.from(
     { length: voters + learners },
-    (_, at) => ({ id: BigInt(at + 1), learner: at >= voters }) as unknown as NodeMember,
+    (_, at) => ({ id: BigInt(at + 1), role: roleOfLearnerFlag(at >= voters) }) as unknown as NodeMember,
   );
 }
 

@@ -1,3 +1,4 @@
+import { hasVote } from "@quorate/quorum";
 import {
   brokerCountAdvice,
   fileSystemAdvice,
@@ -20,7 +21,7 @@ export async function startAdvice(
   options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes"> & { readonly autoHeal?: boolean },
   status: Pick<NodeStatus, "members" | "dbSizeBytes">,
 ): Promise<Advice[]> {
-  const voters = status.members.filter(({ learner }) => !learner).length;
+  const voters = status.members.filter(hasVote).length;
   const brokers = await independentBrokers(options.natsUrl, BROKER_ANSWER_MS);
   const found = [
     voterCountAdvice(voters),

@@ -1,5 +1,6 @@
 import { hexId } from "@quorate/base";
 import type { EventRecord } from "@quorate/inspection";
+import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 
@@ -24,12 +25,11 @@ export function membershipEvents(before: Membership, after: Membership, time: nu
   for (const { id } of before.members)
     if (!has(after, id)) add("removed", id, `${labelOf(before, id)} was removed`);
   for (const { id, peerUrls } of after.members) {
-    const isLearner = after.configuration.learners.includes(id);
+    const role = roleIn(after.configuration, id);
     const place = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
-    if (!has(before, id))
-      add("added", id, `${labelOf(after, id)}${place} was added as a ${isLearner ? "learner" : "voter"}`);
-    else if (!isLearner && before.configuration.learners.includes(id))
-      add("promoted", id, `${labelOf(after, id)} was promoted to a voter`);
+    if (!has(before, id)) add("added", id, `${labelOf(after, id)}${place} was added as a ${role}`);
+    else if (role !== roleIn(before.configuration, id))
+      add("promoted", id, `${labelOf(after, id)} was promoted to a ${role}`);
   }
   return events;
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "@quorate/base";
+import { isLearnerRole } from "@quorate/quorum";
 import { etcdserverpb, wireId, type NodeStatus, type NodeMember } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
@@ -98,7 +99,7 @@ export function memberMessages(
 }
 
 function memberMessage(
-  { id, name, peerUrls, clientUrls, learner }: NodeMember,
+  { id, name, peerUrls, clientUrls, role }: NodeMember,
   { homeMember, advertiseClientUrls }: MemberView,
 ): etcdserverpb.Member.$Properties {
   return {
@@ -106,6 +107,6 @@ function memberMessage(
     name,
     peerURLs: [...peerUrls],
     clientURLs: id === homeMember && clientUrls.length === 0 ? [...advertiseClientUrls] : [...clientUrls],
-    isLearner: learner,
+    isLearner: isLearnerRole(role),
   };
 }

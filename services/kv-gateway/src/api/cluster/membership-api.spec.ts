@@ -1,4 +1,5 @@
 import { copyOf, VirtualTime } from "@quorate/base";
+import { roleOfLearnerFlag } from "@quorate/quorum";
 import { encodeMembershipResult, etcdserverpb, messageToJson, type NodeAnswer } from "@quorate/wire";
 import type { MemberId, Term } from "../../routing/leader-view";
 import type { CallOutcome } from "../../call/routed-call";
@@ -38,7 +39,7 @@ const CHANGED: NodeAnswer = {
           name: "",
           peerUrls: [],
           clientUrls: [],
-          learner: id === 2n,
+          role: roleOfLearnerFlag(id === 2n),
         })),
       }),
     },
@@ -93,7 +94,7 @@ describe("MembershipApi", () => {
           kind: "change",
           request: {
             changeId: NEW + 1n,
-            change: { kind: "add", member, learner: true, learnersMax: 1 },
+            change: { kind: "add", member, role: "learner", learnersMax: 1 },
           },
         },
         skipHealthCheck: false,

@@ -1,4 +1,5 @@
 import type { Clock } from "@quorate/base";
+import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MembershipChange } from "@quorate/state-machine";
 import {
   decodeMembershipResult,
@@ -53,7 +54,7 @@ export class MembershipApi {
       if (peerUrls === undefined) return "bad-member-urls";
       const member = { id: this.drawId() as MemberId, name: "", peerUrls, clientUrls: [] };
       return this.#change(
-        { kind: "add", member, learner: isLearner, learnersMax: this.options.maxLearners },
+        { kind: "add", member, role: roleOfLearnerFlag(isLearner), learnersMax: this.options.maxLearners },
         context,
         done,
         ({ header, members }) =>

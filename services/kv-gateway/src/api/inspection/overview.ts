@@ -1,5 +1,6 @@
 import { hexId, maxOf } from "@quorate/base";
-import { type MemberState, type Overview, type OverviewDetails } from "@quorate/inspection";
+import { type MemberState, type Overview, type OverviewDetails, shownRole } from "@quorate/inspection";
+import { hasVote } from "@quorate/quorum";
 import { ALARM_NAMES, type AgedNote, type NodeMember, type NodeStatus } from "@quorate/wire";
 import { contentsOf, natsWatchersIn } from "./note-contents";
 
@@ -19,7 +20,7 @@ export function overviewOf(
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
   const spares = contentsOf("machine", newestOf(statuses)?.notes ?? [])[0]?.spares ?? [];
   const { absences = {}, silentMs = {} } = contentsOf("machine", leader?.notes ?? [])[0] ?? {};
-  const listed = members.map(({ id, name, clientUrls, peerUrls, learner }) => {
+  const listed = members.map(({ id, name, clientUrls, peerUrls, role }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     const unheardMs = status ? undefined : silentMs[hexId(id)];
     return {
@@ -28,8 +29,8 @@ export function overviewOf(
       clientUrls,
       // A raft-node without peer URLs shows those of its brokers.
       peerUrls: peerUrls.filter((url) => /^(?:http|unix)/.test(url)),
-      role: learner ? "learner" : id === leader?.memberId ? "leader" : "follower",
-      ...(learner && spares.includes(hexId(id)) && { isSpare: true }),
+      role: shownRole(role, id === leader?.memberId),
+      ...(!hasVote({ role }) && spares.includes(hexId(id)) && { isSpare: true }),
       ...(name === "" && { isUnstarted: true }),
       absence: absences[hexId(id)],
       state: status && stateOf(status, committed),

@@ -1,4 +1,5 @@
 import { equalBytes, utf8 } from "@quorate/base";
+import { hasVote } from "@quorate/quorum";
 import { etcdserverpb } from "@quorate/wire";
 import type { Abandonable, ApiMethod } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
@@ -27,16 +28,16 @@ export function refusingProbeAtLearner(
 ): ApiMethod {
   if (homeMember === undefined) return range;
   // A voter never becomes a learner again.
-  let hasVote = false;
+  let isVoter = false;
   return (request, context, done) => {
-    if (hasVote || !equalBytes(request, PROBE)) return range(request, context, done);
+    if (isVoter || !equalBytes(request, PROBE)) return range(request, context, done);
     let call: Abandonable | undefined;
     let isAbandoned = false;
     // The directory may be seconds old, and takes a learner that has just started for a voter.
     queries.status(homeMember, NODE_ANSWER_MS, (status) => {
-      hasVote ||= status?.members.some(({ id, learner }) => id === homeMember && !learner) === true;
+      isVoter ||= status?.members.some((member) => member.id === homeMember && hasVote(member)) === true;
       if (isAbandoned) return;
-      if (hasVote || (status === undefined && !directory.isLearner(homeMember)))
+      if (isVoter || (status === undefined && !directory.isLearner(homeMember)))
         call = range(PROBE, context, done);
       else done({ kind: "failed", failure: definite("at-learner") });
     });

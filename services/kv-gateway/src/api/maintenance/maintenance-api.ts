@@ -1,5 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { isLearnerRole } from "@quorate/quorum";
 import type { Alarm } from "@quorate/state-machine";
 import {
   ALARM_NAMES,
@@ -253,7 +254,7 @@ function encodeStatus(status: NodeStatus): Uint8Array {
       ...(status.repairing ? ["quorate: the log of this member is being repaired"] : []),
       ...(status.statusResponse?.errors ?? []),
     ],
-    isLearner: status.members.some(({ id, learner }) => id === status.memberId && learner),
+    isLearner: status.members.some(({ id, role }) => id === status.memberId && isLearnerRole(role)),
     downgradeInfo: { enabled: false, targetVersion: "" },
   }).finish();
 }

@@ -15,6 +15,7 @@ import {
 import type { Transport } from "@quorate/transport";
 import { ALARM_NAMES, type NodeStatus } from "@quorate/wire";
 import { utf8 } from "@quorate/base";
+import { hasVote, isMajority } from "@quorate/quorum";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
@@ -68,7 +69,8 @@ function alarmsOfCluster({ alarms, members }: NodeStatus): NodeStatus["alarms"] 
   const named = members.filter(({ id }) =>
     alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id),
   );
-  const isMajoritySound = named.length * 2 < members.filter(({ learner }) => !learner).length;
+  const voters = members.filter(hasVote).length;
+  const isMajoritySound = isMajority(voters - named.length, voters);
   return alarms.filter(
     ({ type, memberId }) =>
       type !== "corrupt" || !isMajoritySound || named.every(({ id }) => id !== memberId),

@@ -10,9 +10,11 @@ import {
   type BackupFacts,
   type MemberOverview,
   type Overview,
+  shownRole,
 } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
+import { roleOfLearnerFlag } from "@quorate/quorum";
 
 /** A member, and what it has answered at its client address. */
 export interface ExaminedMember {
@@ -83,7 +85,7 @@ function overviewFromStatuses({ members, alarms }: ClusterFacts): Overview {
       id: hexId(id),
       name: name || `member ${hexId(id)}`,
       clientUrls,
-      role: isLearner ? "learner" : status?.leaderId === id ? "leader" : "follower",
+      role: shownRole(roleOfLearnerFlag(isLearner), status?.leaderId === id),
       state: status && {
         ...{ usedBytes: 0, quotaBytes: 0, clusterVersion: 0, ...status },
         lagEntries: committed - status.appliedIndex,

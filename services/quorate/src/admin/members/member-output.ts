@@ -1,5 +1,6 @@
 import { hexId } from "@quorate/base";
 import type { Member, MemberAddition, MembershipChange, MemberStatus, ResponseHeader } from "@quorate/client";
+import { isMajority } from "@quorate/quorum";
 import { shellWord, commandName } from "../../terminal/command-name";
 import { headerFields } from "../../output/kv-fields";
 import { headerJson } from "../../output/kv-json";
@@ -130,7 +131,7 @@ function startOf(name: string, added: NamedAddition): string[] {
 function majorityNote(name: string, members: readonly Member[]): string[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const started = voters.filter((voter) => voter.name !== "");
-  if (started.length > voters.length / 2) return [];
+  if (isMajority(started.length, voters.length)) return [];
   return [
     "",
     `The cluster takes no writes until ${name} runs: ${started.length} of ${voters.length} voters are no majority.`,

@@ -29,6 +29,7 @@ import {
 } from "@quorate/member";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
+import { roleIn } from "@quorate/quorum";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -183,7 +184,7 @@ async function findBackup(
     const { clusterId, revision, appliedTerm: term, appliedIndex: index, createdAt: madeAt } = manifest;
     const row = await membershipIn(point.repository.read(manifest));
     const members = row?.members.map((member) =>
-      named({ ...member, id: parseHexId(member.id), learner: row.learners.includes(member.id) }),
+      named({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
     );
     const copy = {
       name: BACKUP,

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
 import { fullestFirst, type FoundData, type Gap, type KnownMember, type Survey } from "@quorate/lifecycle";
 import { lockHolder, memberLogin, ownDirectoryIn, readMember } from "@quorate/member";
+import { hasVote, roleIn } from "@quorate/quorum";
 import { hasBegun, LOG_DIRECTORY, openMemberCopy } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
@@ -44,7 +45,7 @@ export async function survey(
   // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
   const isFound = (member: KnownMember): boolean =>
     found.some((finding) => idOf(finding) === member.id) ||
-    members.some((other) => other.learner && !member.learner && other.name === member.name);
+    members.some((other) => !hasVote(other) && hasVote(member) && other.name === member.name);
   pushAll(
     found,
     await Promise.all(members.filter((one) => !isFound(one)).map((one) => askAddresses(one, flags))),
@@ -106,7 +107,7 @@ async function askFolder(folder: string): Promise<SurveyAnswer[]> {
     await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
     const { clusterId, last, committed, position, membership } = copy;
     const members = membership.members.map((member) =>
-      named({ ...member, learner: membership.configuration.learners.includes(member.id) }),
+      named({ ...member, role: roleIn(membership.configuration, member.id) }),
     );
     const where = `stopped, in ${folder}`;
     return [

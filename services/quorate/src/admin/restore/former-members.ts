@@ -1,4 +1,5 @@
 import { textOf } from "@quorate/base";
+import { hasVote, roleIn } from "@quorate/quorum";
 import { decodeSnapshotRows } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
 
@@ -21,7 +22,7 @@ interface MembershipRow {
  */
 export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const row = await membershipIn(chunks);
-  const voters = row?.members.filter(({ id }) => !row.learners.includes(id)) ?? [];
+  const voters = row?.members.filter(({ id }) => hasVote({ role: roleIn(row, id) })) ?? [];
   const isWhole = voters.every(({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""));
   if (voters.length > 0 && isWhole)
     return voters.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join();

@@ -22,7 +22,7 @@ const FORMER: LogIdentity = {
   memberName: "n2",
   directoryId: "d",
 };
-const self = { id: SELF, name: "n2", peerUrls: [], clientUrls: [], learner: false };
+const self = { id: SELF, name: "n2", peerUrls: [], clientUrls: [], role: "voter" as const };
 const NEW = { clusterId: 0xdn, clusterName: parseClusterName("north-2") };
 
 const root = mkdtempSync(join(tmpdir(), "quorate-refounding-"));

@@ -1,9 +1,9 @@
-import type { Configuration, MemberId } from "../types";
-
 /**
- * The only code that counts members. A quorum needs a majority of *each* half of a configuration (thesis §4.3). Unless
- * the configuration is joint, the outgoing half is empty and always agrees.
+ * Says whether some members can decide for their cluster. A quorum needs a majority of *each* half of a configuration (thesis §4.3).
+ * Unless the configuration is joint, the outgoing half is empty and always agrees.
  */
+import type { VoterSets } from "./configuration";
+import { majorityOf } from "./majority";
 
 export type VoteResult = "won" | "lost" | "pending";
 
@@ -11,7 +11,7 @@ export type VoteResult = "won" | "lost" | "pending";
  * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be committed;
  * for answered rounds, the round that is confirmed. O(n^2) for n voters, which are few, but without sorting.
  */
-export function quorumValue(configuration: Configuration, valueOf: (member: MemberId) => number): number {
+export function quorumValue<Id>(configuration: VoterSets<Id>, valueOf: (member: Id) => number): number {
   return Math.min(
     majorityValue(configuration.incoming, valueOf),
     majorityValue(configuration.outgoing, valueOf),
@@ -22,9 +22,9 @@ export function quorumValue(configuration: Configuration, valueOf: (member: Memb
  * Returns "lost" as soon as the missing votes can't change the result. @param voteOf `undefined` if the member has not
  * answered yet.
  */
-export function voteResult(
-  configuration: Configuration,
-  voteOf: (member: MemberId) => boolean | undefined,
+export function voteResult<Id>(
+  configuration: VoterSets<Id>,
+  voteOf: (member: Id) => boolean | undefined,
 ): VoteResult {
   const incoming = majorityVote(configuration.incoming, voteOf);
   const outgoing = majorityVote(configuration.outgoing, voteOf);
@@ -32,23 +32,14 @@ export function voteResult(
   return incoming === "won" && outgoing === "won" ? "won" : "pending";
 }
 
-export function isVoter(configuration: Configuration, member: MemberId): boolean {
-  return configuration.incoming.includes(member) || configuration.outgoing.includes(member);
+/** Whether the members that count can commit an entry and elect a leader without any other. */
+export function isQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
+  return voteResult(configuration, counts) === "won";
 }
 
-/** Every member of `configuration` once, in the order of the lists. */
-export function membersOf(configuration: Configuration): MemberId[] {
-  return [...new Set([...configuration.incoming, ...configuration.outgoing, ...configuration.learners])];
-}
-
-/** Every member with a vote, once. */
-export function votersOf(configuration: Configuration): MemberId[] {
-  return [...new Set([...configuration.incoming, ...configuration.outgoing])];
-}
-
-function majorityValue(half: readonly MemberId[], valueOf: (member: MemberId) => number): number {
+function majorityValue<Id>(half: readonly Id[], valueOf: (member: Id) => number): number {
   if (half.length === 0) return Infinity;
-  const majority = (half.length >> 1) + 1;
+  const majority = majorityOf(half.length);
   let best = -Infinity;
   const values = half.map(valueOf);
   for (const value of values) {
@@ -60,11 +51,8 @@ function majorityValue(half: readonly MemberId[], valueOf: (member: MemberId) =>
   return best;
 }
 
-function majorityVote(
-  half: readonly MemberId[],
-  voteOf: (member: MemberId) => boolean | undefined,
-): VoteResult {
-  const majority = (half.length >> 1) + 1;
+function majorityVote<Id>(half: readonly Id[], voteOf: (member: Id) => boolean | undefined): VoteResult {
+  const majority = majorityOf(half.length);
   let granted = 0;
   let refused = 0;
   for (const member of half) {

@@ -1,8 +1,12 @@
 import fc from "fast-check";
-import type { Configuration, MemberId } from "../types";
-import { isVoter, membersOf, quorumValue, voteResult, votersOf } from "./quorum";
+import { isVoter, membersOf, roleIn, votersOf, type Configuration as ConfigurationOf } from "./configuration";
+import { includesMajority, spareVoters } from "./majority";
+import { isQuorum, quorumValue, voteResult } from "./quorum";
 
-const members = [1n, 2n, 3n, 4n, 5n, 6n, 7n] as MemberId[];
+type MemberId = bigint;
+type Configuration = ConfigurationOf<MemberId>;
+
+const members = [1n, 2n, 3n, 4n, 5n, 6n, 7n];
 
 /** A configuration with voters, joint or not, of up to seven members. */
 const configurations: fc.Arbitrary<Configuration> = fc.record({
@@ -52,6 +56,7 @@ describe("quorums", () => {
         const counting = (quorum: MemberId[]): MemberId[] => quorum.filter((member) => voters.has(member));
         const won = quorums.some((quorum) => counting(quorum).every((member) => voteOf(member) === true));
         const open = quorums.some((quorum) => counting(quorum).every((member) => voteOf(member) !== false));
+        expect(isQuorum(configuration, (member) => voteOf(member) === true)).toBe(won);
         expect(voteResult(configuration, voteOf)).toBe(won ? "won" : open ? "pending" : "lost");
       }),
       { numRuns: 1000 },
@@ -73,11 +78,20 @@ describe("quorums", () => {
     );
   });
 
+  it("one to seven voters survive the loss of less than half, and no voters have no majority", () => {
+    expect([1, 2, 3, 4, 5, 6, 7].map((voters) => spareVoters(voters, voters))).toEqual([0, 0, 1, 1, 2, 2, 3]);
+    expect(spareVoters(1, 5)).toBe(-2);
+    expect(includesMajority(members.slice(0, 4), (member) => member <= 2n)).toBe(false);
+    expect(includesMajority(members.slice(0, 4), (member) => member <= 3n)).toBe(true);
+    expect(includesMajority([], () => true)).toBe(false);
+  });
+
   it("each member is listed once, and voters are reported from learners", () => {
     const [a, b, c, d] = members as [MemberId, MemberId, MemberId, MemberId];
     const configuration = { incoming: [a, b], outgoing: [b, c], learners: [d] };
     expect(membersOf(configuration)).toEqual([a, b, c, d]);
     expect(votersOf(configuration)).toEqual([a, b, c]);
+    expect([a, c, d].map((member) => roleIn(configuration, member))).toEqual(["voter", "voter", "learner"]);
     expect(members.map((member) => isVoter(configuration, member)).slice(0, 4)).toEqual([
       true,
       true,

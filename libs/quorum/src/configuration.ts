@@ -1,0 +1,32 @@
+import type { ByRole, MemberRole } from "./member-role";
+
+/** The voters. `outgoing` is empty unless the configuration is joint (thesis §4.3). Then every decision needs a majority of both sets. */
+export interface VoterSets<Id> {
+  readonly incoming: readonly Id[];
+  readonly outgoing: readonly Id[];
+}
+
+/** The members of a cluster, by role. */
+export interface Configuration<Id> extends VoterSets<Id> {
+  readonly learners: readonly Id[];
+}
+
+export function isVoter<Id>({ incoming, outgoing }: VoterSets<Id>, member: Id): boolean {
+  return incoming.includes(member) || outgoing.includes(member);
+}
+
+/** Every member with a vote, once. */
+export function votersOf<Id>({ incoming, outgoing }: VoterSets<Id>): Id[] {
+  return [...new Set([...incoming, ...outgoing])];
+}
+
+/** Every member once, the voters first. */
+export function membersOf<Id>(configuration: Configuration<Id>): Id[] {
+  const members: ByRole<readonly Id[]> = { voter: votersOf(configuration), learner: configuration.learners };
+  return [...new Set(Object.values(members).flat())];
+}
+
+/** Returns the role of one of the configuration's members. */
+export function roleIn<Id>({ learners }: Pick<Configuration<Id>, "learners">, member: Id): MemberRole {
+  return learners.includes(member) ? "learner" : "voter";
+}

@@ -1,0 +1,21 @@
+/** Returns the fewest of so many voters that are a majority. Any two majorities share a voter, and all of Raft's safety rests on that. */
+export function majorityOf(voters: number): number {
+  return (voters >> 1) + 1;
+}
+
+export function isMajority(count: number, voters: number): boolean {
+  return count >= majorityOf(voters);
+}
+
+/** Whether those that count are a majority of `voters`. No voters have no majority. */
+export function includesMajority<Voter>(
+  voters: readonly Voter[],
+  counts: (voter: Voter) => boolean,
+): boolean {
+  return isMajority(voters.filter((voter) => counts(voter)).length, voters.length);
+}
+
+/** Returns how many of the voters that are `up` may fail before the majority is lost. If it is lost already: minus the missing voters. */
+export function spareVoters(up: number, voters: number): number {
+  return up - majorityOf(voters);
+}

@@ -1,0 +1,29 @@
+/**
+ * What a member is in its cluster's configuration. A learner gets the log, but counts for no majority (thesis §4.2.1).
+ *
+ * Code that treats the roles differently asks {@link hasVote}, or looks its answer up in a {@link ByRole}. It doesn't compare a role with
+ * a name, so that the compiler finds every such place when a role is added.
+ */
+export type MemberRole = "voter" | "learner";
+
+/** A decision for each role. */
+export type ByRole<Value> = Readonly<Record<MemberRole, Value>>;
+
+const VOTES: ByRole<boolean> = { voter: true, learner: false };
+
+/** Whether the member counts in elections, commits and confirmations of reads. */
+export function hasVote({ role }: { readonly role: MemberRole }): boolean {
+  return VOTES[role];
+}
+
+const LEARNER_FLAGS: ByRole<boolean> = { voter: false, learner: true };
+
+/** etcd's API, the messages between members and the stored formats have one flag in place of a role. Returns that flag. */
+export function isLearnerRole(role: MemberRole): boolean {
+  return LEARNER_FLAGS[role];
+}
+
+/** The reverse of {@link isLearnerRole}. */
+export function roleOfLearnerFlag(isLearner: boolean | null | undefined): MemberRole {
+  return isLearner === true ? "learner" : "voter";
+}
