@@ -93,7 +93,7 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
   {
     name: "wrong-header-revision",
     breaks: "the header of a put has the revision of that put",
-    file: "libs/mvcc/src/write-session.ts",
+    file: "libs/mvcc/src/sessions/write-session.ts",
     find: "return { revision: main, prevKv };",
     replace: "return { revision: this.#revision, prevKv };",
     suites: ["simulation", "unit:mvcc"],

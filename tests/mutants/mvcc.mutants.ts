@@ -7,7 +7,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "compaction-keeps-too-little",
     breaks: "data at the compact revision stays readable",
-    file: "libs/mvcc/src/compaction.ts",
+    file: "libs/mvcc/src/history/compaction.ts",
     find: "if (event.main > target) break;",
     replace: "if (event.main > target + 1) break;",
     suites: STORE,
@@ -15,7 +15,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "compaction-keeps-too-much",
     breaks: "versions that were superseded before the compact revision are deleted",
-    file: "libs/mvcc/src/compaction.ts",
+    file: "libs/mvcc/src/history/compaction.ts",
     find: "if (event.main <= done || event.supersededRevision === 0) continue;",
     replace: "if (event.main <= done + 1 || event.supersededRevision === 0) continue;",
     suites: STORE,
@@ -23,7 +23,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "tombstone-at-compaction-dropped",
     breaks: "a change at the compact revision stays: a watch may begin there",
-    file: "libs/mvcc/src/compaction.ts",
+    file: "libs/mvcc/src/history/compaction.ts",
     find: "if ((last === undefined || last.main < target) &&",
     replace: "if ((last === undefined || last.main <= target) &&",
     suites: STORE,
@@ -31,7 +31,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "large-value-compacted-too-early",
     breaks: "the event row with a large value stays as long as its version",
-    file: "libs/mvcc/src/compaction.ts",
+    file: "libs/mvcc/src/history/compaction.ts",
     find: " && !holdsValue(row.value)) {",
     replace: ") {",
     suites: STORE,
@@ -39,7 +39,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "large-value-never-compacted",
     breaks: "a large value that was never visible is deleted with its event",
-    file: "libs/mvcc/src/event-recorder.ts",
+    file: "libs/mvcc/src/history/event-recorder.ts",
     find: "if (row !== undefined) row.holdsValue = false;",
     replace: "",
     suites: ["unit:mvcc", "unit:state-machine"],
@@ -48,7 +48,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "read-below-compaction",
     breaks: "a read below the compact revision is refused",
-    file: "libs/mvcc/src/checks.ts",
+    file: "libs/mvcc/src/transactions/checks.ts",
     find: "return requested < at.compactRevision ? compacted(requested, at) : undefined;",
     replace: "return undefined;",
     suites: STORE,
@@ -64,7 +64,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "range-end-included",
     breaks: "the end of a range is not part of it",
-    file: "libs/mvcc/src/key-range.ts",
+    file: "libs/mvcc/src/model/key-range.ts",
     find: "  return end;\n}",
     replace: "  return Uint8Array.from([...end, 0]);\n}",
     suites: STORE,
@@ -72,7 +72,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "txn-takes-else-branch",
     breaks: "a transaction takes its success branch if all compares hold",
-    file: "libs/mvcc/src/txn.ts",
+    file: "libs/mvcc/src/transactions/txn.ts",
     find: "const succeeded = txn.compare.every((compare) => holds(view, compare, current));",
     replace: "const succeeded = txn.compare.some((compare) => !holds(view, compare, current));",
     suites: STORE,
@@ -80,7 +80,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "txn-any-compare",
     breaks: "all compares of a transaction must hold",
-    file: "libs/mvcc/src/txn.ts",
+    file: "libs/mvcc/src/transactions/txn.ts",
     find: "const succeeded = txn.compare.every((compare) => holds(view, compare, current));",
     replace:
       "const succeeded = txn.compare.length === 0 || txn.compare.some((compare) => holds(view, compare, current));",
@@ -89,7 +89,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "version-kept-over-delete",
     breaks: "a key that is created again begins with version 1",
-    file: "libs/mvcc/src/write-session.ts",
+    file: "libs/mvcc/src/sessions/write-session.ts",
     find: "const version = old === undefined ? 1 : versionOfLatest(old) + 1;",
     replace:
       "const version = old === undefined ? 1 + Math.min(1, entry.supersededRevision) : versionOfLatest(old) + 1;",
@@ -98,7 +98,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "create-revision-renewed",
     breaks: "a key keeps the revision of its creation",
-    file: "libs/mvcc/src/write-session.ts",
+    file: "libs/mvcc/src/sessions/write-session.ts",
     find: "const create = old === undefined ? main : createOfLatest(old);",
     replace: "const create = main;",
     suites: STORE,
@@ -106,7 +106,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "lease-not-detached",
     breaks: "a put without a lease detaches the key from its lease",
-    file: "libs/mvcc/src/write-session.ts",
+    file: "libs/mvcc/src/sessions/write-session.ts",
     find: "if (lease !== oldLease) this.#attachments.moved(entry.key, oldLease, lease);",
     replace:
       "if (lease !== oldLease && lease !== NO_LEASE) this.#attachments.moved(entry.key, oldLease, lease);",
@@ -115,7 +115,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "revision-per-batch",
     breaks: "each command that changes something has its own revision",
-    file: "libs/mvcc/src/write-session.ts",
+    file: "libs/mvcc/src/sessions/write-session.ts",
     find: "    this.#changes = 0;\n  }\n\n  end(): void {\n    this.#revision = this.visibleRevision;\n    this.#changes = 0;\n  }",
     replace:
       "  }\n\n  end(): void {\n    if (this.#changes > 2) {\n      this.#revision = this.visibleRevision;\n      this.#changes = 0;\n    }\n  }",
@@ -124,7 +124,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "failed-put-uses-revision",
     breaks: "a command that changes nothing uses no revision",
-    file: "libs/mvcc/src/write-session.ts",
+    file: "libs/mvcc/src/sessions/write-session.ts",
     find: "return this.#changes > 0 ? this.#nextRevision : this.#revision;",
     replace: "return this.#nextRevision;",
     suites: STORE,

@@ -1,7 +1,7 @@
-export { isDeletionTooLarge, isTxnTooLarge, type AnswerLimits } from "./answer-bytes";
-export { AnswerRoom } from "./answer-room";
-export { ByteReader } from "./byte-reader";
-export { ByteWriter } from "./byte-writer";
+export { isDeletionTooLarge, isTxnTooLarge, type AnswerLimits } from "./transactions/answer-bytes";
+export { AnswerRoom } from "./ranges/answer-room";
+export { ByteReader } from "./rows/byte-reader";
+export { ByteWriter } from "./rows/byte-writer";
 export {
   checkCompact,
   checkHash,
@@ -9,43 +9,43 @@ export {
   checkRange,
   type LeaseTable,
   type StoreRevisions,
-} from "./checks";
+} from "./transactions/checks";
 export {
   compactEvents,
   NO_COMPACTION,
   type CompactionLimits,
   type CompactionProgress,
   type CompactionStep,
-} from "./compaction";
-export type { MvccError, RangeTooLargeError } from "./errors";
-export { firstEventRow, previousKeyValue, previousKeyValues, readEvents } from "./event-log";
-export { CountedView } from "./counted-view";
-export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./event-recorder";
-export { decodeEventRow, EventFormatError } from "./event-row";
-export { KeyValueHash, workOf, type HashRun } from "./hash-kv";
-export { leaseOfLatest, liveBytesOf } from "./latest-row";
-export { forgetKey, LoadingSession, type LoadedChange } from "./loading-session";
-export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./key-range";
-export { keyOfName, readNamed } from "./named-rows";
-export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./prefix-sizes";
-export { range, rangeSlice, type RangeSlice } from "./range";
-export type { RangeBudget } from "./range-budget";
-export { changesAfter, KeptInHistory, keptInLatest, valueBefore } from "./readable-history";
-export { ReplayMismatchError, ReplaySession } from "./replay-session";
-export { ReadTxn, readsRanges, type ReadTxnResult } from "./read-txn";
-export { RecentRows } from "./recent-rows";
-export { RowCache } from "./row-cache";
-export { ScannedRows } from "./scanned-rows";
-export { SortedRange, type SortedRangeResult } from "./sorted-range";
-export { storedChange } from "./stored-key-value";
-export { versionInLatest, withValues } from "./stored-version";
-export { UnreadValue } from "./unread-value";
-export { rollbackTo } from "./rollback";
-export { checkTxn, choosePath, runTxn, type TxnPath } from "./txn";
-export { Operations, withoutPrevKv, type TxnStore } from "./operations";
-export { UnreadRanges, unreadResponse, type CurrentStore } from "./unread-range";
-export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./txn-kind";
-export * from "./types";
+} from "./history/compaction";
+export type { MvccError, RangeTooLargeError } from "./model/errors";
+export { firstEventRow, previousKeyValue, previousKeyValues, readEvents } from "./history/event-log";
+export { CountedView } from "./counts/counted-view";
+export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./history/event-recorder";
+export { decodeEventRow, EventFormatError } from "./rows/event-row";
+export { KeyValueHash, workOf, type HashRun } from "./history/hash-kv";
+export { leaseOfLatest, liveBytesOf } from "./rows/latest-row";
+export { forgetKey, LoadingSession, type LoadedChange } from "./sessions/loading-session";
+export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./model/key-range";
+export { keyOfName, readNamed } from "./caches/named-rows";
+export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./counts/prefix-sizes";
+export { range, rangeSlice, type RangeSlice } from "./ranges/range";
+export type { RangeBudget } from "./ranges/range-budget";
+export { changesAfter, KeptInHistory, keptInLatest, valueBefore } from "./history/readable-history";
+export { ReplayMismatchError, ReplaySession } from "./sessions/replay-session";
+export { ReadTxn, readsRanges, type ReadTxnResult } from "./transactions/read-txn";
+export { RecentRows } from "./caches/recent-rows";
+export { RowCache } from "./caches/row-cache";
+export { ScannedRows } from "./caches/scanned-rows";
+export { SortedRange, type SortedRangeResult } from "./ranges/sorted-range";
+export { storedChange } from "./rows/stored-key-value";
+export { versionInLatest, withValues } from "./rows/stored-version";
+export { UnreadValue } from "./model/unread-value";
+export { rollbackTo } from "./sessions/rollback";
+export { checkTxn, choosePath, runTxn, type TxnPath } from "./transactions/txn";
+export { Operations, withoutPrevKv, type TxnStore } from "./transactions/operations";
+export { UnreadRanges, unreadResponse, type CurrentStore } from "./ranges/unread-range";
+export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./model/txn-kind";
+export * from "./model/types";
 export {
   validateDeleteRange,
   validatePut,
@@ -53,18 +53,18 @@ export {
   validateTxn,
   type RequestError,
   type TxnLimits,
-} from "./validation";
-export { ValueCache } from "./value-cache";
+} from "./model/validation";
+export { ValueCache } from "./caches/value-cache";
 export {
   ALL_VALUES_INLINE,
   LARGE_VALUES_IN_EVENTS,
   LARGE_VALUES_IN_HISTORY,
   UPDATES_IN_EVENTS,
   type ValueLayout,
-} from "./value-layout";
-export { versionAt } from "./versions";
-export { VersionRows, type VersionRow } from "./version-rows";
-export * from "./view";
+} from "./rows/value-layout";
+export { versionAt } from "./ranges/versions";
+export { VersionRows, type VersionRow } from "./rows/version-rows";
+export * from "./model/view";
 export {
   WriteSession,
   type ChangeCounts,
@@ -72,5 +72,5 @@ export {
   type KeySizes,
   type LeaseAttachments,
   type WriteSessionDependencies,
-} from "./write-session";
-export type { BatchCost } from "./merged-rows";
+} from "./sessions/write-session";
+export type { BatchCost } from "./changes/merged-rows";

@@ -1,10 +1,10 @@
 import { textOf } from "@quorate/base";
 import { MemoryKeyValueStore } from "@quorate/storage";
-import { EventRecorder } from "../src/event-recorder";
-import type { Event, KeyValue, Revision } from "../src/types";
-import { ALL_VALUES_INLINE } from "../src/value-layout";
-import type { MvccColumn, ReadView, RowIterator, ScanOptions } from "../src/view";
-import { WriteSession } from "../src/write-session";
+import { EventRecorder } from "../src/history/event-recorder";
+import type { Event, KeyValue, Revision } from "../src/model/types";
+import { ALL_VALUES_INLINE } from "../src/rows/value-layout";
+import type { MvccColumn, ReadView, RowIterator, ScanOptions } from "../src/model/view";
+import { WriteSession } from "../src/sessions/write-session";
 
 /** Numbers of calls, since the design limits their cost. */
 export interface ScanCall {

@@ -1,5 +1,5 @@
 import { assertNever, binaryString, bytesOfBinaryString, compareBytes, EMPTY_BYTES } from "@quorate/base";
-import type { MvccError } from "../src/errors";
+import type { MvccError } from "../src/model/errors";
 import {
   NO_LEASE,
   type Compare,
@@ -18,7 +18,7 @@ import {
   type Revision,
   type TxnRequest,
   type TxnResponse,
-} from "../src/types";
+} from "../src/model/types";
 
 interface Change {
   readonly key: string;

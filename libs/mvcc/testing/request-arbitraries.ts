@@ -8,8 +8,8 @@ import {
   type RequestOp,
   type Revision,
   type TxnRequest,
-} from "../src/types";
-import { validateTxn } from "../src/validation";
+} from "../src/model/types";
+import { validateTxn } from "../src/model/validation";
 import type { NaiveCommand } from "./naive-store";
 
 /*

@@ -9,7 +9,7 @@ import {
   type RangeRequest,
   type Revision,
   type TxnRequest,
-} from "../src/types";
+} from "../src/model/types";
 
 /** Full requests from the few fields that a test needs. Text stands for its UTF-8 bytes. */
 type Bytes = Uint8Array | string;

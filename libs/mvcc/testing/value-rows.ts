@@ -1,9 +1,9 @@
-import { isEndRowKey, modOfHistoryKey } from "../src/history-row";
-import { versionInHistory, versionInLatest } from "../src/stored-version";
-import { UnreadValue } from "../src/unread-value";
-import type { StoredVersion } from "../src/types";
+import { isEndRowKey, modOfHistoryKey } from "../src/rows/history-row";
+import { versionInHistory, versionInLatest } from "../src/rows/stored-version";
+import { UnreadValue } from "../src/model/unread-value";
+import type { StoredVersion } from "../src/model/types";
 
-export { holdsValue } from "../src/event-row";
+export { holdsValue } from "../src/rows/event-row";
 
 /** The key of the event row to which a row of `latest` or `history` refers; `undefined` if it refers to none. */
 export function referredEventRow(

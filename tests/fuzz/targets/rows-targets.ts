@@ -7,14 +7,14 @@ import { explainFence, markOf } from "../../../libs/storage/src/fence/fence-mark
 import { EventFormatError, type Event, type LeaseId, type Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { UnsupportedVersionError } from "@quorate/state-machine";
-import { ByteWriter } from "../../../libs/mvcc/src/byte-writer";
-import { decodeEventRow, encodeEvent, eventRow, eventRowKey } from "../../../libs/mvcc/src/event-row";
+import { ByteWriter } from "../../../libs/mvcc/src/rows/byte-writer";
+import { decodeEventRow, encodeEvent, eventRow, eventRowKey } from "../../../libs/mvcc/src/rows/event-row";
 import {
   historyKey,
   modOfHistoryKey,
   prefixOfHistoryKey,
   userKeyOfPrefix,
-} from "../../../libs/mvcc/src/history-row";
+} from "../../../libs/mvcc/src/rows/history-row";
 import { recordOf } from "../../../libs/state-machine/src/lease-rows";
 import {
   decodeMembership,

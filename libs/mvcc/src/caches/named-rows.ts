@@ -1,0 +1,44 @@
+import { binaryString, EMPTY_BYTES, type Allocator } from "@quorate/base";
+import type { NamedRows, NamedScan, ReadView } from "../model/view";
+
+/*
+ * The name of a key is its binary string. Long scans use names, because the engine makes a string in a tenth of the time that it needs
+ * for an array of bytes.
+ */
+
+/** A part ends at this many bytes of keys and values. */
+const PART_BYTES_MAX = 512 * 1024;
+
+/** If the cache lacks more than this part of some rows, the next ones are scanned with their values, and not looked up. */
+export const MISSING_PART_MAX = 1 / 4;
+
+/** Reads the first rows of a range, from any view. */
+export function readNamed<Column extends string>(
+  view: ReadView<Column>,
+  column: Column,
+  scan: NamedScan,
+): NamedRows {
+  const fast = view.readNamed?.(column, scan);
+  if (fast !== undefined) return fast;
+  const { from, to, sharedBytes, keysOnly, rowsMax } = scan;
+  const names: string[] = [];
+  const values: Uint8Array[] = [];
+  using rows = view.scan(column, from, to, { keysOnly });
+  for (let bytes = 0; names.length < rowsMax && bytes < PART_BYTES_MAX;) {
+    const row = rows.next();
+    if (row === undefined) return { names, values, isLast: true };
+    names.push(binaryString(sharedBytes === 0 ? row.key : row.key.subarray(sharedBytes)));
+    if (!keysOnly) values.push(row.value);
+    bytes += row.key.length + row.value.length;
+  }
+  return { names, values, isLast: false };
+}
+
+/** The key with this name, after `prefix`. */
+export function keyOfName(name: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
+  const start = prefix.length;
+  const key = memory.take(start + name.length);
+  if (start > 0) key.set(prefix);
+  for (let at = 0; at < name.length; at += 1) key[start + at] = name.charCodeAt(at);
+  return key;
+}

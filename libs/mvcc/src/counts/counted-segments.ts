@@ -1,0 +1,235 @@
+import { compareBytes, EMPTY_BYTES, equalBytes, pushAll } from "@quorate/base";
+import { isBefore } from "../model/key-range";
+import type { Tail } from "../model/view";
+
+/** A number of keys, and the bytes of these keys and their values. */
+export interface Amount {
+  count: number;
+  bytes: number;
+}
+
+/** The keys from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+export interface Segment extends Amount {
+  from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  /** The number of its keys when they were read. It is high if they are too long to be borders. */
+  readonly readCount?: number;
+}
+
+/** A range without keys. */
+export type Gap = Readonly<Record<"from" | "to", Uint8Array>>;
+
+/** A segment, or a part of the key space that isn't counted yet. */
+export interface Place {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  readonly segment: Segment | undefined;
+}
+
+/** Heap bytes of a segment, without the bytes of its border. */
+const SEGMENT_OVERHEAD_BYTES = 300;
+/** Larger segments would save no reads. */
+const SEGMENT_KEYS_MAX = 1 << 30;
+
+/** Counted segments of the key space. They never overlap. If they need too much memory, neighbours are joined. */
+export class CountedSegments {
+  readonly #bytesMax: number;
+  readonly #segmentKeysMin: number;
+  #segmentKeys: number;
+  /** In key order. */
+  #segments: Segment[] = [];
+  #bytes = 0;
+  /** The last changed segment. It is tried first, because keys often change in order. */
+  #changed: Segment | undefined;
+
+  constructor({ bytesMax, segmentKeys }: { readonly bytesMax: number; readonly segmentKeys: number }) {
+    this.#bytesMax = bytesMax;
+    this.#segmentKeysMin = segmentKeys;
+    this.#segmentKeys = segmentKeys;
+  }
+
+  /** The usual size of a segment. It doubles when there are too many segments. */
+  get segmentKeys(): number {
+    return this.#segmentKeys;
+  }
+
+  /** The segment with `key`. */
+  at(key: Uint8Array): Segment | undefined {
+    const segment = this.#segments[this.#indexAfter(key) - 1];
+    return segment !== undefined && isBefore(key, segment.to) ? segment : undefined;
+  }
+
+  /** The start of the first segment after `key`. */
+  nextFrom(key: Uint8Array): Uint8Array | undefined {
+    return this.#segments[this.#indexAfter(key)]?.from;
+  }
+
+  /** The keys in a range; `undefined` unless segments cover exactly this range. */
+  sum(from: Uint8Array, to: Uint8Array | undefined): Amount | undefined {
+    const segments = this.#segments;
+    const first = this.#indexAfter(from) - 1;
+    const end = to === undefined ? segments.length : this.#indexAt(to);
+    const [head, last] = [segments[first], segments[end - 1]];
+    if (head === undefined || last === undefined || first >= end) return undefined;
+    if (!equalBytes(head.from, from) || !isSameBorder(last.to, to)) return undefined;
+    let { count, bytes } = head;
+    for (let index = first + 1; index < end; index += 1) {
+      const segment = segments[index]!;
+      const border = segments[index - 1]!.to!;
+      if (segment.from !== border) {
+        if (!equalBytes(segment.from, border)) return undefined;
+        segment.from = border; // so that the next call needs no comparison
+      }
+      count += segment.count;
+      bytes += segment.bytes;
+    }
+    return { count, bytes };
+  }
+
+  /** Passes the whole segments from the border `from` on that fit into `bytes`. @returns The next border, and the bytes left. */
+  skip(from: Uint8Array, bytes: number): { readonly from: Uint8Array; readonly bytes: number } {
+    for (let index = this.#indexAt(from); ; index += 1) {
+      const segment = this.#segments[index];
+      if (segment?.to === undefined || segment.bytes > bytes || !isSameBorder(segment.from, from))
+        return { from, bytes };
+      from = segment.to;
+      bytes -= segment.bytes;
+    }
+  }
+
+  /** Returns the shortest run of segments with the last `keys` keys of a range; `undefined` unless segments cover exactly this range. */
+  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): Tail | undefined {
+    if (this.sum(from, to) === undefined) return undefined;
+    const tail = { from, to, count: 0 };
+    const [first, end] = [this.#indexAt(from), to === undefined ? this.#segments.length : this.#indexAt(to)];
+    for (let index = end - 1; index >= first && tail.count < keys; index -= 1) {
+      const segment = this.#segments[index]!;
+      if (segment.count === 0) continue;
+      if (tail.count === 0) tail.to = segment.to;
+      tail.from = segment.from;
+      tail.count += segment.count;
+    }
+    return tail;
+  }
+
+  /** Returns the run of empty segments that begins with the segment of `key`, or with the next one. */
+  gapNear(key: Uint8Array): Gap | undefined {
+    let index = this.#indexAfter(key) - 1;
+    if (this.at(key)?.count !== 0) index += 1;
+    let gap: Gap | undefined;
+    for (let next = this.#segments[index]; next?.count === 0; next = this.#segments[(index += 1)]) {
+      if (next.to === undefined || (gap !== undefined && !isSameBorder(gap.to, next.from))) break;
+      gap = { from: gap?.from ?? next.from, to: next.to };
+    }
+    return gap;
+  }
+
+  /** Adds neighbours in key order. They must not overlap other segments. */
+  add(segments: readonly Segment[]): void {
+    this.#insert(this.#indexAfter(segments[0]!.from), 0, segments);
+  }
+
+  /** Replaces a segment by neighbours with the same outer bounds. */
+  replace(segment: Segment, segments: readonly Segment[]): void {
+    this.#bytes -= bytesOf(segment);
+    this.#insert(this.#indexAfter(segment.from) - 1, 1, segments);
+  }
+
+  /** @returns The segment in which `key` has changed; `undefined` if that part isn't counted. */
+  change(key: Uint8Array, difference: number, grownBytes: number): Segment | undefined {
+    const last = this.#changed;
+    const isSame = last !== undefined && compareBytes(last.from, key) <= 0 && isBefore(key, last.to);
+    const segment = isSame ? last : this.at(key);
+    if (segment !== undefined) {
+      segment.count += difference;
+      segment.bytes += grownBytes;
+    }
+    this.#changed = segment;
+    return segment;
+  }
+
+  /** The first part that isn't counted yet, or the first segment that is `wanted`. */
+  firstPlace(wanted: (segment: Segment) => boolean): Place | undefined {
+    let from: Uint8Array | undefined = EMPTY_BYTES;
+    for (const segment of this.#segments) {
+      if (!isSameBorder(segment.from, from)) return { from, to: segment.from, segment: undefined };
+      if (wanted(segment)) return { from: segment.from, to: segment.to, segment };
+      if (segment.to === undefined) return undefined;
+      from = segment.to;
+    }
+    return { from, to: undefined, segment: undefined };
+  }
+
+  /** Joins neighbours until half of the memory is free, so that this happens rarely. */
+  makeRoom(): void {
+    if (this.#bytes <= this.#bytesMax) return;
+    for (;;) {
+      this.#join();
+      if (this.#bytes <= this.#bytesMax / 2) return;
+      if (this.#segmentKeys >= SEGMENT_KEYS_MAX) break;
+      this.#segmentKeys *= 2;
+    }
+    // The segments have gaps between them and can't be joined, so all are dropped.
+    this.#segments = [];
+    this.#bytes = 0;
+    this.#segmentKeys = this.#segmentKeysMin;
+  }
+
+  #join(): void {
+    const joined: Segment[] = [];
+    this.#bytes = 0;
+    this.#changed = undefined;
+    let last: Segment | undefined;
+    for (const segment of this.#segments) {
+      const fits = last !== undefined && last.count + segment.count <= this.#segmentKeys;
+      if (fits && last!.to !== undefined && isSameBorder(last!.to, segment.from)) {
+        last = {
+          from: last!.from,
+          to: segment.to,
+          count: last!.count + segment.count,
+          bytes: last!.bytes + segment.bytes,
+        };
+        joined[joined.length - 1] = last;
+      } else joined.push((last = segment));
+    }
+    for (const segment of joined) this.#bytes += bytesOf(segment);
+    this.#segments = joined;
+  }
+
+  #insert(index: number, replaced: number, segments: readonly Segment[]): void {
+    const behind = this.#segments.splice(index).slice(replaced);
+    pushAll(this.#segments, segments);
+    pushAll(this.#segments, behind);
+    for (const segment of segments) this.#bytes += bytesOf(segment);
+    this.#changed = undefined;
+  }
+
+  /** Index of the first segment that begins after `key`. */
+  #indexAfter(key: Uint8Array): number {
+    return this.#search((from) => compareBytes(from, key) <= 0);
+  }
+
+  /** Index of the first segment that begins at or after `key`. */
+  #indexAt(key: Uint8Array): number {
+    return this.#search((from) => compareBytes(from, key) < 0);
+  }
+
+  #search(isBeforeIt: (from: Uint8Array) => boolean): number {
+    let from = 0;
+    let to = this.#segments.length;
+    while (from < to) {
+      const middle = (from + to) >>> 1;
+      if (isBeforeIt(this.#segments[middle]!.from)) from = middle + 1;
+      else to = middle;
+    }
+    return from;
+  }
+}
+
+function isSameBorder(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+  return a === b || (a !== undefined && b !== undefined && equalBytes(a, b));
+}
+
+function bytesOf({ from }: Segment): number {
+  return from.length + SEGMENT_OVERHEAD_BYTES;
+}

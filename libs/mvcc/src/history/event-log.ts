@@ -1,0 +1,94 @@
+import { copyOf, EMPTY_BYTES, successorOf } from "@quorate/base";
+import { decodeEventRow, eventRowKey } from "../rows/event-row";
+import { historyKey } from "../rows/history-row";
+import { versionInHistory, versionInLatest, withValues } from "../rows/stored-version";
+import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
+import type { ReadView } from "../model/view";
+
+/**
+ * Every kept event from (`from`, `fromSub`) on, ordered by (main, sub).
+ *
+ * The caller must check `from` against the compact revision: below it, events may be missing without an error. Keys and values are
+ * views into rows that stay valid. An iterator stays open until the generator has ended.
+ */
+export function* readEvents(view: ReadView, from: Revision, fromSub = 0): Generator<Event, void, undefined> {
+  const isWanted = ({ main, sub }: Event): boolean => main > from || (main === from && sub >= fromSub);
+  const rows = view.scan("event", firstEventRow(view, from, fromSub), undefined);
+  try {
+    for (let row = rows.next(); row !== undefined; row = rows.next()) {
+      for (const event of decodeEventRow(row.key, row.value)) if (isWanted(event)) yield event;
+    }
+  } finally {
+    rows[Symbol.dispose]();
+  }
+}
+
+/**
+ * The first row that can hold events of (`from`, `sub`) and later. A row can begin anywhere in a batch, so this may be the last row
+ * that starts before them.
+ */
+export function firstEventRow(view: ReadView, from: Revision, sub = 0): Uint8Array {
+  const exact = eventRowKey(from, sub);
+  const before = view.scan("event", EMPTY_BYTES, successorOf(exact), {
+    reverse: true,
+    keysOnly: true,
+    expect: 1,
+  });
+  try {
+    return before.next()?.key ?? exact;
+  } finally {
+    before[Symbol.dispose]();
+  }
+}
+
+/**
+ * The key-value right before the event's main revision: `prev_kv` of a watch. The value is a copy.
+ *
+ * @returns `undefined` if the key didn't exist, if the event created it, or if that version has been compacted.
+ */
+export function previousKeyValue(
+  view: ReadView,
+  event: Event,
+  compactRevision: Revision,
+): KeyValue | undefined {
+  return previousKeyValues(view, [event], compactRevision)[0];
+}
+
+/**
+ * {@link previousKeyValue} for many events with a few lookups, in the same order.
+ *
+ * @param supersededRows See `WriteSession.supersededRows`. These versions need no lookup in `history`, and their values aren't copied.
+ */
+export function previousKeyValues(
+  view: ReadView,
+  events: readonly Event[],
+  compactRevision: Revision,
+  supersededRows: readonly (Uint8Array | undefined)[] = [],
+): (KeyValue | undefined)[] {
+  const keys: Uint8Array[] = [];
+  for (const [at, event] of events.entries())
+    if (hasPrevious(event, compactRevision) && supersededRows[at] === undefined)
+      keys.push(historyKey(event.kv.key, event.supersededRevision));
+  const rows = keys.length === 0 ? [] : view.getMany("history", keys);
+  let next = 0;
+  const versions = events.map((event, at): StoredVersion | undefined => {
+    if (!hasPrevious(event, compactRevision)) return undefined;
+    const latest = supersededRows[at];
+    if (latest !== undefined) return versionInLatest(event.kv.key, latest);
+    const row = rows[next++];
+    return row && versionInHistory(event.kv.key, event.supersededRevision, copyOf(row));
+  });
+  const previous = withValues(
+    view,
+    versions.filter((version) => version !== undefined),
+  );
+  next = 0;
+  return versions.map((version) => version && previous[next++]);
+}
+
+function hasPrevious({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {
+  // As in etcd: a transaction that deletes a key and puts it again creates the key.
+  if (supersededRevision === 0 || (kind === "put" && kv.createRevision === main)) return false;
+  // The version was last visible at main - 1. The answer must not depend on whether this member has deleted the row already.
+  return main - 1 >= compactRevision;
+}

@@ -1,0 +1,97 @@
+import type { Revision } from "./types";
+
+/** The columns of MVCC. The README of this library describes them. */
+export type MvccColumn = "latest" | "history" | "event";
+
+/**
+ * The store as MVCC reads it: ordered maps from bytes to bytes. The caller decides whether it is a snapshot. Returned bytes may be
+ * views into the engine's memory, which are valid until the next call.
+ */
+export interface ReadView<Column extends string = MvccColumn> {
+  get(column: Column, key: Uint8Array): Uint8Array | undefined;
+  /** One result per key, in order; `undefined` for missing keys. */
+  getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
+  /** Like `getMany` for `event`, but the rows stay valid. @returns `undefined` if the view would have to copy them. */
+  getLastingEvents?(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | undefined;
+  /** Rows from `from` (included) to `to` (excluded; `undefined`: no upper end), ascending, or descending with `reverse`. */
+  scan(column: Column, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator;
+  /** Reads many rows faster than a scan. @returns `undefined` if it can't read these; then the caller must scan. */
+  readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
+  /** Counts the keys of a range faster than a scan. @returns `undefined` if the view can't; then the caller must scan. */
+  countKeys?(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined;
+}
+
+/** The first rows from `from` (included) to `to` (excluded; `undefined`: no upper end). */
+export interface NamedScan {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  /** All keys of the range begin with this many bytes of `from`. The names lack them. */
+  readonly sharedBytes: number;
+  readonly keysOnly: boolean;
+  readonly rowsMax: number;
+}
+
+export interface NamedRows {
+  /** The keys as binary strings, ascending. At least one, unless `isLast`. */
+  readonly names: readonly string[];
+  /** One for each name; none with `keysOnly`. They stay valid. */
+  readonly values: readonly Uint8Array[];
+  /** The range has no more rows. */
+  readonly isLast: boolean;
+}
+
+export interface CountOptions {
+  /** A past revision; `undefined`: the keys of `latest`. */
+  readonly at?: Revision | undefined;
+  /** Stops after about this many read keys. */
+  readonly readMax: number;
+  /** Asks for `tail` of the result, for so many keys. */
+  readonly lastKeys?: number;
+}
+
+export interface ScanOptions {
+  readonly reverse?: boolean;
+  /** Values are not needed and come back empty. */
+  readonly keysOnly?: boolean;
+  /** Maximum number of rows that the caller expects to read: a hint for read-ahead. */
+  readonly expect?: number;
+  /** `seek` may also go back. For single rows of a whole column in any order, because each seek reads only the next row. */
+  readonly seeksBack?: boolean;
+}
+
+/** Rows in order. Must be closed; closing twice does no harm. */
+export interface RowIterator extends Disposable {
+  /** `undefined` at the end. Returned rows stay valid. */
+  next(): Row | undefined;
+  /** Jumps to the first row at or after `key` (at or before it in a reverse scan). Never goes back without `seeksBack`. */
+  seek(key: Uint8Array): void;
+}
+
+export interface Row {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/** The changes that MVCC makes. The caller writes them as one atomic batch. Bytes are copied at once. */
+export interface WriteBatch<Column extends string = MvccColumn> {
+  put(column: Column, key: Uint8Array, value: Uint8Array): void;
+  del(column: Column, key: Uint8Array): void;
+}
+
+/** The number of keys in a range, or in its first part. */
+export interface KeyCount {
+  readonly count: number;
+  /** How many keys had to be read. */
+  readonly read: number;
+  /** Where the uncounted rest begins. */
+  readonly next: Uint8Array | undefined;
+  /** Where the last keys of the range are, if that was asked for and is known. */
+  readonly tail?: Tail | undefined;
+}
+
+/** The part of a range that has its last keys. */
+export interface Tail {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  readonly count: number;
+}

@@ -1,0 +1,222 @@
+import { assertNever, binaryString, invariant } from "@quorate/base";
+import { encodeSeparateVersion, historyBytesOf, historyKey, valueOfHistory } from "../rows/history-row";
+import {
+  encodeLatest,
+  encodeReferringLatest,
+  encodeSeparateLatest,
+  isReferring,
+  isSeparate,
+  modOfLatest,
+  referenceOf,
+  valueBytesOfLatest,
+  valueOfLatest,
+} from "../rows/latest-row";
+import { mainOfEventRowKey, subOfEventRowKey, valueRowBytes } from "../rows/event-row";
+import { isBefore } from "../model/key-range";
+import type { BatchCost } from "../changes/merged-rows";
+import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "../changes/sorted-rows";
+import type { KeyValue, Revision, ValuePlace } from "../model/types";
+import { ALL_VALUES_INLINE } from "../rows/value-layout";
+import type { MvccColumn, WriteBatch } from "../model/view";
+import { ROWS } from "./batch-memory";
+import type { LatestEntry, SeparateRow } from "./latest-entry";
+import { SupersededRow } from "./superseded-row";
+
+const INLINE: ValuePlace = { sub: 0, rowBytes: 0 };
+
+/**
+ * The rows that one apply batch has changed, in the order of their keys, until they are written. `latest` is written once per key, however
+ * often the key changes. Each superseded version gets one row of `history`.
+ */
+export class BatchChanges {
+  readonly #latest = new SortedRows<LatestEntry>();
+  readonly #history = new SortedRows<SupersededRow | SeparateRow>();
+  /** The rows of `#history` with separate values, by key. */
+  readonly #separate = new Map<string, SeparateRow>();
+  /** Large values that this batch has put, by main and sub revision. */
+  readonly #largeValues = new Map<Revision, Uint8Array[]>();
+  /** The first main revision that changed something. */
+  #firstMain: Revision | undefined;
+  /** By how many bytes the store grows through the rows that are written already. */
+  #earlyGrowth = 0;
+  /** Where the next values are stored. Updates and deletes neither read nor move large ones. */
+  layout = ALL_VALUES_INLINE;
+
+  /** @param cost Grows with each row. */
+  constructor(readonly cost: BatchCost) {}
+
+  /** The rows of `latest` that have changed, without those that `deleteEarly` has written. */
+  get latestRows(): readonly ChangedLatestRow[] {
+    return this.#latest.all;
+  }
+
+  /** Whether this batch has made the revision `at`, or an earlier one. */
+  reaches(at: Revision): boolean {
+    return this.#firstMain !== undefined && at >= this.#firstMain;
+  }
+
+  /**
+   * Sets the next version of the key.
+   *
+   * @param sub The sub revision of the change.
+   * @returns The value that the batch keeps: a copy, unless it is large.
+   */
+  put(entry: LatestEntry, kv: KeyValue, sub: number): Uint8Array {
+    const { createRevision: create, modRevision: main, version, lease, value } = kv;
+    this.#supersede(entry, main);
+    if (value.length <= (version > 1 ? this.layout.updatedInlineBytesMax : this.layout.inlineBytesMax)) {
+      const row = encodeLatest(create, main, version, lease, value, ROWS);
+      this.#set(entry, main, row);
+      return valueOfLatest(row);
+    }
+    if (this.layout.largeValuesIn === "history") {
+      const row = encodeSeparateLatest(create, main, version, lease, value.length, ROWS);
+      const separate = encodeSeparateVersion(create, version, lease, value, ROWS);
+      this.#set(entry, main, row, separate);
+      return valueOfHistory(separate);
+    }
+    const { supersededRevision, historyBytes, supersededValue } = entry;
+    const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
+    this.#set(entry, main, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS));
+    let values = this.#largeValues.get(main);
+    if (values === undefined) this.#largeValues.set(main, (values = []));
+    values[sub] = value;
+    return value;
+  }
+
+  delete(entry: LatestEntry, main: Revision): void {
+    this.#supersede(entry, main);
+    this.#set(entry, main, undefined);
+  }
+
+  /** Deletes a row of the store that the batch hasn't touched, and keeps nothing of it in memory. */
+  deleteEarly(key: Uint8Array, row: Uint8Array, main: Revision, batch: WriteBatch): void {
+    batch.del("latest", key);
+    this.#earlyGrowth += new SupersededRow(key, row, main, true).writeTo(batch) - key.length - row.length;
+    this.count(row);
+    this.#firstMain ??= main;
+  }
+
+  /** Gives a key that `deleteEarly` has deleted the state that `delete` would have left. */
+  recallDeletion(entry: LatestEntry, main: Revision): void {
+    this.#supersede(entry, main, true);
+    this.#set(entry, main, undefined);
+    entry.isWritten = true;
+  }
+
+  /** Ends the current version of the key, if there is one. `#set` must follow. */
+  #supersede(entry: LatestEntry, main: Revision, isWritten = false): void {
+    const { row } = entry;
+    this.#firstMain ??= main;
+    entry.historyBytes = 0;
+    entry.droppedSub = undefined;
+    entry.supersededValue = undefined;
+    if (entry.changedIn === main) {
+      // A version that begins and ends within `main` is never visible, so it gets no row.
+      if (row !== undefined && isReferring(row)) entry.droppedSub = referenceOf(row).sub;
+      return;
+    }
+    invariant(entry.changedIn < main, "revisions of a key only rise", { changedIn: entry.changedIn, main });
+    entry.changedIn = main;
+    entry.supersededRevision = row === undefined ? (0 as Revision) : modOfLatest(row);
+    entry.supersededRow = row;
+    if (row === undefined) return;
+    if (this.layout.linksValues && !isSeparate(row))
+      entry.supersededValue = isReferring(row) ? referenceOf(row) : INLINE;
+    entry.historyBytes = historyBytesOf(entry.key, valueBytesOfLatest(row));
+    this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
+  }
+
+  /** @param separate The row of `history` with the value, if the value is separate. */
+  #set(entry: LatestEntry, main: Revision, row: Uint8Array | undefined, separate?: Uint8Array): void {
+    this.#setSeparate(entry, main, separate);
+    this.count(entry.row);
+    entry.row = row;
+    if (entry.changed) return;
+    entry.changed = true;
+    this.#latest.add(entry);
+  }
+
+  #setSeparate(entry: LatestEntry, main: Revision, row: Uint8Array | undefined): void {
+    if (entry.separate?.main === main) {
+      entry.separate.row = row;
+    } else if (row !== undefined) {
+      entry.separate = { key: historyKey(entry.key, main), row, main, isWritten: false };
+      this.#history.add(entry.separate);
+      this.#separate.set(binaryString(entry.separate.key), entry.separate);
+    }
+  }
+
+  /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
+  flush(batch: WriteBatch): number {
+    let growth = this.#earlyGrowth;
+    for (const entry of this.#latest.all) {
+      if (!entry.isWritten) growth -= entry.storedBytes;
+      if (entry.row !== undefined) {
+        batch.put("latest", entry.key, entry.row);
+        growth += entry.key.length + entry.row.length;
+      } else if (entry.stored && !entry.isWritten) batch.del("latest", entry.key);
+    }
+    for (const superseded of this.#history.all) {
+      if (superseded.isWritten) continue;
+      if (superseded instanceof SupersededRow) {
+        growth += superseded.writeTo(batch);
+        continue;
+      }
+      const { key, row } = superseded;
+      if (row === undefined) continue;
+      batch.put("history", key, row);
+      growth += key.length + row.length;
+    }
+    return growth;
+  }
+
+  /** Adds a row that was read or replaced to the cost of the batch. */
+  count(row: Uint8Array | undefined): void {
+    this.cost.rows += 1;
+    this.cost.bytes += row?.length ?? 0;
+  }
+
+  /** A row with a large value of this batch. */
+  rowWithValue(column: "history" | "event", key: Uint8Array): Uint8Array | undefined {
+    if (column === "event") return this.#largeValues.size === 0 ? undefined : this.#valueRow(key);
+    return this.#separate.size === 0 ? undefined : this.#separate.get(binaryString(key))?.row;
+  }
+
+  /** Only the value at the end of the row is real. */
+  #valueRow(key: Uint8Array): Uint8Array | undefined {
+    const value = this.#largeValues.get(mainOfEventRowKey(key))?.[subOfEventRowKey(key)];
+    if (value === undefined) return undefined;
+    const row = new Uint8Array(1 + value.length);
+    row.set(value, 1);
+    return row;
+  }
+
+  hasChangeIn(from: Uint8Array, to: Uint8Array | undefined): boolean {
+    const link = this.#latest.from(from);
+    return link !== undefined && isBefore(link.key, to);
+  }
+
+  /** By how many keys a range grows through the changes; may be negative. */
+  growthOf(from: Uint8Array, to: Uint8Array | undefined): number {
+    let growth = 0;
+    for (let link = this.#latest.from(from); link !== undefined && isBefore(link.key, to); link = link.next) {
+      growth += differenceOf(link.change);
+      this.cost.rows += 1;
+    }
+    return growth;
+  }
+
+  rowsOf(column: MvccColumn): SortedRows<ChangedRow> {
+    switch (column) {
+      case "latest":
+        return this.#latest;
+      case "history":
+        return this.#history;
+      case "event":
+        invariant(false, "an apply batch does not scan events");
+      default:
+        return assertNever(column);
+    }
+  }
+}

@@ -1,0 +1,154 @@
+import { binaryString } from "@quorate/base";
+import { ExpectedEntries } from "./expected-entries";
+import { keyOfName } from "../caches/named-rows";
+import { RemovedKeys } from "../changes/removed-keys";
+import type { RowCache } from "../caches/row-cache";
+import type { Revision } from "../model/types";
+import type { ReadView, Row } from "../model/view";
+import type { BatchChanges } from "./batch-changes";
+import { ROWS } from "./batch-memory";
+import { LatestEntry } from "./latest-entry";
+
+/** Rows that one call looks up. More would save little time and need more memory at once. */
+export const LOOKUPS_MAX = 1000;
+
+const NOTHING_EXPECTED = new ExpectedEntries<LatestEntry>([], []);
+
+/** The keys that one apply batch has read or changed. Each is loaded once, from the cache or the store, and with others if possible. */
+export class BatchEntries {
+  readonly #entries = new Map<string, LatestEntry>();
+  #expected = NOTHING_EXPECTED;
+  #removed = new RemovedKeys();
+
+  /** @param cache Rows of `latest` as they are in `base`. */
+  constructor(
+    private readonly base: ReadView,
+    private readonly cache: RowCache | undefined,
+    private readonly changes: BatchChanges,
+  ) {}
+
+  /** The keys of large deletions that have no entry. */
+  get removed(): RemovedKeys {
+    return this.#removed;
+  }
+
+  /** The entry with this binary string, if there is one. Keys in `removed` are not recalled. */
+  named(name: string): LatestEntry | undefined {
+    return this.#entries.get(name);
+  }
+
+  /** Loads the keys that the next commands look up, in about the same order. The keys are kept, not copied. */
+  prefetch(keys: readonly Uint8Array[]): void {
+    this.#expected = new ExpectedEntries(keys, this.#loadAll(keys));
+  }
+
+  /** Calls `visit` for each of `keys`, in their order. The keys are kept, not copied. */
+  forEachOf(keys: readonly Uint8Array[], visit: (entry: LatestEntry) => void): void {
+    for (let from = 0; from < keys.length; from += LOOKUPS_MAX)
+      for (const entry of this.load(keys.slice(from, from + LOOKUPS_MAX))) visit(entry);
+  }
+
+  #loadAll(keys: readonly Uint8Array[]): readonly LatestEntry[] {
+    if (keys.length <= LOOKUPS_MAX) return this.load(keys);
+    const entries: LatestEntry[] = [];
+    this.forEachOf(keys, (entry) => entries.push(entry));
+    return entries;
+  }
+
+  /** Loads missing rows with one call. */
+  load(keys: readonly Uint8Array[]): readonly LatestEntry[] {
+    const missing: LatestEntry[] = [];
+    const entries = keys.map((key) => {
+      const name = binaryString(key);
+      const known = this.known(name, key);
+      if (known !== undefined) return known;
+      const row = this.cache?.get(name);
+      const entry = new LatestEntry(key, this.#kept(row));
+      if (row === undefined) missing.push(entry);
+      this.#entries.set(name, entry);
+      return entry;
+    });
+    if (missing.length === 0) return entries;
+    const rows = this.base.getMany(
+      "latest",
+      missing.map(({ key }) => key),
+    );
+    for (const [at, entry] of missing.entries()) entry.loaded(this.#kept(rows[at]));
+    return entries;
+  }
+
+  /** The entry of `key`. Loads its row if needed. */
+  of(key: Uint8Array): LatestEntry {
+    const expected = this.#expected.find(key);
+    if (expected !== undefined) return expected;
+    const name = binaryString(key);
+    const known = this.known(name, key);
+    if (known !== undefined) return known;
+    const entry = new LatestEntry(key, this.#kept(this.cache?.get(name) ?? this.base.get("latest", key)));
+    this.#entries.set(name, entry);
+    return entry;
+  }
+
+  /** Takes over a key that an earlier step has written, so that its second change within the revision supersedes the same version. */
+  continueWith({ key, row, changedIn, supersededRevision }: LatestEntry): void {
+    const entry = new LatestEntry(key, row);
+    entry.changedIn = changedIn;
+    entry.supersededRevision = supersededRevision;
+    this.#entries.set(binaryString(key), entry);
+  }
+
+  /** The entry of a key that the batch has touched, also by a large deletion. */
+  known(name: string, key: Uint8Array): LatestEntry | undefined {
+    const known = this.#entries.get(name);
+    if (known !== undefined) return known;
+    const main = this.#removed.recall(key);
+    return main === undefined ? undefined : this.#recalled(key, this.base.get("latest", key)!, main);
+  }
+
+  /** Makes the entry that a key of a large deletion would have without its early writes. */
+  #recalled(key: Uint8Array, row: Uint8Array, main: Revision): LatestEntry {
+    const entry = new LatestEntry(key, this.#kept(row));
+    this.#entries.set(binaryString(key), entry);
+    this.changes.recallDeletion(entry, main);
+    return entry;
+  }
+
+  /** Makes entries for all keys of large deletions, if a range of user keys can have some of them. */
+  recall(from: Uint8Array, to: Uint8Array | undefined): void {
+    if (!this.#removed.overlaps(from, to)) return;
+    const { spans } = this.#removed;
+    this.#removed = new RemovedKeys();
+    for (const { names, main } of spans) {
+      for (let at = 0; at < names.length; at += LOOKUPS_MAX) {
+        const keys = names.slice(at, at + LOOKUPS_MAX).map((name) => keyOfName(name, ROWS));
+        const rows = this.base.getMany("latest", keys);
+        for (const [n, key] of keys.entries()) this.#recalled(key, rows[n]!, main);
+      }
+    }
+  }
+
+  /** The entry of a row that a scan has returned, which saves a second lookup. */
+  ofScanned({ key, value }: Row): LatestEntry {
+    const name = binaryString(key);
+    const known = this.#entries.get(name);
+    if (known !== undefined) return known;
+    const entry = new LatestEntry(ROWS.copy(key), value);
+    this.#entries.set(name, entry);
+    return entry;
+  }
+
+  /** Gives the cache the rows that the store has once the batch is written. */
+  updateCache(): void {
+    const { cache } = this;
+    if (cache === undefined) return;
+    for (const [name, { changed, row }] of this.#entries) {
+      if (row === undefined) cache.delete(name);
+      else if (changed) cache.set(name, row);
+    }
+  }
+
+  /** Copies the row: the engine reuses its memory at the next call. */
+  #kept(row: Uint8Array | undefined): Uint8Array | undefined {
+    return row === undefined ? undefined : ROWS.copy(row);
+  }
+}

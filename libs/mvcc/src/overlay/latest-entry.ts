@@ -1,0 +1,58 @@
+import { isReferring, liveBytesOf } from "../rows/latest-row";
+import type { ChangedLatestRow, ChangedRow } from "../changes/sorted-rows";
+import type { Revision, ValuePlace } from "../model/types";
+
+/** A key that the batch has read or changed. Its row is never changed in place. */
+export class LatestEntry implements ChangedLatestRow {
+  row: Uint8Array | undefined;
+  /** Bytes of the row in the store, key included; 0 if the store has none. */
+  storedBytes = 0;
+  liveBytesBefore = 0;
+  changed = false;
+  /** The last main revision that changed the key; 0 if this batch hasn't changed it. */
+  changedIn = 0 as Revision;
+  /** The key's mod revision before `changedIn`; 0 if the key didn't exist. */
+  supersededRevision = 0 as Revision;
+  /** Size of the `history` row that the last change made; 0 if it made none. */
+  historyBytes = 0;
+  /** See `ValueChange`. */
+  droppedSub: number | undefined;
+  supersededValue: ValuePlace | undefined;
+  /** The key's row before `changedIn`. */
+  supersededRow: Uint8Array | undefined;
+  /** The last row of `history` with a separate value that this batch has put. */
+  separate: SeparateRow | undefined;
+  /** The batch has the deletion of the stored row already. */
+  isWritten = false;
+
+  constructor(
+    readonly key: Uint8Array,
+    row: Uint8Array | undefined,
+  ) {
+    this.loaded(row);
+  }
+
+  /** The store has a row for the key, so a delete must be written. */
+  get stored(): boolean {
+    return this.storedBytes > 0;
+  }
+
+  /** The current version refers to the value of its event. */
+  get holdsValue(): boolean {
+    return this.row !== undefined && isReferring(this.row);
+  }
+
+  /** Sets the row that the store has. Must be called before the first change. */
+  loaded(row: Uint8Array | undefined): void {
+    this.row = row;
+    this.storedBytes = row === undefined ? 0 : this.key.length + row.length;
+    this.liveBytesBefore = liveBytesOf(this.key, row);
+  }
+}
+
+/** A row of `history` with a separate value. It changes only within the main revision that created it. */
+export interface SeparateRow extends ChangedRow {
+  row: Uint8Array | undefined;
+  readonly main: Revision;
+  readonly isWritten: false;
+}

@@ -1,0 +1,110 @@
+/**
+ * The store as a command sees it: with the changes of the earlier commands of its apply batch, which are not written yet.
+ *
+ * A write to the engine for each command would be simpler. But one write for the batch costs far less, and a key that changes a hundred
+ * times in a batch is then written to `latest` once. So the batch keeps its changes in memory, sorted, and reads merge them with the rows
+ * of the store.
+ */
+import { EMPTY_BYTES } from "@quorate/base";
+import { LongScan } from "../caches/long-scan";
+import { MergedRows, type BatchCost } from "../changes/merged-rows";
+import type { RowCache } from "../caches/row-cache";
+import type {
+  CountOptions,
+  MvccColumn,
+  ReadView,
+  RowIterator,
+  ScanOptions,
+  WriteBatch,
+  KeyCount,
+} from "../model/view";
+import { BatchChanges } from "./batch-changes";
+import { BatchDeletions, type EarlyWrites } from "./batch-deletions";
+import { BatchEntries } from "./batch-entries";
+
+export class OverlayView implements ReadView {
+  readonly changes: BatchChanges;
+  readonly entries: BatchEntries;
+  readonly deletions: BatchDeletions;
+
+  /**
+   * @param cache Rows of `latest` as they are in `base`. It is updated.
+   * @param early Default: nothing is written before `flush`.
+   * @param cost Grows with each row.
+   */
+  constructor(
+    private readonly base: ReadView,
+    private readonly cache?: RowCache,
+    early?: EarlyWrites,
+    readonly cost: BatchCost = { rows: 0, bytes: 0 },
+  ) {
+    const changes = (this.changes = new BatchChanges(cost));
+    const entries = (this.entries = new BatchEntries(base, cache, changes));
+    this.deletions = new BatchDeletions({ base, overlay: this, cache, entries, changes, early });
+  }
+
+  /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
+  flush(batch: WriteBatch): number {
+    this.entries.updateCache();
+    return this.changes.flush(batch);
+  }
+
+  get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
+    const row =
+      column === "latest"
+        ? this.entries.of(key).row
+        : (this.changes.rowWithValue(column, key) ?? this.base.get(column, key));
+    this.changes.count(row);
+    return row;
+  }
+
+  getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
+    const rows = this.#getMany(column, keys);
+    for (const row of rows) this.changes.count(row);
+    return rows;
+  }
+
+  #getMany(column: MvccColumn, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
+    if (column === "latest") return this.entries.load(keys).map(({ row }) => row);
+    const rows = keys.map((key) => this.changes.rowWithValue(column, key));
+    const missing = keys.filter((_key, at) => rows[at] === undefined);
+    if (missing.length === 0) return rows;
+    const stored = this.base.getMany(column, missing);
+    let next = 0;
+    return rows.map((row) => row ?? stored[next++]);
+  }
+
+  scan(
+    column: MvccColumn,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    options: ScanOptions = {},
+  ): RowIterator {
+    if (column !== "latest") this.entries.recall(EMPTY_BYTES, undefined);
+    const changes = this.changes.rowsOf(column);
+    const removed = this.entries.removed.overlaps(from, to) ? this.entries.removed : undefined;
+    const scan = { from, to, reverse: options.reverse === true, removed, cost: this.cost };
+    const [view, cache] = [this.base, this.cache];
+    const mayBeLong =
+      column === "latest" && !scan.reverse && options.seeksBack !== true && cache !== undefined;
+    const rows = mayBeLong
+      ? new LongScan({ from, to, options }, { view, cache })
+      : view.scan(column, from, to, options);
+    return new MergedRows(rows, changes, scan);
+  }
+
+  countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {
+    const { at } = options;
+    // The store doesn't know the revisions of this batch.
+    if (at !== undefined && this.changes.reaches(at)) return undefined;
+    this.entries.recall(from, to);
+    const stored = this.base.countKeys?.(from, to, options);
+    this.cost.rows += stored?.read ?? 0;
+    if (stored === undefined || at !== undefined || !this.changes.hasChangeIn(from, to)) return stored;
+    return {
+      ...stored,
+      tail: undefined,
+      count: stored.count + this.changes.growthOf(from, stored.next ?? to),
+    };
+  }
+}

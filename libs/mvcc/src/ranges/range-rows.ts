@@ -1,0 +1,42 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
+
+/** Maximum bytes of a key-value in an answer, without its key and value. It decides whether a command runs, so it must not change. */
+export const KEY_VALUE_BYTES = 64;
+
+export function isFiltered(request: RangeRequest): boolean {
+  return (
+    request.maxModRevision !== 0 ||
+    request.minModRevision !== 0 ||
+    request.maxCreateRevision !== 0 ||
+    request.minCreateRevision !== 0
+  );
+}
+
+/** True if the key-value passes the filters of the request. */
+export function passes(request: RangeRequest, kv: Omit<KeyValue, "value">): boolean {
+  if (request.maxModRevision !== 0 && kv.modRevision > request.maxModRevision) return false;
+  if (request.minModRevision !== 0 && kv.modRevision < request.minModRevision) return false;
+  if (request.maxCreateRevision !== 0 && kv.createRevision > request.maxCreateRevision) return false;
+  return request.minCreateRevision === 0 || kv.createRevision >= request.minCreateRevision;
+}
+
+/** The memory of a row, which also counts against the budget. */
+export function bytesOf(version: StoredVersion): number {
+  return sizeOf(version, false);
+}
+
+/** The most bytes of a key-value in an answer. */
+export function sizeOf({ key, value }: StoredVersion, keysOnly: boolean): number {
+  return key.length + (keysOnly ? 0 : value.length) + KEY_VALUE_BYTES;
+}
+
+/** True if the request doesn't need values. */
+export function needsNoValues(request: RangeRequest): boolean {
+  return request.keysOnly && request.sortTarget !== "value";
+}
+
+/** For keys-only requests. */
+export function withoutValue(kv: KeyValue): KeyValue {
+  return { ...kv, value: EMPTY_BYTES };
+}

@@ -1,0 +1,40 @@
+import { assertNever, compareBytes } from "@quorate/base";
+import { isFiltered } from "./range-rows";
+import type { KeyValue, RangeRequest } from "../model/types";
+
+export type Comparator = (a: KeyValue, b: KeyValue) => number;
+
+/** @returns `undefined` if the request wants key order, which versions have anyway. Equal elements stay in key order. */
+export function sortingOf(request: RangeRequest): Comparator | undefined {
+  const ascending = ascendingBy(request);
+  if (request.sortOrder === "descend") return (a, b) => ascending(b, a);
+  return request.sortTarget === "key" || request.sortTarget === "unknown" ? undefined : ascending;
+}
+
+function ascendingBy(request: RangeRequest): Comparator {
+  switch (request.sortTarget) {
+    case "key":
+    case "unknown": // validation refuses it, but all members must agree if it gets here
+      return (a, b) => compareBytes(a.key, b.key);
+    case "version":
+      return (a, b) => a.version - b.version;
+    case "create":
+      return (a, b) => a.createRevision - b.createRevision;
+    case "mod":
+      return (a, b) => a.modRevision - b.modRevision;
+    case "value":
+      return (a, b) => compareBytes(a.value, b.value);
+    default:
+      return assertNever(request.sortTarget);
+  }
+}
+
+/**
+ * True if the limit is applied in key order, before sorting.
+ *
+ * With a sort order or filters etcd fetches everything first. With a sort target but no order it applies the limit in key order and
+ * then sorts the result. That is odd, but clients may see it. Filters without an order give the same result both ways.
+ */
+export function isLimitedFirst(request: RangeRequest): boolean {
+  return sortingOf(request) === undefined || (request.sortOrder === "none" && !isFiltered(request));
+}

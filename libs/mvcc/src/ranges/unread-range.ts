@@ -1,0 +1,225 @@
+import { compareBytes } from "@quorate/base";
+import { isSingleKey, rangeContains } from "../model/key-range";
+import { openStoredVersions } from "./open-versions";
+import { bytesOf, isFiltered, passes, withoutValue } from "./range-rows";
+import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
+import { withoutLargeValue, withValues } from "../rows/stored-version";
+import type {
+  KeyValue,
+  RangeRequest,
+  RangeResponse,
+  Revision,
+  UnreadRange,
+  StoredVersion,
+} from "../model/types";
+import { versionAt } from "./versions";
+import type { ReadView } from "../model/view";
+
+/** The store as it is now. It may change between two chunks, as long as it keeps the history at the revision of the range. */
+export type CurrentStore = () => { readonly view: ReadView; readonly revision: Revision };
+
+export interface UnreadRangeLimits {
+  /** The bytes of the key-values in one chunk. The last key-value may exceed them. Default 128 KiB. */
+  readonly chunkBytes?: number;
+  /** Returns the memory for what one pass over a sorted range selects. It may change during the pass. */
+  readonly sortedBytes: () => number;
+}
+
+/** Each chunk takes a few milliseconds at most. A chunk may be empty, so that the caller can pause. */
+type Chunks<Version, Result = void> = Generator<readonly Version[], Result, void>;
+
+const CHUNK_BYTES = 128 * 1024;
+/** The heap memory of a selected key-value, without its bytes. */
+const OBJECT_BYTES = 200;
+/** The rows that a count reads between two pauses. */
+const COUNTED_ROWS = 1000;
+
+/** Returns a response whose key-values are all read later. @param current The revision of the response. */
+export function unreadResponse(request: RangeRequest, current: Revision): RangeResponse {
+  const unread = { request: request.revision > 0 ? request : { ...request, revision: current }, changed: [] };
+  return { revision: current, kvs: [], more: false, count: 0, unread };
+}
+
+/** Reads ranges of any size in chunks, with little memory. No scan stays open between two chunks. */
+export class UnreadRanges {
+  constructor(
+    private readonly store: CurrentStore,
+    private readonly limits: UnreadRangeLimits,
+  ) {}
+
+  /** Yields the key-values of the answer in any order, and without reading large values. That is enough to compute its size. */
+  *measure(range: UnreadRange): Chunks<StoredVersion, Pick<RangeResponse, "more" | "count">> {
+    const { request } = range;
+    if (request.countOnly) return { more: false, count: yield* this.#count(range) };
+    const chunks = request.limit > 0 ? this.#ordered(range) : this.#passing(range);
+    let returned = 0;
+    const more = yield* upTo(request.limit, chunks, (chunk) => {
+      returned += chunk.length;
+      return request.keysOnly ? chunk.map(bare) : chunk;
+    });
+    return { more, count: more || isFiltered(request) ? yield* this.#count(range) : returned };
+  }
+
+  /** Yields the key-values of the answer. */
+  *read(range: UnreadRange): Chunks<KeyValue> {
+    const { limit, keysOnly, countOnly } = range.request;
+    if (countOnly) return;
+    yield* upTo(limit, this.#ordered(range), (chunk) =>
+      keysOnly ? chunk.map(bare) : withValues(this.store().view, chunk),
+    );
+  }
+
+  /** The versions that pass the filters, in the order of the answer. */
+  *#ordered(range: UnreadRange): Chunks<StoredVersion> {
+    const sorting = sortingOf(range.request);
+    if (sorting === undefined) return yield* this.#passing(range);
+    const order: Comparator = (a, b) => sorting(a, b) || compareBytes(a.key, b.key);
+    for (let after: KeyValue | undefined; ;) {
+      const { selected, isRest } = yield* this.#select(range, order, after);
+      for (let at = 0; at < selected.length;)
+        yield this.#chunkOf(() => {
+          const kv = selected[at++];
+          if (kv === undefined) return undefined;
+          return (
+            range.interim?.find(({ key }) => key === kv.key) ??
+            versionAt(this.store().view, kv.key, kv.modRevision)
+          );
+        }).chunk;
+      if (isRest) return;
+      after = selected.at(-1);
+    }
+  }
+
+  /** Reads the whole range once, and selects the first key-values behind `after`: as many as fit into memory, and at least one. */
+  *#select(
+    range: UnreadRange,
+    order: Comparator,
+    after: KeyValue | undefined,
+  ): Chunks<never, { readonly selected: readonly KeyValue[]; readonly isRest: boolean }> {
+    const { request } = range;
+    const selected: KeyValue[] = [];
+    let bytes = 0;
+    let firstDropped: KeyValue | undefined;
+    const { sortedBytes: bytesMax } = this.limits;
+    const wanted = request.limit > 0 ? request.limit + 1 : Infinity;
+    const candidatesMax = isLimitedFirst(request) ? wanted : Infinity;
+    const comparable = (chunk: readonly StoredVersion[]): KeyValue[] =>
+      request.sortTarget === "value" ? withValues(this.store().view, chunk) : chunk.map(bare);
+    for (const chunk of upTo(candidatesMax, this.#passing(range), comparable)) {
+      for (const kv of chunk) {
+        if (after !== undefined && order(kv, after) <= 0) continue;
+        if (firstDropped !== undefined && order(kv, firstDropped) > 0) continue;
+        selected.push(kv);
+        bytes += OBJECT_BYTES + bytesOf(kv);
+      }
+      if (bytes > bytesMax() || selected.length > 2 * wanted) {
+        selected.sort(order);
+        while (selected.length > 1 && (bytes > bytesMax() / 2 || selected.length > wanted)) {
+          firstDropped = selected.pop()!;
+          bytes -= OBJECT_BYTES + bytesOf(firstDropped);
+        }
+      }
+      yield [];
+    }
+    return { selected: selected.sort(order), isRest: firstDropped === undefined };
+  }
+
+  *#passing(range: UnreadRange): Chunks<StoredVersion> {
+    for (const chunk of this.#visible(range)) yield chunk.filter((version) => passes(range.request, version));
+  }
+
+  /** All versions in key order: those of the revision, with the changes of the earlier operations on top. */
+  *#visible({ request, changed, interim }: UnreadRange): Chunks<StoredVersion> {
+    const existing: readonly StoredVersion[] =
+      interim ??
+      changed
+        .filter((keys) => isSingleKey(keys) && rangeContains(request, keys.key))
+        .flatMap(({ key }) => versionAt(this.store().view, key, (request.revision + 1) as Revision) ?? []);
+    const put = existing.toSorted((a, b) => compareBytes(a.key, b.key));
+    for (const stored of this.#stored(request)) {
+      let chunk: StoredVersion[] = [];
+      for (const version of stored) {
+        // Each put gets a chunk of its own, because its value may be large.
+        while (put.length > 0 && compareBytes(put[0]!.key, version.key) < 0) {
+          yield [...chunk, put.shift()!];
+          chunk = [];
+        }
+        if (!changed.some((keys) => rangeContains(keys, version.key))) chunk.push(version);
+      }
+      yield chunk;
+    }
+    for (const version of put) yield [version];
+  }
+
+  *#stored(request: RangeRequest): Chunks<StoredVersion> {
+    for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
+      const { view, revision } = this.store();
+      const versions = openStoredVersions(view, { ...request, key }, request.revision, revision);
+      let read;
+      try {
+        read = this.#chunkOf(() => versions.next());
+        key = read.isLast || isSingleKey(request) ? undefined : versions.nextKey;
+      } finally {
+        versions.close();
+      }
+      yield read.chunk;
+    }
+  }
+
+  #chunkOf(next: () => StoredVersion | undefined): {
+    readonly chunk: StoredVersion[];
+    readonly isLast: boolean;
+  } {
+    const chunk: StoredVersion[] = [];
+    for (let bytes = 0; bytes < (this.limits.chunkBytes ?? CHUNK_BYTES);) {
+      const version = next();
+      if (version === undefined) return { chunk, isLast: true };
+      chunk.push(version);
+      bytes += bytesOf(version);
+    }
+    return { chunk, isLast: false };
+  }
+
+  *#count(range: UnreadRange): Chunks<never, number> {
+    const { request, changed } = range;
+    let count = 0;
+    if (changed.length > 0) {
+      for (const { length } of this.#visible(range)) {
+        count += length;
+        yield [];
+      }
+      return count;
+    }
+    for (let key: Uint8Array | undefined = request.key; key !== undefined; yield []) {
+      const { view, revision } = this.store();
+      const versions = openStoredVersions(view, { ...request, key }, request.revision, revision);
+      try {
+        const counted = versions.countRest(COUNTED_ROWS);
+        count += counted.count;
+        key = counted.next;
+      } finally {
+        versions.close();
+      }
+    }
+    return count;
+  }
+}
+
+/** Converts the first `limit` versions, or all if the limit is not above 0. @returns True if there are more. */
+function* upTo<Version>(
+  limit: number,
+  chunks: Chunks<StoredVersion>,
+  convert: (chunk: readonly StoredVersion[]) => readonly Version[],
+): Chunks<Version, boolean> {
+  let left = limit > 0 ? limit : Infinity;
+  for (const chunk of chunks) {
+    yield convert(chunk.slice(0, left));
+    left -= chunk.length;
+    if (left < 0) return true;
+  }
+  return false;
+}
+
+function bare(version: StoredVersion): KeyValue {
+  return withoutValue(withoutLargeValue(version));
+}

@@ -1,0 +1,252 @@
+import { compareBytes, copyOf, successorOf } from "@quorate/base";
+import {
+  historyAfterPrefix,
+  historyKey,
+  historyKeyOfPrefix,
+  historyPrefix,
+  modOfHistoryKey,
+  prefixOfHistoryKey,
+  userKeyOfPrefix,
+} from "../rows/history-row";
+import { isBefore, upperEndOf } from "../model/key-range";
+import { isSeparate, modOfLatest } from "../rows/latest-row";
+import { versionInHistory, versionInLatest } from "../rows/stored-version";
+import type { KeyRange, Revision, StoredVersion } from "../model/types";
+import { VersionRows, type VersionRow } from "../rows/version-rows";
+import type { CountOptions, ReadView, Row, RowIterator, KeyCount } from "../model/view";
+
+/** The versions visible at one revision, in key order. Must be closed. */
+export interface Versions<Version = StoredVersion> {
+  next(): Version | undefined;
+  /**
+   * Counts the versions that `next` hasn't returned. Nothing can be read afterwards.
+   *
+   * @param readMax Stops after about this many read versions. 1 or more.
+   */
+  countRest(readMax?: number): KeyCount;
+  /** The key from which another reader can continue. */
+  readonly nextKey: Uint8Array;
+  close(): void;
+}
+
+/**
+ * Rows counted on the open iterator. For more, a new iterator without values is faster, but it takes tens of microseconds to open.
+ */
+const COUNT_WITH_VALUES_MAX = 64;
+/** Up to this many rows that a range has read may be read again for its count. */
+const RECOUNTED_MAX = 384;
+/** Rows of one key that are skipped one by one. A seek, which follows then, costs about as much. */
+const STEPS_BEFORE_SEEK = 8;
+
+/** The current version of a key. */
+export function currentVersion(view: ReadView, key: Uint8Array): StoredVersion | undefined {
+  const row = view.get("latest", key);
+  return row === undefined ? undefined : versionInLatest(key, copyOf(row));
+}
+
+/** The version of a key that was visible at `at`. */
+export function versionAt(view: ReadView, key: Uint8Array, at: Revision): StoredVersion | undefined {
+  const latest = view.get("latest", key);
+  if (latest !== undefined && modOfLatest(latest) <= at) return versionInLatest(key, copyOf(latest));
+  using rows = new VersionRows(view, historyKey(key, at), historyAfterPrefix(historyPrefix(key)), {
+    expect: 1,
+  });
+  const row = rows.next();
+  if (row === undefined || row.superseding <= at) return undefined;
+  return versionInHistory(key, modOfHistoryKey(row.key), row.value);
+}
+
+/** The versions in `latest`, read in one scan. */
+export class CurrentVersions implements Versions {
+  readonly #view: ReadView;
+  readonly #start: Uint8Array;
+  readonly #to: Uint8Array | undefined;
+  readonly #expect: number | undefined;
+  #from: Uint8Array;
+  /** The number of rows that were read. `#from` is the last of them. */
+  #passed = 0;
+  #rows: RowIterator | undefined;
+
+  /** @param expect Maximum number of versions that the caller will read, if known. */
+  constructor(view: ReadView, range: KeyRange, expect?: number) {
+    this.#view = view;
+    this.#start = range.key;
+    this.#from = range.key;
+    this.#to = upperEndOf(range);
+    this.#expect = expect;
+  }
+
+  next(): StoredVersion | undefined {
+    const options = this.#expect === undefined ? {} : { expect: this.#expect };
+    this.#rows ??= this.#view.scan("latest", this.#from, this.#to, options);
+    const row = this.#rows.next();
+    if (row === undefined) return undefined;
+    this.#consumed(row);
+    return versionInLatest(row.key, row.value);
+  }
+
+  countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
+    let count = 0;
+    if (this.#rows !== undefined) {
+      const withValues = Math.min(readMax, COUNT_WITH_VALUES_MAX);
+      for (; count < withValues; count += 1) {
+        if (!this.#consumed(this.#rows.next())) return { count, read: count, next: undefined };
+      }
+      if (count === readMax) return { count, read: count, next: this.nextKey };
+      this.close();
+    }
+    const options = { readMax: readMax - count };
+    const rest = this.#countInView(options) ?? this.#countByScan(options.readMax);
+    return { ...rest, count: count + rest.count, read: count + rest.read };
+  }
+
+  /**
+   * A count from a new key has to read the keys near it. When the first keys of a range are requested again and again, as those of a
+   * queue are, its start stays while they change. So the count begins at the start.
+   */
+  #countInView(options: CountOptions): KeyCount | undefined {
+    if (this.#passed > 0 && this.#passed <= RECOUNTED_MAX) {
+      const whole = this.#view.countKeys?.(this.#start, this.#to, options);
+      if (whole === undefined) return undefined;
+      if (isBefore(this.nextKey, whole.next)) return { ...whole, count: whole.count - this.#passed };
+    }
+    return this.#view.countKeys?.(this.nextKey, this.#to, options);
+  }
+
+  #countByScan(max: number): KeyCount {
+    this.#rows = this.#view.scan("latest", this.nextKey, this.#to, { keysOnly: true });
+    for (let count = 0; count < max; count += 1) {
+      if (!this.#consumed(this.#rows.next())) return { count, read: count, next: undefined };
+    }
+    return { count: max, read: max, next: this.nextKey };
+  }
+
+  get nextKey(): Uint8Array {
+    return this.#passed > 0 ? successorOf(this.#from) : this.#from;
+  }
+
+  #consumed(row: Row | undefined): boolean {
+    if (row === undefined) return false;
+    this.#from = row.key;
+    this.#passed += 1;
+    return true;
+  }
+
+  close(): void {
+    this.#rows?.[Symbol.dispose]();
+    this.#rows = undefined;
+  }
+}
+
+/**
+ * The versions visible at a past revision, merged from `latest` and `history`.
+ *
+ * At any kept revision a key has at most one visible version, in exactly one of the two columns. `latest` is opened first: a
+ * version that is superseded in between then shows in the later view of `history`. So the applier needn't be locked.
+ */
+export class PastVersions implements Versions {
+  readonly #view: ReadView;
+  readonly #at: Revision;
+  readonly #end: Uint8Array | undefined;
+  readonly #latest: RowIterator;
+  readonly #history: VersionRows;
+  #latestRow: Row | undefined;
+  #historyRow: VersionRow | undefined;
+  readonly #first: Uint8Array;
+  #last: Uint8Array | undefined;
+
+  constructor(view: ReadView, range: KeyRange, at: Revision) {
+    const end = upperEndOf(range);
+    this.#view = view;
+    this.#at = at;
+    this.#end = end;
+    this.#first = range.key;
+    this.#latest = view.scan("latest", range.key, end);
+    this.#history = new VersionRows(
+      view,
+      historyPrefix(range.key),
+      end === undefined ? undefined : historyPrefix(end),
+    );
+    this.#latestRow = this.#latest.next();
+    this.#historyRow = this.#history.next();
+  }
+
+  next(): StoredVersion | undefined {
+    for (;;) {
+      const latest = this.#latestRow;
+      const past = this.#historyRow;
+      if (latest === undefined && past === undefined) return undefined;
+      const prefix = past === undefined ? undefined : prefixOfHistoryKey(past.key);
+      const pastKey = prefix === undefined ? undefined : userKeyOfPrefix(prefix);
+      const order = latest === undefined ? 1 : pastKey === undefined ? -1 : compareBytes(latest.key, pastKey);
+      // A separate value is only in `history`.
+      const current =
+        latest !== undefined &&
+        order <= 0 &&
+        !isSeparate(latest.value) &&
+        modOfLatest(latest.value) <= this.#at;
+      if (order <= 0) this.#latestRow = this.#latest.next();
+      const old = order >= 0 ? this.#leaveKey(prefix!, !current) : undefined;
+      if (!current && old === undefined) continue;
+      this.#last = current ? latest.key : pastKey!;
+      if (current) return versionInLatest(latest.key, latest.value);
+      return versionInHistory(pastKey!, modOfHistoryKey(old!.key), old!.value);
+    }
+  }
+
+  countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
+    const counted = this.#view.countKeys?.(this.nextKey, this.#end, { at: this.#at, readMax });
+    if (counted !== undefined) return counted;
+    for (let count = 0; count < readMax; count += 1) {
+      if (this.next() === undefined) return { count, read: count, next: undefined };
+    }
+    return { count: readMax, read: readMax, next: this.nextKey };
+  }
+
+  get nextKey(): Uint8Array {
+    return this.#last === undefined ? this.#first : successorOf(this.#last);
+  }
+
+  close(): void {
+    this.#latest[Symbol.dispose]();
+    this.#history[Symbol.dispose]();
+  }
+
+  /** Skips all rows of a key. If `wanted`, returns the version that was visible at the revision. */
+  #leaveKey(prefix: Uint8Array, wanted: boolean): VersionRow | undefined {
+    let found: VersionRow | undefined;
+    if (wanted) {
+      // Rows are sorted newest first. So this is the newest version at or before the revision, unless it had already been
+      // superseded.
+      const candidate = this.#advance(
+        prefix,
+        (row) => modOfHistoryKey(row.key) <= this.#at,
+        () => historyKeyOfPrefix(prefix, this.#at),
+      );
+      if (candidate !== undefined && candidate.superseding > this.#at) found = candidate;
+    }
+    this.#advance(prefix, never, () => historyAfterPrefix(prefix));
+    return found;
+  }
+
+  /** The first row of the key, from the current one on, that is `enough`; `undefined` if there is none. */
+  #advance(
+    prefix: Uint8Array,
+    enough: (row: Row) => boolean,
+    target: () => Uint8Array,
+  ): VersionRow | undefined {
+    for (let steps = 0; ; steps += 1) {
+      const row = this.#historyRow;
+      if (row === undefined || !hasPrefix(row.key, prefix)) return undefined;
+      if (enough(row)) return row;
+      if (steps === STEPS_BEFORE_SEEK) this.#history.seek(target());
+      this.#historyRow = this.#history.next();
+    }
+  }
+}
+
+const never = (): boolean => false;
+
+function hasPrefix(rowKey: Uint8Array, prefix: Uint8Array): boolean {
+  return rowKey.length === prefix.length + 8 && compareBytes(rowKey.subarray(0, prefix.length), prefix) === 0;
+}

@@ -1,0 +1,211 @@
+import {
+  concatBytes,
+  EMPTY_BYTES,
+  OWN_MEMORY,
+  readUint32,
+  readUint64,
+  writeUint32,
+  writeUint64,
+} from "@quorate/base";
+import { readLease, writeLease } from "@quorate/lease";
+import { ByteReader } from "./byte-reader";
+import { type ByteWriter, varintBytes } from "./byte-writer";
+import { NO_LEASE, type Event, type KeyValue, type Revision, type ValuePlace } from "../model/types";
+
+/*
+ * A row of `event` holds all or some of the events of one applied batch. The event of a large value has its own row, and rows of
+ * `latest` and `history` refer to that row.
+ *
+ *    key    main revision of the first event (8 bytes, big endian); its sub revision (4 bytes) follows if not 0
+ *    value  format (1 byte); in format 4 the `ValuePlace` of the superseded version (4 bytes each); then events, each:
+ *           flags, key length, key,
+ *           [main - superseded revision]                       if it superseded a version
+ *           [size of the row of history that it made]          if it made one; missing in format 1
+ *           a put also: [main - create revision] if older, version, [lease, 8 bytes] if any, value length, value
+ *
+ * Numbers are varints. Main revisions are not stored: an event with the flag FIRST is one revision after the event before it. So the
+ * bytes of an event don't depend on its row, and the effect hash can cover them.
+ */
+const FORMAT = 2;
+/** The row has one event, and a version refers to its value. Compaction deletes such a row together with the version. */
+const VALUE_FORMAT = 3;
+/** The same, with the place of the superseded value. The place isn't part of the event, because members may differ in it. */
+const LINKED_FORMAT = 4;
+const FORMATS_READ: readonly (number | undefined)[] = [1, FORMAT, VALUE_FORMAT, LINKED_FORMAT];
+const LINKED_HEAD_BYTES = 9;
+export const HEAD_BYTES_MAX = LINKED_HEAD_BYTES;
+
+const DELETE = 1;
+const FIRST = 2;
+const SUPERSEDES = 4;
+const CREATES = 8;
+const LEASED = 16;
+const SIZED = 32;
+
+const leaseScratch = new Uint8Array(8);
+
+export function encodeEvent(writer: ByteWriter, event: Event): void {
+  const { kv, main } = event;
+  if (event.kind === "delete") return encodeDelete(writer, kv.key, event);
+  const created = kv.createRevision === main;
+  encodeStart(writer, (created ? CREATES : 0) | (kv.lease === NO_LEASE ? 0 : LEASED), kv.key, event);
+  if (!created) writer.varint(main - kv.createRevision);
+  writer.varint(kv.version);
+  if (kv.lease !== NO_LEASE) {
+    writeLease(leaseScratch, 0, kv.lease);
+    writer.raw(leaseScratch);
+  }
+  writer.varint(kv.value.length);
+  writer.raw(kv.value);
+}
+
+export function encodeDelete(writer: ByteWriter, key: Uint8Array, event: EventPlace): void {
+  encodeStart(writer, DELETE, key, event);
+}
+
+type EventPlace = Omit<Event, "kind" | "kv">;
+
+/** Size of a put's own row, key and value. The value is the end of the row. */
+export function valueRowBytes(
+  kv: KeyValue,
+  { main, sub, supersededRevision, historyBytes }: EventPlace,
+  supersededValue: ValuePlace | undefined,
+): number {
+  let bytes =
+    eventRowKeyBytes(sub) + headBytesOf(supersededValue) + 1 + varintBytes(kv.key.length) + kv.key.length;
+  if (supersededRevision !== 0) bytes += varintBytes(main - supersededRevision);
+  if (historyBytes !== 0) bytes += varintBytes(historyBytes);
+  if (kv.createRevision !== main) bytes += varintBytes(main - kv.createRevision);
+  bytes += varintBytes(kv.version);
+  if (kv.lease !== NO_LEASE) bytes += leaseScratch.length;
+  return bytes + varintBytes(kv.value.length) + kv.value.length;
+}
+
+/** Writes the part that puts and deletes have in common. */
+function encodeStart(writer: ByteWriter, kindFlags: number, key: Uint8Array, event: EventPlace): void {
+  const { main, sub, supersededRevision, historyBytes } = event;
+  let flags = kindFlags;
+  if (sub === 0) flags |= FIRST;
+  if (supersededRevision !== 0) flags |= SUPERSEDES;
+  if (historyBytes !== 0) flags |= SIZED;
+  writer.byte(flags);
+  writer.varint(key.length);
+  writer.raw(key);
+  if (supersededRevision !== 0) writer.varint(main - supersededRevision);
+  if (historyBytes !== 0) writer.varint(historyBytes);
+}
+
+function eventRowKeyBytes(sub: number): number {
+  return sub === 0 ? 8 : 12;
+}
+
+export function eventRowKey(main: Revision, sub: number, memory = OWN_MEMORY): Uint8Array {
+  const key = memory.take(eventRowKeyBytes(sub));
+  writeUint64(key, 0, main);
+  if (sub !== 0) writeUint32(key, 8, sub);
+  return key;
+}
+
+/** Main revision of the first event of a row. */
+export function mainOfEventRowKey(key: Uint8Array): Revision {
+  return readUint64(key, 0) as Revision;
+}
+
+export function subOfEventRowKey(key: Uint8Array): number {
+  return key.length > 8 ? readUint32(key, 8) : 0;
+}
+
+/** The bytes of a row before its first event. */
+export function headBytesOf(supersededValue: ValuePlace | undefined): number {
+  return supersededValue === undefined ? 1 : LINKED_HEAD_BYTES;
+}
+
+/**
+ * @param holdsValue A version refers to the value of the only event.
+ * @param supersededValue Only for a row that holds a value.
+ */
+export function writeHead(
+  row: Uint8Array,
+  holdsValue: boolean,
+  supersededValue: ValuePlace | undefined,
+): void {
+  if (supersededValue === undefined) {
+    row[0] = holdsValue ? VALUE_FORMAT : FORMAT;
+    return;
+  }
+  row[0] = LINKED_FORMAT;
+  writeUint32(row, 1, supersededValue.sub);
+  writeUint32(row, 5, supersededValue.rowBytes);
+}
+
+/** Makes a row from encoded events, with a copy of them. No version refers to it. */
+export function eventRow(events: Uint8Array): Uint8Array {
+  return concatBytes([Uint8Array.of(FORMAT), events]);
+}
+
+/** True if a version refers to the value of the only event. */
+export function holdsValue(row: Uint8Array): boolean {
+  return row[0] === VALUE_FORMAT || row[0] === LINKED_FORMAT;
+}
+
+/** Where the value is that the only event of the row has superseded; `undefined` if the row doesn't tell. */
+export function supersededValueOf(row: Uint8Array): ValuePlace | undefined {
+  return row[0] === LINKED_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
+}
+
+/** All events of a row, in order. Keys and values are views into the row. */
+export function decodeEventRow(key: Uint8Array, row: Uint8Array): Event[] {
+  const events: Event[] = [];
+  if (!FORMATS_READ.includes(row[0])) throw new EventFormatError(row[0]);
+  const reader = new ByteReader(row, row[0] === LINKED_FORMAT ? LINKED_HEAD_BYTES : 1);
+  let main = mainOfEventRowKey(key) as number;
+  let sub = subOfEventRowKey(key);
+  while (!reader.atEnd) {
+    const flags = reader.byte();
+    if (events.length > 0) {
+      if ((flags & FIRST) === 0) sub += 1;
+      else {
+        main += 1;
+        sub = 0;
+      }
+    }
+    events.push(decodeEvent(reader, flags, main as Revision, sub));
+  }
+  return events;
+}
+
+function decodeEvent(reader: ByteReader, flags: number, main: Revision, sub: number): Event {
+  const key = reader.raw(reader.varint());
+  const supersededRevision = ((flags & SUPERSEDES) === 0 ? 0 : main - reader.varint()) as Revision;
+  const historyBytes = (flags & SIZED) === 0 ? 0 : reader.varint();
+  if ((flags & DELETE) !== 0)
+    return { kind: "delete", main, sub, kv: tombstone(key, main), supersededRevision, historyBytes };
+  const createRevision = ((flags & CREATES) === 0 ? main - reader.varint() : main) as Revision;
+  const version = reader.varint();
+  const lease = (flags & LEASED) === 0 ? NO_LEASE : readLease(reader.raw(8), 0);
+  const value = reader.raw(reader.varint());
+  const kv = { key, createRevision, modRevision: main, version, value, lease };
+  return { kind: "put", main, sub, kv, supersededRevision, historyBytes };
+}
+
+/** The key-value of a delete event: only key and revision are set. */
+export function tombstone(key: Uint8Array, main: Revision): Event["kv"] {
+  return {
+    key,
+    createRevision: 0 as Revision,
+    modRevision: main,
+    version: 0,
+    value: EMPTY_BYTES,
+    lease: NO_LEASE,
+  };
+}
+
+/** A newer version wrote the row, or it is damaged. This member must not use the store any more. */
+export class EventFormatError extends Error {
+  override readonly name = "EventFormatError";
+  readonly code = "event-format";
+
+  constructor(readonly format: number | undefined) {
+    super(`Cannot read an event row of format ${format}: this version knows formats up to ${LINKED_FORMAT}`);
+  }
+}

@@ -1,0 +1,160 @@
+import {
+  type Allocator,
+  EMPTY_BYTES,
+  invariant,
+  readUint32,
+  readUint64,
+  writeUint32,
+  writeUint64,
+} from "@quorate/base";
+import { readLease, writeLease } from "@quorate/lease";
+import type { KeyValue, LeaseId, Revision } from "../model/types";
+
+/*
+ * A row of `latest`: create revision, mod revision, version, lease (8 bytes each, big endian), then the value. The header has a
+ * fixed size, so one field can be read, or the row copied to `history`, without decoding the rest.
+ *
+ * A large value is not in the row. The first byte of the version field, which is 0 otherwise, tells where it is:
+ *
+ *    40    in the version's row of `event`. The header is followed by the length of the value, the size of that row (key and value),
+ *          and the sub revision of the event (4 bytes each).
+ *    80    in the version's row of `history`, in stores of earlier builds. The length (8 bytes) follows the header.
+ */
+export const LATEST_HEADER_BYTES = 32;
+const MOD = 8;
+export const VERSION_OF_LATEST = 16;
+const LEASE = 24;
+const SEPARATE = 0x80;
+const VALUE_LENGTH_BYTES = 8;
+export const IN_EVENT = 0x40;
+export const REFERENCE_BYTES = 12;
+const EVENT_ROW_SIZE = LATEST_HEADER_BYTES + 4;
+const SUB = LATEST_HEADER_BYTES + 8;
+const TWO_TO_32 = 2 ** 32;
+
+/** What a row of `latest` or `history` holds in place of a value that is in `event`. */
+export interface EventReference {
+  readonly valueBytes: number;
+  /** Size of the event row, key and value. */
+  readonly rowBytes: number;
+  /** Sub revision of the event. Its main revision is the mod revision of the version. */
+  readonly sub: number;
+}
+
+type VersionFields = Omit<KeyValue, "key" | "value">;
+
+export function encodeLatest(
+  create: Revision,
+  mod: Revision,
+  version: number,
+  lease: LeaseId,
+  value: Uint8Array,
+  memory: Allocator,
+): Uint8Array {
+  const row = memory.take(LATEST_HEADER_BYTES + value.length);
+  writeUint64(row, 0, create);
+  writeUint64(row, MOD, mod);
+  writeUint64(row, VERSION_OF_LATEST, version);
+  writeLease(row, LEASE, lease);
+  row.set(value, LATEST_HEADER_BYTES);
+  return row;
+}
+
+/** The row of a version whose value is separate: in `history`. */
+export function encodeSeparateLatest(
+  create: Revision,
+  mod: Revision,
+  version: number,
+  lease: LeaseId,
+  valueBytes: number,
+  memory: Allocator,
+): Uint8Array {
+  const row = encodeLatest(create, mod, version, lease, new Uint8Array(VALUE_LENGTH_BYTES), memory);
+  row[VERSION_OF_LATEST] = SEPARATE;
+  writeUint64(row, LATEST_HEADER_BYTES, valueBytes);
+  return row;
+}
+
+/** The row of a version whose value is in `event`. */
+export function encodeReferringLatest(
+  { createRevision, modRevision, version, lease }: VersionFields,
+  { valueBytes, rowBytes, sub }: EventReference,
+  memory: Allocator,
+): Uint8Array {
+  invariant(rowBytes < TWO_TO_32, "the size of a value fits into four bytes", { rowBytes });
+  const row = encodeLatest(createRevision, modRevision, version, lease, NO_REFERENCE, memory);
+  row[VERSION_OF_LATEST] = IN_EVENT;
+  writeUint32(row, LATEST_HEADER_BYTES, valueBytes);
+  writeUint32(row, EVENT_ROW_SIZE, rowBytes);
+  writeUint32(row, SUB, sub);
+  return row;
+}
+
+const NO_REFERENCE = new Uint8Array(REFERENCE_BYTES);
+
+/** True if the value is in `history`. */
+export function isSeparate(row: Uint8Array): boolean {
+  return row[VERSION_OF_LATEST] === SEPARATE;
+}
+
+/** True if the value is in `event`. */
+export function isReferring(row: Uint8Array): boolean {
+  return row[VERSION_OF_LATEST] === IN_EVENT;
+}
+
+/** The reference of a row of `latest` or `history` whose value is in `event`. It has the same place in both. */
+export function referenceOf(row: Uint8Array): EventReference {
+  return {
+    valueBytes: readUint32(row, LATEST_HEADER_BYTES),
+    rowBytes: readUint32(row, EVENT_ROW_SIZE),
+    sub: readUint32(row, SUB),
+  };
+}
+
+/** Length of the value, also if it is large. */
+export function valueBytesOfLatest(row: Uint8Array): number {
+  switch (row[VERSION_OF_LATEST]) {
+    case IN_EVENT:
+      return readUint32(row, LATEST_HEADER_BYTES);
+    case SEPARATE:
+      return readUint64(row, LATEST_HEADER_BYTES);
+    default:
+      return row.length - LATEST_HEADER_BYTES;
+  }
+}
+
+/** The bytes of a key and its current value; 0 without a row. */
+export function liveBytesOf(key: Uint8Array, row: Uint8Array | undefined): number {
+  return row === undefined ? 0 : key.length + valueBytesOfLatest(row);
+}
+
+export function createOfLatest(row: Uint8Array): Revision {
+  return readUint64(row, 0) as Revision;
+}
+
+export function modOfLatest(row: Uint8Array): Revision {
+  return readUint64(row, MOD) as Revision;
+}
+
+export function versionOfLatest(row: Uint8Array): number {
+  return readVersion(row, VERSION_OF_LATEST);
+}
+
+/** Reads a version field without its first byte. Versions are below 2^53, so that byte tells only where the value is. */
+export function readVersion(row: Uint8Array, offset: number): number {
+  return (readUint32(row, offset) & 0xff_ffff) * TWO_TO_32 + readUint32(row, offset + 4);
+}
+
+/** Cheaper than `leaseOfLatest`. */
+export function isLeased(row: Uint8Array): boolean {
+  return readUint32(row, LEASE) !== 0 || readUint32(row, LEASE + 4) !== 0;
+}
+
+export function leaseOfLatest(row: Uint8Array): LeaseId {
+  return readLease(row, LEASE);
+}
+
+/** A view into the row, not a copy. The value must not be large. */
+export function valueOfLatest(row: Uint8Array): Uint8Array {
+  return row.length === LATEST_HEADER_BYTES ? EMPTY_BYTES : row.subarray(LATEST_HEADER_BYTES);
+}

@@ -1,0 +1,54 @@
+import { compareBytes } from "@quorate/base";
+import { isEndRowKey, supersedingOf, supersedingOfEnd } from "./history-row";
+import type { Revision } from "../model/types";
+import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
+
+/** Marks a version that is not superseded. */
+export const NOT_SUPERSEDED = Number.POSITIVE_INFINITY as Revision;
+
+/** A version in `history`. */
+export interface VersionRow extends Row {
+  /** {@link NOT_SUPERSEDED} if the version is also in `latest` because its value is separate. */
+  readonly superseding: Revision;
+}
+
+/** The versions in `history`, each combined with its end row. */
+export class VersionRows implements Disposable {
+  readonly #rows: RowIterator;
+  #ahead: Row | undefined;
+
+  constructor(view: ReadView, from: Uint8Array, to: Uint8Array | undefined, options: ScanOptions = {}) {
+    this.#rows = view.scan("history", from, to, options);
+  }
+
+  next(): VersionRow | undefined {
+    for (;;) {
+      const row = this.#ahead ?? this.#rows.next();
+      this.#ahead = undefined;
+      if (row === undefined) return undefined;
+      if (isEndRowKey(row.key)) continue; // the end row of a version before the seek target
+      const superseding = supersedingOf(row.value);
+      if (superseding !== 0) return { key: row.key, value: row.value, superseding };
+      this.#ahead = this.#rows.next();
+      return { key: row.key, value: row.value, superseding: this.#takeEnd() };
+    }
+  }
+
+  seek(key: Uint8Array): void {
+    if (this.#ahead !== undefined && compareBytes(this.#ahead.key, key) >= 0) return;
+    this.#ahead = undefined;
+    this.#rows.seek(key);
+  }
+
+  [Symbol.dispose](): void {
+    this.#rows[Symbol.dispose]();
+  }
+
+  /** The end row of a version comes directly after it. */
+  #takeEnd(): Revision {
+    const end = this.#ahead;
+    if (end === undefined || !isEndRowKey(end.key)) return NOT_SUPERSEDED;
+    this.#ahead = undefined;
+    return supersedingOfEnd(end.value);
+  }
+}

@@ -1,0 +1,99 @@
+import { compareBytes, copyOf } from "@quorate/base";
+import { ByteWriter } from "../rows/byte-writer";
+import type { CompactionProgress } from "../history/compaction";
+import { EventRecorder, EVENT_ROW_BYTES } from "../history/event-recorder";
+import { decodeEventRow, encodeEvent, eventRow } from "../rows/event-row";
+import { OverlayView } from "../overlay/overlay-view";
+import { versionInLatest, withValue } from "../rows/stored-version";
+import { UnreadValue } from "../model/unread-value";
+import type { Event, KeyValue, Revision } from "../model/types";
+import type { ValueLayout } from "../rows/value-layout";
+import type { ReadView, WriteBatch } from "../model/view";
+
+/** A change as etcd stores it. For a delete, only the key counts. */
+export type LoadedChange = Pick<Event, "kind" | "main" | "sub" | "kv">;
+
+/**
+ * Loads the history of an etcd store, in one session or many. Unlike `ReplaySession` it accepts a compacted history, in which a key begins
+ * with a later version and revisions are missing.
+ *
+ * Nothing is complete before `flush`, which must come between two main revisions.
+ */
+export class LoadingSession {
+  readonly #overlay: OverlayView;
+  readonly #recorder = new EventRecorder({ rowBytesMax: EVENT_ROW_BYTES });
+  readonly #compactRevision: Revision;
+  readonly #batch: WriteBatch;
+
+  /** @param options The compact revision of the store, and where values are stored. */
+  constructor(
+    options: { readonly compactRevision: Revision; readonly layout: ValueLayout },
+    { view, batch }: { readonly view: ReadView; readonly batch: WriteBatch },
+  ) {
+    this.#overlay = new OverlayView(view);
+    this.#overlay.changes.layout = options.layout;
+    this.#compactRevision = options.compactRevision;
+    this.#batch = batch;
+  }
+
+  /** Looks up the keys of the next changes, many with one call. */
+  prefetch(keys: readonly Uint8Array[]): void {
+    this.#overlay.entries.prefetch(keys);
+  }
+
+  /** Loads the next change by revision. Its bytes are kept until `flush`. @returns The version that it ends. */
+  load(change: LoadedChange): KeyValue | undefined {
+    const { kind, main, sub, kv } = change;
+    const entry = this.#overlay.entries.of(kv.key);
+    const ended = entry.row && withValue(this.#overlay, versionInLatest(entry.key, entry.row));
+    if (kind === "delete") this.#overlay.changes.delete(entry, main);
+    else this.#overlay.changes.put(entry, kv, sub);
+    const { supersededRevision, historyBytes } = entry;
+    // Before the compact revision, an event is only needed for its value, or to delete the version that it superseded.
+    if (main < this.#compactRevision && supersededRevision === 0 && !entry.holdsValue)
+      this.#recorder.dropValue(main, entry.droppedSub);
+    else this.#recorder.append({ ...change, supersededRevision, historyBytes }, entry);
+    return ended;
+  }
+
+  /** Writes the rest into the batch. The session must not be used afterwards. @returns By how many bytes the store grows. */
+  flush(): number {
+    return this.#recorder.flush(this.#batch) + this.#overlay.flush(this.#batch);
+  }
+}
+
+/**
+ * Removes the current version of a key without an event. This is for a key that etcd has deleted, if a compaction took the delete away
+ * before it was loaded. No revision from that compaction on has the version.
+ *
+ * @param compaction That of this store.
+ * @returns The version, and the freed bytes; `undefined` if the key doesn't exist.
+ */
+export function forgetKey(
+  { view, batch }: { readonly view: ReadView; readonly batch: WriteBatch },
+  key: Uint8Array,
+  compaction: CompactionProgress,
+): { readonly kv: KeyValue; readonly freedBytes: number } | undefined {
+  const stored = view.get("latest", key);
+  if (stored === undefined) return undefined;
+  const row = copyOf(stored);
+  const version = versionInLatest(key, row);
+  const kv = withValue(view, version);
+  let freedBytes = key.length + row.length;
+  batch.del("latest", key);
+  if (!(version.value instanceof UnreadValue)) return { kv, freedBytes };
+  const { column, rowKey } = version.value;
+  const holder = view.get(column, rowKey)!;
+  // The event may name an earlier version that compaction has still to delete. Then it becomes an ordinary row, which goes with that.
+  if (column === "event" && compareBytes(rowKey, compaction.row) >= 0) {
+    const writer = new ByteWriter();
+    encodeEvent(writer, decodeEventRow(rowKey, holder)[0]!);
+    const ordinary = eventRow(writer.view(0, writer.length));
+    batch.put(column, rowKey, ordinary);
+    freedBytes += holder.length - ordinary.length;
+  } else {
+    batch.del(column, rowKey);
+    freedBytes += rowKey.length + holder.length;
+  }
+  return { kv, freedBytes };
+}

@@ -1,0 +1,77 @@
+import type { EventRecorder } from "../history/event-recorder";
+import { versionOfLatest } from "../rows/latest-row";
+import { OverlayView } from "../overlay/overlay-view";
+import type { Event, Revision } from "../model/types";
+import type { ValueLayout } from "../rows/value-layout";
+import type { ReadView, WriteBatch } from "../model/view";
+
+/** An event doesn't fit the store: it belongs to another history, or events before it are missing. */
+export class ReplayMismatchError extends Error {
+  override readonly name = "ReplayMismatchError";
+  readonly code = "replay-mismatch";
+}
+
+/**
+ * Repeats the changes of another store, so that `latest`, `history` and `event` get the same contents. An event holds everything
+ * except the version that it supersedes, which must be in this store. Each event is checked against it.
+ *
+ * Nothing is written before `flush`, which must come between two main revisions.
+ */
+export class ReplaySession {
+  readonly #overlay: OverlayView;
+  readonly #recorder: EventRecorder;
+  #revision: Revision;
+  /** Sub revision of the last change; -1 before the first. */
+  #sub = -1;
+
+  /** @param start The last revision in the store, and where values are stored. */
+  constructor(
+    { revision, layout }: { readonly revision: Revision; readonly layout: ValueLayout },
+    { view, recorder }: { readonly view: ReadView; readonly recorder: EventRecorder },
+  ) {
+    this.#overlay = new OverlayView(view);
+    this.#overlay.changes.layout = layout;
+    this.#recorder = recorder;
+    this.#revision = revision;
+  }
+
+  /** The revision of the last change. */
+  get revision(): Revision {
+    return this.#revision;
+  }
+
+  /**
+   * Repeats the next change. Its bytes are kept until `flush`.
+   *
+   * @throws {ReplayMismatchError} The change is not the next one.
+   */
+  replay(event: Event): void {
+    const { main, sub, kv } = event;
+    const isNext =
+      (main === this.#revision + 1 && sub === 0) ||
+      (main === this.#revision && this.#sub >= 0 && sub === this.#sub + 1);
+    if (!isNext)
+      throw new ReplayMismatchError(
+        `change ${main}.${sub} doesn't follow revision ${this.#revision}: the changes between them are missing`,
+      );
+    const entry = this.#overlay.entries.of(kv.key);
+    const versionBefore = entry.row === undefined ? 0 : versionOfLatest(entry.row);
+    const isExpected = event.kind === "delete" ? entry.row !== undefined : kv.version === versionBefore + 1;
+    if (event.kind === "delete") this.#overlay.changes.delete(entry, main);
+    else this.#overlay.changes.put(entry, kv, sub);
+    const { supersededRevision, historyBytes } = entry;
+    if (!isExpected || supersededRevision !== event.supersededRevision)
+      throw new ReplayMismatchError(
+        `change ${main}.${sub} doesn't fit the restored data: it belongs to another history`,
+      );
+    this.#recorder.append({ ...event, supersededRevision, historyBytes }, entry);
+    this.#revision = main;
+    this.#sub = sub;
+  }
+
+  /** Puts every change into `batch`. The session must not be used afterwards. */
+  flush(batch: WriteBatch): void {
+    this.#overlay.flush(batch);
+    this.#recorder.flush(batch);
+  }
+}

@@ -1,0 +1,95 @@
+import { binaryString, OWN_MEMORY } from "@quorate/base";
+import { firstEventRow } from "../history/event-log";
+import { decodeEventRow } from "../rows/event-row";
+import { EventRecorder } from "../history/event-recorder";
+import {
+  endRowKey,
+  historyKey,
+  isReferringHistory,
+  supersedingOf,
+  valueOfHistory,
+  versionFieldsOfHistory,
+} from "../rows/history-row";
+import {
+  encodeLatest,
+  encodeReferringLatest,
+  encodeSeparateLatest,
+  modOfLatest,
+  referenceOf,
+} from "../rows/latest-row";
+import { ReplayMismatchError } from "./replay-session";
+import type { Event, Revision } from "../model/types";
+import type { ReadView, WriteBatch } from "../model/view";
+
+/**
+ * Undoes all changes after `target`, with one batch per event row.
+ *
+ * Each key gets back the version that its first change after `target` superseded, or is deleted if there was none. The later
+ * versions are deleted from `history`.
+ *
+ * @param target Not below the compact revision, so that all versions visible then still exist.
+ * @param write Calls `fill` with a batch and writes the batch before it returns.
+ * @throws {ReplayMismatchError} A version is missing.
+ */
+export function rollbackTo(
+  view: ReadView,
+  target: Revision,
+  write: (fill: (batch: WriteBatch) => void) => void,
+): void {
+  using rows = view.scan("event", firstEventRow(view, (target + 1) as Revision), undefined);
+  for (let row = rows.next(); row !== undefined; row = rows.next()) {
+    const events = decodeEventRow(row.key, row.value);
+    const undone = events.filter(({ main }) => main > target);
+    if (undone.length === 0) continue;
+    const { key } = row;
+    const kept = events.slice(0, events.length - undone.length);
+    write((batch) => {
+      undoEvents(view, batch, undone, target);
+      batch.del("event", key);
+      const recorder = new EventRecorder({ rowBytesMax: Number.POSITIVE_INFINITY });
+      for (const event of kept) recorder.append(event);
+      recorder.flush(batch);
+    });
+  }
+}
+
+function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[], target: Revision): void {
+  const restored = new Set<string>();
+  for (const { kv, supersededRevision, main } of events) {
+    // Exists only if the value is separate.
+    batch.del("history", historyKey(kv.key, main));
+    const key = historyKey(kv.key, supersededRevision);
+    if (supersededRevision > target) {
+      batch.del("history", key);
+      batch.del("history", endRowKey(key));
+      continue;
+    }
+    // A key that changes twice in one revision names the same version twice.
+    const name = binaryString(kv.key);
+    if (restored.has(name)) continue;
+    restored.add(name);
+    const latest = view.get("latest", kv.key);
+    // An earlier event row has already restored the key.
+    if (latest !== undefined && modOfLatest(latest) <= target) continue;
+    if (supersededRevision === 0) {
+      batch.del("latest", kv.key);
+      continue;
+    }
+    const row = view.get("history", key);
+    if (row === undefined) throw new ReplayMismatchError(`the version before change ${main} is missing`);
+    const isSeparate = supersedingOf(row) === 0;
+    batch.put("latest", kv.key, latestRowOf(supersededRevision, row, isSeparate));
+    batch.del("history", isSeparate ? endRowKey(key) : key);
+  }
+}
+
+/** Makes the `latest` row of a version from its `history` row. */
+function latestRowOf(modRevision: Revision, row: Uint8Array, isSeparate: boolean): Uint8Array {
+  const fields = { modRevision, ...versionFieldsOfHistory(row) };
+  if (isReferringHistory(row)) return encodeReferringLatest(fields, referenceOf(row), OWN_MEMORY);
+  const { createRevision, version, lease } = fields;
+  const value = valueOfHistory(row);
+  return isSeparate
+    ? encodeSeparateLatest(createRevision, modRevision, version, lease, value.length, OWN_MEMORY)
+    : encodeLatest(createRevision, modRevision, version, lease, value, OWN_MEMORY);
+}

@@ -1,0 +1,422 @@
+import { binaryString, ByteArena, copyOf, invariant, pushAll } from "@quorate/base";
+import type { Deletion, EarlyWrites } from "../overlay/batch-deletions";
+import { changedPrefixes } from "./changed-prefixes";
+import type { StoreRevisions } from "../transactions/checks";
+import type { EventRecorder } from "../history/event-recorder";
+import { decodeEventRow, tombstone } from "../rows/event-row";
+import { historyBytesOf } from "../rows/history-row";
+import { isEmptyRange, isSingleKey, upperEndOf } from "../model/key-range";
+import type { LatestEntry } from "../overlay/latest-entry";
+import {
+  createOfLatest,
+  isLeased,
+  leaseOfLatest,
+  liveBytesOf,
+  modOfLatest,
+  referenceOf,
+  valueBytesOfLatest,
+  versionOfLatest,
+} from "../rows/latest-row";
+import type { BatchCost } from "../changes/merged-rows";
+import type { TxnStore } from "../transactions/operations";
+import { OverlayView } from "../overlay/overlay-view";
+import type { RemovedSpan } from "../changes/removed-keys";
+import type { RowCache } from "../caches/row-cache";
+import { RunningTxn } from "../transactions/running-txn";
+import type { ChangedLatestRow } from "../changes/sorted-rows";
+import type { TxnPath } from "../transactions/txn";
+import {
+  type DeleteRangeRequest,
+  type DeleteRangeResponse,
+  type Event,
+  type KeyValue,
+  type LeaseId,
+  NO_LEASE,
+  type PutRequest,
+  type PutResponse,
+  type Revision,
+  type TxnRequest,
+  type StoredVersion,
+} from "../model/types";
+import { versionInLatest, withValue, withValues } from "../rows/stored-version";
+import { hasSeparateValues, type ValueLayout } from "../rows/value-layout";
+import type { ReadView, Row, WriteBatch } from "../model/view";
+
+/** Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease. */
+export interface LeaseAttachments {
+  /** The lease of `key` changed. Either one may be `NO_LEASE`. The key is valid only during the call. */
+  moved(key: Uint8Array, from: LeaseId, to: LeaseId): void;
+}
+
+/** Counts the bytes of keys and their current values. */
+export interface KeySizes {
+  /**
+   * Called for each put and each deleted key. The key is valid only during the call.
+   *
+   * @param before The bytes of the key and its value; 0 if the key doesn't exist. So is `after`.
+   * @param at The revisions before the command.
+   */
+  resized(key: Uint8Array, before: number, after: number, at: StoreRevisions): void;
+}
+
+const NO_ATTACHMENTS: LeaseAttachments = { moved: () => undefined };
+
+/** Memory for the previous key-values of large deletions. */
+const PREVIOUS = new ByteArena();
+
+export interface WriteSessionDependencies {
+  readonly view: ReadView;
+  /** Rows of `latest` that need no lookup in `view`. Lives longer than the session. */
+  readonly cache?: RowCache;
+  readonly recorder: EventRecorder;
+  readonly attachments?: LeaseAttachments;
+  /**
+   * Lets large deletions write their rows into the batch of `flush` at once. That is faster and needs less memory. Default: nothing is
+   * written before `flush`.
+   */
+  readonly early?: EarlyWrites;
+  /** Default: all changes stay in memory until `flush`. */
+  readonly steps?: WriteSteps | undefined;
+}
+
+/** Lets a session write its changes in steps, also in the middle of a command. */
+export interface WriteSteps {
+  /** The memory for the changes of one step. */
+  readonly bytesMax: number;
+  /** Must call `flush` of the session, and write that batch to the store. */
+  write(): void;
+}
+
+/** A value that a put with `ignore_value` has written again. */
+export interface KeptValue {
+  readonly key: Uint8Array;
+  readonly bytes: number;
+}
+
+/** The memory of a change besides its key, its event and the row that it supersedes. */
+const CHANGE_BYTES = 128;
+
+/** How many changes of each kind a batch makes. */
+export interface ChangeCounts {
+  readonly puts: number;
+  readonly deletes: number;
+}
+
+/**
+ * The changes of one apply batch. Commands run one after another, each between `begin` and `end`. A command that changes something
+ * takes the next main revision, and numbers its changes with sub revisions from 0.
+ *
+ * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`, except by large deletions
+ * and by {@link WriteSteps}.
+ */
+export class WriteSession implements TxnStore, StoreRevisions {
+  #overlay: OverlayView;
+  readonly #recorder: EventRecorder;
+  readonly #attachments: LeaseAttachments;
+  readonly #events: Event[] = [];
+  readonly #supersededRows: (Uint8Array | undefined)[] = [];
+  /** Deletes that have no object in `#events`, because there are too many. */
+  #earlyDeletes = 0;
+  /** The rows of all events, if `#events` lacks some. */
+  readonly #eventRows: Row[] = [];
+  #revision: Revision;
+  #compactRevision: Revision;
+  #changes = 0;
+  /** Hears of the changes from now on. */
+  sizes: KeySizes | undefined;
+  /** The values that puts have kept since the owner of the session last unset this. */
+  keptValues: KeptValue[] | undefined;
+  /** The memory of the changes since the last step, without their events. */
+  #changedBytes = 0;
+  /** What is left in memory of the steps that were written. */
+  #written: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
+  #txn: RunningTxn | undefined;
+
+  constructor(
+    start: StoreRevisions,
+    private readonly dependencies: WriteSessionDependencies,
+  ) {
+    this.#overlay = new OverlayView(dependencies.view, dependencies.cache, dependencies.early);
+    this.#recorder = dependencies.recorder;
+    this.#attachments = dependencies.attachments ?? NO_ATTACHMENTS;
+    this.#revision = start.revision;
+    this.#compactRevision = start.compactRevision;
+  }
+
+  /** The store with the changes of earlier commands. */
+  get view(): ReadView {
+    return this.#overlay;
+  }
+
+  /** The revision of the last finished command that changed something. */
+  get revision(): Revision {
+    return this.#revision;
+  }
+
+  get compactRevision(): Revision {
+    return this.#compactRevision;
+  }
+
+  get visibleRevision(): Revision {
+    return this.#changes > 0 ? this.#nextRevision : this.#revision;
+  }
+
+  get changesKeyTwice(): boolean {
+    return this.#txn !== undefined && this.#changes > 0 && this.#txn.keysChangedTwice.length > 0;
+  }
+
+  /** True if a step was written. The events are only in the store then. */
+  get hasSteps(): boolean {
+    return this.#written !== undefined;
+  }
+
+  /** The memory of the changes that are not written yet. */
+  get unwrittenBytes(): number {
+    return this.#changedBytes + this.#recorder.length;
+  }
+
+  /** All changes, ordered by (main, sub). Those of a large deletion are known only after `flush`, and decoded at each call. */
+  get events(): readonly Event[] {
+    invariant(!this.hasSteps, "the events of a batch in steps are read from the store");
+    if (this.#earlyDeletes === 0) return this.#events;
+    return this.#eventRows.flatMap(({ key, value }) => decodeEventRow(key, value));
+  }
+
+  /** For each of `events`: the row of `latest` that it superseded. Empty after a large deletion. */
+  get supersededRows(): readonly (Uint8Array | undefined)[] {
+    return this.#earlyDeletes === 0 ? this.#supersededRows : [];
+  }
+
+  get counts(): ChangeCounts {
+    let { puts, deletes } = this.#written?.counts ?? { puts: 0, deletes: 0 };
+    for (const { kind } of this.#events) {
+      if (kind === "put") puts += 1;
+      else deletes += 1;
+    }
+    return { puts, deletes: deletes + this.#earlyDeletes };
+  }
+
+  /** What the commands have cost so far. */
+  get cost(): Readonly<BatchCost> {
+    const { rows, bytes } = this.#overlay.cost;
+    return { rows, bytes: bytes + this.#recorder.length };
+  }
+
+  /** The rows of `latest` that `flush` writes. */
+  get changedRows(): readonly ChangedLatestRow[] {
+    return this.#overlay.changes.latestRows;
+  }
+
+  /** The other changes of `latest`: the keys that large deletions have removed. */
+  get removedSpans(): readonly RemovedSpan[] {
+    return this.#overlay.entries.removed.spans;
+  }
+
+  /** A few prefixes, as binary strings, so that each changed key starts with one of them. */
+  get changedPrefixes(): readonly string[] {
+    const names = this.changedRows.map(({ key }) => binaryString(key));
+    for (const span of this.removedSpans) pushAll(names, span.names);
+    pushAll(names, this.#written?.prefixes ?? []);
+    return changedPrefixes(names);
+  }
+
+  /** Where values are stored that are put from now on. */
+  set layout(layout: ValueLayout) {
+    this.#overlay.changes.layout = layout;
+  }
+
+  /** Loads the keys that the next commands need, many with one call. Best in the order in which they are needed. */
+  prefetch(keys: readonly Uint8Array[]): void {
+    this.#overlay.entries.prefetch(keys);
+  }
+
+  begin(): void {
+    this.#txn = undefined;
+    this.#changes = 0;
+  }
+
+  end(): void {
+    this.#revision = this.visibleRevision;
+    this.#changes = 0;
+  }
+
+  /** Must be called before the first change of a transaction. */
+  beginTxn(request: TxnRequest, path: TxnPath): void {
+    this.#txn = new RunningTxn(request, path);
+  }
+
+  /** The request must have passed `checkPut`. */
+  put(request: PutRequest): PutResponse {
+    this.#makeRoom();
+    const main = this.#nextRevision;
+    const entry = this.#overlay.entries.of(request.key);
+    const old = entry.row;
+    const create = old === undefined ? main : createOfLatest(old);
+    const version = old === undefined ? 1 : versionOfLatest(old) + 1;
+    const oldLease = old === undefined ? NO_LEASE : leaseOfLatest(old);
+    const lease = old !== undefined && request.ignoreLease ? oldLease : request.lease;
+    const asksForOld = request.prevKv || request.ignoreValue;
+    const oldKv = old !== undefined && asksForOld ? this.#keyValue(entry.key, old) : undefined;
+    const value = oldKv !== undefined && request.ignoreValue ? oldKv.value : request.value;
+    if (request.ignoreValue) (this.keptValues ??= []).push({ key: entry.key, bytes: value.length });
+
+    const kv = { key: entry.key, createRevision: create, modRevision: main, version, value, lease };
+    kv.value = this.#overlay.changes.put(entry, kv, this.#changes);
+    if (lease !== oldLease) this.#attachments.moved(entry.key, oldLease, lease);
+    this.sizes?.resized(entry.key, liveBytesOf(entry.key, old), entry.key.length + value.length, this);
+    this.#record("put", entry, kv);
+    if (this.#txn !== undefined) this.#txn.puts += 1;
+    const prevKv = request.prevKv ? oldKv : undefined;
+    return { revision: main, prevKv };
+  }
+
+  deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
+    this.#makeRoom();
+    const previous: StoredVersion[] = [];
+    let deleted = 0;
+    const remove = (entry: LatestEntry): void => {
+      if (entry.row === undefined) return;
+      // A value that the same command has put can't be read after its deletion.
+      const isNew = entry.changedIn === this.#nextRevision;
+      const version = versionInLatest(entry.key, entry.row);
+      if (request.prevKv) previous.push(isNew ? withValue(this.#overlay, version) : version);
+      this.#delete(entry, entry.row);
+      deleted += 1;
+    };
+    if (isSingleKey(request)) remove(this.#overlay.entries.of(request.key));
+    else if (!isEmptyRange(request)) {
+      const stored = (key: Uint8Array, row: Uint8Array): void => {
+        if (request.prevKv) previous.push(versionInLatest(PREVIOUS.copy(key), PREVIOUS.copy(row)));
+        this.#deletedEarly(key, row);
+        deleted += 1;
+      };
+      const deletion = this.#deletion(remove, stored);
+      for (let from: Uint8Array | undefined = request.key; from !== undefined;) {
+        this.#makeRoom();
+        from = this.#overlay.deletions.deleteRange(
+          from,
+          upperEndOf(request),
+          deletion,
+          () => this.#isStepDue,
+        );
+      }
+    }
+    return { revision: this.visibleRevision, deleted, prevKvs: withValues(this.#overlay, previous) };
+  }
+
+  /** Deletes the keys with these binary strings, which are in order. Ignores missing ones. */
+  deleteKeys(names: readonly string[]): void {
+    this.#makeRoom();
+    const remove = (entry: LatestEntry): void => {
+      if (entry.row !== undefined) this.#delete(entry, entry.row);
+    };
+    const stored = (key: Uint8Array, row: Uint8Array): void => this.#deletedEarly(key, row);
+    this.#overlay.deletions.deleteKeys(names, this.#deletion(remove, stored));
+  }
+
+  #deletion(entry: Deletion["entry"], stored: Deletion["stored"]): Deletion {
+    return { main: this.#nextRevision, entry, stored };
+  }
+
+  /** Logical compaction: reads below `revision` fail from now on. `compactEvents` deletes the rows later. */
+  compact(revision: Revision): void {
+    this.#compactRevision = revision;
+  }
+
+  /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
+  flush(batch: WriteBatch): number {
+    const growth = this.#overlay.flush(batch);
+    if (this.#earlyDeletes === 0 || this.hasSteps) return growth + this.#recorder.flush(batch);
+    const put = (column: "event", key: Uint8Array, value: Uint8Array): void => {
+      this.#eventRows.push({ key: copyOf(key), value: copyOf(value) });
+      batch.put(column, key, value);
+    };
+    return growth + this.#recorder.flush({ put });
+  }
+
+  get #isStepDue(): boolean {
+    const { steps } = this.dependencies;
+    if (steps === undefined || this.unwrittenBytes <= steps.bytesMax) return false;
+    // In state format 2 the second change of a key removes a row of `history`, which no step can do.
+    return !hasSeparateValues(this.#overlay.changes.layout) || !this.changesKeyTwice;
+  }
+
+  /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */
+  #makeRoom(): void {
+    if (!this.#isStepDue) return;
+    const { steps, view, cache, early } = this.dependencies;
+    const { cost } = this;
+    const { layout } = this.#overlay.changes;
+    const unfinished = this.#unfinishedEntries();
+    this.#written = { counts: this.counts, prefixes: this.changedPrefixes };
+    steps!.write();
+    this.#overlay = new OverlayView(view, cache, early, cost);
+    this.#overlay.changes.layout = layout;
+    for (const entry of unfinished) this.#overlay.entries.continueWith(entry);
+    this.#events.length = this.#supersededRows.length = 0;
+    this.#earlyDeletes = this.#changedBytes = 0;
+  }
+
+  /**
+   * Returns the entries that the running transaction has changed and may change again. A written event row can't be changed. So if the
+   * version in such an entry will end within this revision, its event is marked now as one that no version refers to.
+   */
+  #unfinishedEntries(): readonly LatestEntry[] {
+    const txn = this.#txn;
+    if (txn === undefined) return [];
+    const main = this.#nextRevision;
+    return txn.keysChangedTwice.flatMap(({ key, putsBeforeLast }) => {
+      const entry = this.#overlay.entries.of(key);
+      if (entry.changedIn !== main) return [];
+      if (entry.changed && entry.holdsValue && txn.puts <= putsBeforeLast)
+        this.#recorder.dropValue(main, referenceOf(entry.row!).sub);
+      return entry;
+    });
+  }
+
+  get #nextRevision(): Revision {
+    return (this.#revision + 1) as Revision;
+  }
+
+  #keyValue(key: Uint8Array, row: Uint8Array): KeyValue {
+    return withValue(this.#overlay, versionInLatest(key, row));
+  }
+
+  #delete(entry: LatestEntry, row: Uint8Array): void {
+    const main = this.#nextRevision;
+    const lease = leaseOfLatest(row);
+    this.#overlay.changes.delete(entry, main);
+    if (lease !== NO_LEASE) this.#attachments.moved(entry.key, lease, NO_LEASE);
+    this.sizes?.resized(entry.key, liveBytesOf(entry.key, row), 0, this);
+    this.#record("delete", entry, tombstone(entry.key, main));
+  }
+
+  /** Records the deletion of a row of the store that the overlay has written already. */
+  #deletedEarly(key: Uint8Array, row: Uint8Array): void {
+    const supersededRevision = modOfLatest(row);
+    const historyBytes = historyBytesOf(key, valueBytesOfLatest(row));
+    const place = { main: this.#nextRevision, sub: this.#changes, supersededRevision, historyBytes };
+    if (isLeased(row)) this.#attachments.moved(key, leaseOfLatest(row), NO_LEASE);
+    this.sizes?.resized(key, liveBytesOf(key, row), 0, this);
+    this.#recorder.appendDelete(key, place);
+    this.#changedBytes += CHANGE_BYTES + key.length + row.length;
+    this.#earlyDeletes += 1;
+    this.#changes += 1;
+  }
+
+  #record(kind: Event["kind"], entry: LatestEntry, kv: KeyValue): void {
+    const event: Event = {
+      kind,
+      main: this.#nextRevision,
+      sub: this.#changes,
+      kv,
+      supersededRevision: entry.supersededRevision,
+      historyBytes: entry.historyBytes,
+    };
+    this.#events.push(event);
+    this.#supersededRows.push(entry.supersededRow);
+    this.#recorder.append(event, entry);
+    this.#changedBytes += CHANGE_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
+    this.#changes += 1;
+  }
+}

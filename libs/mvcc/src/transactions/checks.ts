@@ -1,0 +1,92 @@
+import { rangeContains } from "../model/key-range";
+import type { MvccError } from "../model/errors";
+import {
+  NO_LEASE,
+  type KeyRange,
+  type LeaseId,
+  type PutRequest,
+  type RangeRequest,
+  type Revision,
+} from "../model/types";
+import type { ReadView } from "../model/view";
+
+/** The leases that a put can name. */
+export interface LeaseTable {
+  has(id: LeaseId): boolean;
+}
+
+/** Reads see `revision` and can go back to `compactRevision`. */
+export interface StoreRevisions {
+  readonly revision: Revision;
+  readonly compactRevision: Revision;
+}
+
+/** Checks the revision of a range outside a transaction. 0 and negative numbers mean the current revision. */
+export function checkRange(request: RangeRequest, at: StoreRevisions): MvccError | undefined {
+  return request.revision <= 0 ? undefined : checkRevision(request.revision, at);
+}
+
+/** Checks the revision of a range inside a transaction. As in etcd, only 0 means the current revision there. */
+export function checkRangeOfTxn(request: RangeRequest, at: StoreRevisions): MvccError | undefined {
+  return request.revision === 0 ? undefined : checkRevision(request.revision, at);
+}
+
+/** Checks a put outside a transaction. */
+export function checkPut(view: ReadView, request: PutRequest, leases: LeaseTable): MvccError | undefined {
+  return checkLease(request, leases) ?? checkKept(view, request, []);
+}
+
+/**
+ * Checks a put inside a transaction. As in etcd, the key is checked before the lease.
+ *
+ * @param deletedBefore Ranges that the transaction deletes before the put. A key in them has no value or lease to keep.
+ */
+export function checkPutOfTxn(
+  view: ReadView,
+  request: PutRequest,
+  leases: LeaseTable,
+  deletedBefore: readonly KeyRange[],
+): MvccError | undefined {
+  return checkKept(view, request, deletedBefore) ?? checkLease(request, leases);
+}
+
+function checkLease(request: PutRequest, leases: LeaseTable): MvccError | undefined {
+  const exists = request.lease === NO_LEASE || request.ignoreLease || leases.has(request.lease);
+  return exists ? undefined : { code: "lease-not-found" };
+}
+
+/** A put that keeps the value or lease needs an existing key. */
+function checkKept(
+  view: ReadView,
+  request: PutRequest,
+  deletedBefore: readonly KeyRange[],
+): MvccError | undefined {
+  if (!request.ignoreValue && !request.ignoreLease) return undefined;
+  const exists = view.get("latest", request.key) !== undefined;
+  const deleted = deletedBefore.some((range) => rangeContains(range, request.key));
+  return exists && !deleted ? undefined : { code: "key-not-found" };
+}
+
+/** Checks whether the store can be hashed up to `revision`. As in etcd, 0 and negative numbers are allowed. */
+export function checkHash(revision: Revision, at: StoreRevisions): MvccError | undefined {
+  return revision <= 0 ? undefined : checkRevision(revision, at);
+}
+
+/** Checks whether the store can be compacted at `revision`, which must be above the last compaction and not in the future. */
+export function checkCompact(revision: Revision, at: StoreRevisions): MvccError | undefined {
+  if (revision <= at.compactRevision) return compacted(revision, at);
+  return revision > at.revision ? future(revision, at) : undefined;
+}
+
+function checkRevision(requested: Revision, at: StoreRevisions): MvccError | undefined {
+  if (requested > at.revision) return future(requested, at);
+  return requested < at.compactRevision ? compacted(requested, at) : undefined;
+}
+
+function compacted(requested: Revision, at: StoreRevisions): MvccError {
+  return { code: "compacted", requested, compacted: at.compactRevision };
+}
+
+function future(requested: Revision, at: StoreRevisions): MvccError {
+  return { code: "future-revision", requested, current: at.revision };
+}

@@ -1,0 +1,183 @@
+import { invariant } from "@quorate/base";
+import { checkRangeOfTxn, type StoreRevisions } from "./checks";
+import { holdsFor, holdsForMissing } from "./compare";
+import type { MvccError } from "../model/errors";
+import { isSingleKey } from "../model/key-range";
+import { openVersions } from "../ranges/open-versions";
+import { rangeSlice } from "../ranges/range";
+import { isSpent, type RangeBudget } from "../ranges/range-budget";
+import { bytesOf } from "../ranges/range-rows";
+import { SortedRange } from "../ranges/sorted-range";
+import type {
+  Compare,
+  KeyValue,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResponseOp,
+  Revision,
+  TxnRequest,
+  TxnResponse,
+} from "../model/types";
+import { unreadResponse } from "../ranges/unread-range";
+import type { ReadView } from "../model/view";
+
+export interface ReadTxnSource {
+  readonly view: ReadView;
+  /** The view for a {@link SortedRange}. */
+  readonly lastingView: ReadView;
+  /** Returns the revisions of the views, which may rise between two steps. */
+  readonly revisions: () => StoreRevisions;
+  /** Once the answer has so many bytes, its further ranges are left unread. */
+  readonly answerBytesMax: number;
+}
+
+export type ReadTxnResult = { readonly response: TxnResponse } | { readonly error: MvccError };
+
+/** Work that pauses whenever the budget of a step is spent. */
+type Steps<Result> = Generator<void, Result, void>;
+
+/** Opening a range takes as long as reading this many rows. */
+const SEEK_ROWS = 8;
+/** Compactions may make a transaction start again this often. Then it is read in one step. */
+const RESTARTS_MAX = 2;
+
+/** True if a read-only transaction names a range of keys, so that it may read any number of rows. */
+export function readsRanges({ compare, success, failure }: TxnRequest): boolean {
+  return !compare.every(isSingleKey) || success.some(isOfRange) || failure.some(isOfRange);
+}
+
+function isOfRange(op: RequestOp): boolean {
+  return op.kind === "range" && !isSingleKey(op.request);
+}
+
+/** Runs a read-only transaction in steps, between which the store may change. All steps read at the revision of the first one. */
+export class ReadTxn implements Disposable {
+  #steps = this.#run();
+  #budget: RangeBudget = { bytes: 0, rows: 0 };
+  /** The oldest revision that the steps read. */
+  #oldest = Number.POSITIVE_INFINITY;
+  #restarts = 0;
+  #answerBytes = 0;
+
+  constructor(
+    private readonly txn: TxnRequest,
+    private readonly source: ReadTxnSource,
+  ) {}
+
+  /** Reads as much as the budget allows. @returns `undefined` until everything is read. */
+  step(budget: RangeBudget): ReadTxnResult | undefined {
+    if (this.source.revisions().compactRevision > this.#oldest) {
+      this[Symbol.dispose]();
+      this.#steps = this.#run();
+      this.#restarts += 1;
+    }
+    this.#budget = this.#restarts > RESTARTS_MAX ? { bytes: Infinity, rows: Infinity } : budget;
+    const { done, value } = this.#steps.next();
+    return done === true ? value : undefined;
+  }
+
+  [Symbol.dispose](): void {
+    this.#steps[Symbol.dispose]();
+  }
+
+  *#run(): Steps<ReadTxnResult> {
+    const { revision, compactRevision } = this.source.revisions();
+    this.#oldest = revision;
+    this.#answerBytes = 0;
+    let succeeded = true;
+    for (const compare of this.txn.compare) succeeded &&= yield* this.#holds(compare, revision);
+    const requests: RangeRequest[] = [];
+    for (const op of succeeded ? this.txn.success : this.txn.failure) {
+      invariant(op.kind === "range", "a read-only transaction has only ranges");
+      const error = checkRangeOfTxn(op.request, { revision, compactRevision });
+      if (error !== undefined) return { error };
+      requests.push(op.request.revision > 0 ? op.request : { ...op.request, revision });
+    }
+    for (const request of requests) this.#oldest = Math.min(this.#oldest, request.revision);
+    // A compaction during the compares may have removed a revision that a range names. The next step starts again then.
+    if (this.source.revisions().compactRevision > this.#oldest) yield;
+    const responses: ResponseOp[] = [];
+    for (const request of requests) {
+      const response = (yield* this.#range(request)) ?? unreadResponse(request, revision);
+      responses.push({ kind: "range", response: { ...response, revision } });
+    }
+    return { response: { revision, succeeded, responses } };
+  }
+
+  *#holds(compare: Compare, at: Revision): Steps<boolean> {
+    const wantsValues = compare.target.kind === "value";
+    let holds: boolean | undefined;
+    // No scan stays open between two steps.
+    for (let { key } = compare; ;) {
+      if (isSpent(this.#budget)) yield;
+      const { view, revisions } = this.source;
+      const versions = openVersions(
+        view,
+        { ...compare, key },
+        at,
+        revisions().revision,
+        undefined,
+        wantsValues,
+      );
+      this.#budget.rows -= SEEK_ROWS;
+      try {
+        do {
+          const kv = versions.next();
+          this.#budget.rows -= 1;
+          if (kv === undefined) return holds ?? holdsForMissing(compare);
+          this.#budget.bytes -= kv.value.length;
+          holds = holdsFor(compare, kv);
+          if (!holds || isSingleKey(compare)) return holds;
+        } while (!isSpent(this.#budget));
+        key = versions.nextKey;
+      } finally {
+        versions.close();
+      }
+    }
+  }
+
+  /** @returns `undefined` if the answer has no room for the range. */
+  *#range(request: RangeRequest): Steps<RangeResponse | undefined> {
+    const { limit } = request;
+    const kvs: KeyValue[] = [];
+    let [count, more] = [0, false];
+    for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
+      if (this.#answerBytes >= this.source.answerBytesMax) return undefined;
+      while (isSpent(this.#budget)) yield;
+      // After the limit, one more key tells `more`. The rest is only counted.
+      const isProbe = limit > 0 && kvs.length >= limit;
+      const rest: RangeRequest = {
+        ...request,
+        key,
+        limit: limit > 0 ? Math.max(1, limit - kvs.length) : limit,
+        countOnly: request.countOnly || more,
+      };
+      const slice = rangeSlice(this.source.view, rest, this.source.revisions().revision, this.#budget);
+      if (slice === undefined || "error" in slice) return yield* this.#sorted(request);
+      this.#budget.rows -= SEEK_ROWS;
+      const { response } = slice;
+      count += response.count;
+      more ||= response.more || (isProbe && response.kvs.length > 0);
+      if (!isProbe) for (const kv of response.kvs) kvs.push(this.#counted(kv));
+      key = slice.next;
+    }
+    return { revision: request.revision, kvs, more, count };
+  }
+
+  *#sorted(request: RangeRequest): Steps<RangeResponse | undefined> {
+    const { lastingView: view, revisions, answerBytesMax } = this.source;
+    const bytesMax = answerBytesMax - this.#answerBytes;
+    using sorted = new SortedRange(request, { view, current: revisions().revision, bytesMax });
+    let result = sorted.step(this.#budget);
+    for (; result === undefined; result = sorted.step(this.#budget)) yield;
+    if ("error" in result) return undefined;
+    for (const kv of result.response.kvs) this.#counted(kv);
+    return result.response;
+  }
+
+  #counted(kv: KeyValue): KeyValue {
+    this.#answerBytes += bytesOf(kv);
+    return kv;
+  }
+}

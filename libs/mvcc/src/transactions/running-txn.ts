@@ -1,0 +1,50 @@
+import { binaryString } from "@quorate/base";
+import { rangeContains } from "../model/key-range";
+import { operationsOf, type TxnPath } from "./txn";
+import type { KeyRange, TxnRequest } from "../model/types";
+
+/** A key that a transaction puts, and also deletes or puts again. */
+export interface KeyChangedTwice {
+  readonly key: Uint8Array;
+  /** The number of puts that run before the last change of the key. */
+  readonly putsBeforeLast: number;
+}
+
+/**
+ * Tells which keys a transaction changes twice. As in etcd, validation lets a put pass together with a deletion of its key if the
+ * deletion has no upper end, or stands in a later nested transaction.
+ */
+export class RunningTxn {
+  /** The number of puts that have run. */
+  puts = 0;
+  /** Most transactions are never divided, so this is found out only when it is needed. */
+  #changedTwice: readonly KeyChangedTwice[] | undefined;
+
+  constructor(
+    private readonly request: TxnRequest,
+    private readonly path: TxnPath,
+  ) {}
+
+  get keysChangedTwice(): readonly KeyChangedTwice[] {
+    if (this.#changedTwice !== undefined) return this.#changedTwice;
+    const deletions: { readonly range: KeyRange; readonly putsBefore: number }[] = [];
+    const lastPuts = new Map<
+      string,
+      { readonly key: Uint8Array; readonly putsBefore: number; readonly isRepeated: boolean }
+    >();
+    let putsBefore = 0;
+    for (const op of operationsOf(this.request, this.path)) {
+      if (op.kind === "delete-range") deletions.push({ range: op.request, putsBefore });
+      if (op.kind !== "put") continue;
+      const { key } = op.request;
+      const name = binaryString(key);
+      lastPuts.set(name, { key, putsBefore, isRepeated: lastPuts.has(name) });
+      putsBefore += 1;
+    }
+    return (this.#changedTwice = [...lastPuts.values()].flatMap(({ key, putsBefore, isRepeated }) => {
+      const deletion = deletions.findLast(({ range }) => rangeContains(range, key));
+      if (deletion === undefined && !isRepeated) return [];
+      return { key, putsBeforeLast: Math.max(putsBefore, deletion?.putsBefore ?? 0) };
+    }));
+  }
+}

@@ -1,0 +1,188 @@
+import { assertNever, invariant } from "@quorate/base";
+import type { AnswerRoom } from "../ranges/answer-room";
+import { checkPutOfTxn, checkRangeOfTxn, type LeaseTable, type StoreRevisions } from "./checks";
+import { holds } from "./compare";
+import type { MvccError } from "../model/errors";
+import { Operations, withoutPrevKv, type TxnStore } from "./operations";
+import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "../model/types";
+import type { ReadView } from "../model/view";
+
+/**
+ * The branches that a transaction takes: one flag for itself, then the flags of nested transactions in the taken branch, depth
+ * first. All compares see the state before the transaction.
+ */
+export type TxnPath = readonly boolean[];
+
+export function choosePath(view: ReadView, txn: TxnRequest, current: Revision): TxnPath {
+  const path: boolean[] = [];
+  extendPath(view, txn, current, path);
+  return path;
+}
+
+function extendPath(view: ReadView, txn: TxnRequest, current: Revision, path: boolean[]): void {
+  const succeeded = txn.compare.every((compare) => holds(view, compare, current));
+  path.push(succeeded);
+  for (const op of succeeded ? txn.success : txn.failure) {
+    if (op.kind === "txn") extendPath(view, op.request, current, path);
+  }
+}
+
+/**
+ * Checks whether the transaction can run along `path`. After this check nothing can fail, so all operations are done or none. As in
+ * etcd all puts are checked before any range, which decides the error of a transaction with two faults.
+ */
+export function checkTxn(
+  view: ReadView,
+  txn: TxnRequest,
+  path: TxnPath,
+  at: StoreRevisions,
+  leases: LeaseTable,
+): MvccError | undefined {
+  const check = new PathCheck(view, path, at, leases);
+  return check.puts(txn) ?? check.ranges(txn);
+}
+
+class PathCheck {
+  readonly #view: ReadView;
+  readonly #path: TxnPath;
+  readonly #at: StoreRevisions;
+  readonly #leases: LeaseTable;
+  readonly #deleted: KeyRange[] = [];
+  #step = 0;
+
+  constructor(view: ReadView, path: TxnPath, at: StoreRevisions, leases: LeaseTable) {
+    this.#view = view;
+    this.#path = path;
+    this.#at = at;
+    this.#leases = leases;
+  }
+
+  puts(txn: TxnRequest): MvccError | undefined {
+    return this.#first(txn, (op) => this.#checkPut(op));
+  }
+
+  ranges(txn: TxnRequest): MvccError | undefined {
+    return this.#first(txn, (op) =>
+      op.kind === "range" ? checkRangeOfTxn(op.request, this.#at) : undefined,
+    );
+  }
+
+  #first(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
+    this.#step = 0;
+    return this.#firstOnPath(txn, check);
+  }
+
+  #firstOnPath(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
+    for (const op of takenBranch(txn, this.#path, this.#step++)) {
+      const error = op.kind === "txn" ? this.#firstOnPath(op.request, check) : check(op);
+      if (error !== undefined) return error;
+    }
+    return undefined;
+  }
+
+  #checkPut(op: RequestOp): MvccError | undefined {
+    switch (op.kind) {
+      case "put":
+        return checkPutOfTxn(this.#view, op.request, this.#leases, this.#deleted);
+      case "delete-range":
+        this.#deleted.push(op.request);
+        return undefined;
+      case "none": // validation refuses it with the same error; a log entry must never crash a member
+        return { code: "key-not-found" };
+      default:
+        return undefined;
+    }
+  }
+}
+
+/**
+ * Runs a checked transaction along `path`. Each operation sees the changes of earlier ones.
+ *
+ * @param room `undefined`: nobody waits for the answer. Nothing is read for it, and it has no responses of operations.
+ */
+export function runTxn(
+  store: TxnStore,
+  txn: TxnRequest,
+  path: TxnPath,
+  room: AnswerRoom | undefined,
+): TxnResponse {
+  if (room === undefined) makeChanges(store, operationsOf(txn, path));
+  const responses =
+    room === undefined ? [] : new PathRun(new Operations(store, room), path).run(txn).responses;
+  // Only the outermost response has the store's revision in its header. In nested ones it is empty.
+  return { revision: store.visibleRevision, succeeded: path[0] === true, responses };
+}
+
+function makeChanges(store: TxnStore, operations: readonly RequestOp[]): void {
+  for (const op of operations) {
+    if (op.kind === "put") store.put(withoutPrevKv(op.request));
+    else if (op.kind === "delete-range") store.deleteRange(withoutPrevKv(op.request));
+  }
+}
+
+class PathRun {
+  readonly #operations: Operations;
+  readonly #path: TxnPath;
+  #step = 0;
+
+  constructor(operations: Operations, path: TxnPath) {
+    this.#operations = operations;
+    this.#path = path;
+  }
+
+  run(txn: TxnRequest): TxnResponse {
+    const step = this.#step++;
+    const responses: ResponseOp[] = [];
+    for (const op of takenBranch(txn, this.#path, step)) responses.push(this.#runOp(op));
+    return { revision: 0 as Revision, succeeded: this.#path[step] === true, responses };
+  }
+
+  #runOp(op: RequestOp): ResponseOp {
+    switch (op.kind) {
+      case "range":
+        return { kind: "range", response: this.#operations.range(op.request) };
+      case "put":
+        return { kind: "put", response: this.#operations.put(op.request) };
+      case "delete-range":
+        return { kind: "delete-range", response: this.#operations.deleteRange(op.request) };
+      case "txn":
+        return { kind: "txn", response: this.run(op.request) };
+      case "none":
+        return invariant(false, "a transaction runs after its checks") as never;
+      default:
+        return assertNever(op);
+    }
+  }
+}
+
+/** The operations that run, in order, including those of nested transactions. */
+export function operationsOf(txn: TxnRequest, path: TxnPath): readonly RequestOp[] {
+  if (path.length === 1) return takenBranch(txn, path, 0);
+  const operations: RequestOp[] = [];
+  addOperations(operations, txn, path, 0);
+  return operations;
+}
+
+/**
+ * Not a generator inside {@link operationsOf}: V8 makes a type for each one, which keeps the whole request in memory until the next full
+ * garbage collection.
+ *
+ * @param step The place of `txn` in `path`. @returns The place after its last nested transaction.
+ */
+function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, step: number): number {
+  let next = step + 1;
+  for (const op of takenBranch(txn, path, step)) {
+    if (op.kind === "txn") next = addOperations(operations, op.request, path, next);
+    else operations.push(op);
+  }
+  return next;
+}
+
+function takenBranch(txn: TxnRequest, path: TxnPath, step: number): readonly RequestOp[] {
+  const succeeded = path[step];
+  invariant(succeeded !== undefined, "a path has a flag for every transaction on it", {
+    step,
+    steps: path.length,
+  });
+  return succeeded ? txn.success : txn.failure;
+}
