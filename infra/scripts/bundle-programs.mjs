@@ -53,6 +53,7 @@ async function bundlePage() {
       "@quorate/base": "./libs/base/src/bytes.ts",
       "@quorate/inspection": "./libs/inspection/src/index.ts",
       "@quorate/lifecycle": "./libs/lifecycle/src/remedy.ts",
+      "@quorate/quorum": "./libs/quorum/src/index.ts",
     },
     logLevel: "warning",
   });

@@ -65,7 +65,7 @@ async function build(title, ...args) {
 function areProgramsStale() {
   const outputs = [
     stampPath,
-    join(root, "libs/wire/gen"),
+    join(root, "libs/protocol/gen"),
     join(root, "libs/etcd-data/gen"),
     join(root, "services/quorate/dist/main.js"),
   ];

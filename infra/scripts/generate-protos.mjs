@@ -1,4 +1,4 @@
-// Turns proto/**/*.proto into static protobufjs modules with their types. libs/wire/gen has the protocol, and the reflection
+// Turns proto/**/*.proto into static protobufjs modules with their types. libs/protocol/gen has the protocol, and the reflection
 // data that the JSON mapping walks. libs/etcd-data/gen has the messages in etcd's files, which only a member needs.
 // Does nothing when neither the protos, nor the generator, nor this script have changed.
 //
@@ -32,7 +32,7 @@ const ofProtocol = all.filter((name) => !ofFiles.includes(name));
 // Only what the services use: messages are built as plain objects, checked by their types, and framed by gRPC or NATS.
 const UNUSED = ["create", "verify", "convert", "delimited", "typeurl", "service"];
 
-generate("libs/wire/gen", ofProtocol, (run, out) => {
+generate("libs/protocol/gen", ofProtocol, (run, out) => {
   run(staticModule(join(out, "protocol.js"), "quorate", UNUSED));
   // The JSON names are the names in the protos; the static module's are camel case.
   run(["--target", "json", "--keep-case", "--out", join(out, "protocol.json")]);

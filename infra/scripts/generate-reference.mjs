@@ -15,7 +15,7 @@ import {
   keepMemoryLimit,
   registerProcessMetrics,
 } from "../../libs/service/dist/index.js";
-import { declaredRpcs } from "../../libs/wire/dist/index.js";
+import { declaredRpcs, natsSubjectOf, operationNames } from "../../libs/protocol/dist/index.js";
 import { AgentMetrics } from "../../services/backup-agent/dist/agent-metrics.js";
 import { parseAgentOptions } from "../../services/backup-agent/dist/options.js";
 import { LimitCounters } from "../../services/kv-gateway/dist/middleware/limits/limit-counters.js";
@@ -28,7 +28,6 @@ import {
   registerQueueMetrics,
   registerQuotaMetrics,
 } from "../../services/kv-gateway/dist/monitoring/inspection-metrics.js";
-import { natsSubjectOf, OPERATIONS } from "../../services/kv-gateway/dist/operations/operations.js";
 import { parseGatewayOptions } from "../../services/kv-gateway/dist/options.js";
 import { parseMemberOptions } from "../../services/member/dist/options/member-options.js";
 import { PeerTraffic } from "../../services/raft-node/dist/meters/peer-traffic.js";
@@ -74,9 +73,9 @@ async function main() {
 function apiPage() {
   const rpcs = new Map(declaredRpcs().map((rpc) => [rpc.name, rpc]));
   const serviceOf = (name) => name.split("/")[0];
-  const services = new Set(Object.keys(OPERATIONS).map(serviceOf));
+  const services = new Set(operationNames().map(serviceOf));
   const sections = [...services].map((service) => {
-    const rows = Object.entries(OPERATIONS).filter(([name]) => serviceOf(name) === service);
+    const rows = operationNames().filter((name) => serviceOf(name) === service);
     return apiSection(service, rows, rpcs);
   });
   return `${GENERATED}
@@ -100,17 +99,13 @@ ${sections.join("\n\n")}
 }
 
 function apiSection(service, rows, rpcs) {
-  const missing = rows.filter(([, { call, stream }]) => (call ?? stream) === undefined);
-  const names = missing.map(([name]) => operationOf(name)).join(", ");
-  const which = missing.length === rows.length ? "all operations of this service" : names;
-  const note = missing.length === 0 ? "" : `Not served yet: ${which}. The answer is \`UNIMPLEMENTED\`.\n\n`;
-  const cells = rows.map(([name, operation]) => {
+  const cells = rows.map((name) => {
     const rpc = rpcs.get(name);
-    const subject = natsSubjectOf(name, operation);
+    const subject = natsSubjectOf(name);
     return [operationOf(name), code(name), rpc.httpPaths.map(code).join(", "), code(subject), streamsOf(rpc)];
   });
   const head = ["operation", "gRPC name", "HTTP path", "NATS subject", "streams"];
-  return `## ${service.split(".").at(-1)}\n\n${note}${table(head, cells)}`;
+  return `## ${service.split(".").at(-1)}\n\n${table(head, cells)}`;
 }
 
 function operationOf(name) {

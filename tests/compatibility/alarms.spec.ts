@@ -1,8 +1,8 @@
+import { etcdserverpb } from "@quorate/protocol";
 import { EtcdClient } from "../harness/etcd-client";
 import { EtcdServer } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
 import { QuorateCluster } from "../harness/quorate-cluster";
-import { etcdserverpb } from "@quorate/wire";
 import { whereEtcdIsInstalled } from "./etcd-installed";
 import { command, etcdctl } from "./etcdctl-script";
 import { subjectOver, type Outcome, type Plain } from "./outcome";

@@ -1,6 +1,6 @@
 import { connect } from "node:http2";
 import { isDeepStrictEqual } from "node:util";
-import { declaredRpcs, etcdserverpb } from "@quorate/wire";
+import { declaredRpcs, etcdserverpb } from "@quorate/protocol";
 import { EtcdServer } from "../harness/etcd-server";
 import { HttpCaller } from "../harness/http-caller";
 import { QuorateCluster } from "../harness/quorate-cluster";

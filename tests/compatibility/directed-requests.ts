@@ -1,5 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
-
+import { etcdserverpb } from "@quorate/protocol";
 import { everyOf, latin1, type KvRequest } from "./request-generator";
 
 type Op = etcdserverpb.RequestOp.$Properties;

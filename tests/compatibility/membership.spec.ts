@@ -1,5 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
-
+import { etcdserverpb } from "@quorate/protocol";
 import { CallError, EtcdClient, etcdMethods, type UnaryMethod } from "../harness/etcd-client";
 import { EtcdServer } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";

@@ -1,5 +1,5 @@
-import type { etcdserverpb } from "@quorate/wire";
 import Long from "long";
+import type { etcdserverpb } from "@quorate/protocol";
 
 import { CallError, etcdMethods, type EtcdClient, type UnaryMethod } from "../harness/etcd-client";
 import type { KvRequest } from "./request-generator";

@@ -1,5 +1,4 @@
-import type { v3electionpb } from "@quorate/wire";
-
+import type { v3electionpb } from "@quorate/protocol";
 import { CallError, EtcdClient, etcdMethods, type UnaryMethod } from "../harness/etcd-client";
 import { EtcdObserve } from "../harness/etcd-observe";
 import { eventually } from "../harness/eventually";

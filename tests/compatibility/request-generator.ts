@@ -1,6 +1,6 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
-import { etcdserverpb } from "@quorate/wire";
 import Long from "long";
+import { etcdserverpb } from "@quorate/protocol";
 
 /** A call of the KV or Lease service, or a hash. The generator makes the calls about keys. */
 export type KvRequest =

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { binaryString, EMPTY_BYTES, randomInteger, seededPrng, successorOf } from "@quorate/base";
-import { etcdserverpb, type mvccpb } from "@quorate/wire";
+import { etcdserverpb, type mvccpb } from "@quorate/protocol";
 import { run } from "../harness/child-process";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdServer } from "../harness/etcd-server";

@@ -1,5 +1,4 @@
-import type { etcdserverpb } from "@quorate/wire";
-
+import type { etcdserverpb } from "@quorate/protocol";
 import type { Plain } from "./outcome";
 import type { KvRequest } from "./request-generator";
 

@@ -1,5 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
-
+import { etcdserverpb } from "@quorate/protocol";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdServer } from "../harness/etcd-server";
 import { EtcdWatch } from "../harness/etcd-watch";

@@ -1,6 +1,7 @@
 import { brokerAccess } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName } from "@quorate/wire";
+import { brokerUserOptions } from "@quorate/wire";
 import Long from "long";
+import { parseClusterName } from "@quorate/protocol";
 
 import { readComposeFile, type ComposeService } from "../deployment/compose-file";
 import { etcdMethods } from "../harness/etcd-client";

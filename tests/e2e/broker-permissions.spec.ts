@@ -1,6 +1,7 @@
 import { prefix, QuorateClient } from "@quorate/client";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
-import { encodeLeaderNotice, parseClusterName, Subjects } from "@quorate/wire";
+import { encodeLeaderNotice, Subjects } from "@quorate/wire";
 
 import { SUBJECT_SAMPLES } from "../../libs/wire/testing/subject-samples";
 import { BrokerProbe, textOf, type Attempt } from "../harness/broker-probe";

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { credentials } from "@grpc/grpc-js";
-import type { etcdserverpb } from "@quorate/wire";
+import type { etcdserverpb } from "@quorate/protocol";
 
 import { ControlPlane, missingPrograms } from "../clients/kubernetes/control-plane";
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";

@@ -1,5 +1,5 @@
 import { compare, operation, prefix, QuorateClient } from "@quorate/client";
-import { etcdserverpb, grpc } from "@quorate/wire";
+import { etcdserverpb, grpc } from "@quorate/protocol";
 
 import { EtcdClient, type UnaryMethod } from "../harness/etcd-client";
 import { settledMemberStates } from "../harness/member-states";

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { settledMemberStates } from "../harness/member-states";
 import { QuorateCluster } from "../harness/quorate-cluster";

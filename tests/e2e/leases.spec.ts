@@ -1,5 +1,5 @@
 import { prefix, QuorateClient } from "@quorate/client";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 
 import { etcdctl } from "../compatibility/etcdctl-script";
 import { CallError, EtcdClient } from "../harness/etcd-client";

@@ -2,8 +2,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Long from "long";
 import { QuorateClient } from "@quorate/client";
+import { parseClusterName } from "@quorate/protocol";
 import { testCertificate, testKey } from "@quorate/testing";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 
 import { BrokerProbe, textOf, type Attempt } from "../harness/broker-probe";
 import { run, type Finished } from "../harness/child-process";

@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { MembershipChange } from "@quorate/state-machine";
 import {
@@ -7,7 +8,6 @@ import {
   decodeNodeStatus,
   decodeNodeAnswer,
   encodeMembershipOrder,
-  parseClusterName,
   Subjects,
   type MembershipChangeRequest,
   type NodeAnswer,

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { etcdserverpb as pb } from "@quorate/wire";
+import { etcdserverpb as pb } from "@quorate/protocol";
 
 import { run } from "../harness/child-process";
 import { etcdMethods, type CallError, type UnaryMethod } from "../harness/etcd-client";

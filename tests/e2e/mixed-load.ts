@@ -1,5 +1,5 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { etcdserverpb } from "@quorate/wire";
+import type { etcdserverpb } from "@quorate/protocol";
 
 import type { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";

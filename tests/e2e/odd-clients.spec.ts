@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { connect as connectToNats, headers, nkeyAuthenticator } from "nats";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { run } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";

@@ -2,9 +2,9 @@ import { randomBytes } from "node:crypto";
 import { systemClock } from "@quorate/base";
 import { startNatsServer, type NatsServer } from "@quorate/testing";
 import { NatsTransport } from "@quorate/transport-nats";
-import { etcdserverpb, messageFromJson, messageToJson, rpcSchemaOf, type JsonValue } from "@quorate/wire";
 import * as fc from "fast-check";
 import { connect, headers, type Msg, type NatsConnection } from "nats";
+import { etcdserverpb, messageFromJson, messageToJson, rpcSchemaOf, type JsonValue } from "@quorate/protocol";
 import { QuorateCluster } from "../harness/quorate-cluster";
 
 /*

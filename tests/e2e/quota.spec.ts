@@ -1,5 +1,5 @@
 import { QuorateClient } from "@quorate/client";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 
 import { run } from "../harness/child-process";
 import { CallError, EtcdClient, etcdMethods } from "../harness/etcd-client";

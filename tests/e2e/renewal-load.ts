@@ -1,5 +1,5 @@
 import { prefix, QuorateClient } from "@quorate/client";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 
 import { EtcdClient } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";

@@ -1,4 +1,4 @@
-import { declaredRpcs, fieldsByMessage, type etcdserverpb } from "@quorate/wire";
+import { declaredRpcs, fieldsByMessage, type etcdserverpb } from "@quorate/protocol";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { AnyCaller } from "../compatibility/auth/any-call";
 import { eventually } from "../harness/eventually";

@@ -10,10 +10,11 @@ import {
   DirectoryBlobStore,
   type Manifest,
 } from "@quorate/backup";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { StateChunks } from "@quorate/state-source";
 import { NatsTransport } from "@quorate/transport-nats";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { run, type Finished } from "../harness/child-process";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";

@@ -1,5 +1,4 @@
-import type { etcdserverpb } from "@quorate/wire";
-
+import type { etcdserverpb } from "@quorate/protocol";
 import { EndpointsClient } from "../harness/endpoints-client";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";

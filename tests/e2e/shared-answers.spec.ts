@@ -1,4 +1,4 @@
-import type { mvccpb } from "@quorate/wire";
+import type { mvccpb } from "@quorate/protocol";
 import { EtcdClient } from "../harness/etcd-client";
 import { MemberCluster } from "../harness/member-cluster";
 

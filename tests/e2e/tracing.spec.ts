@@ -1,7 +1,7 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { QuorateClient } from "@quorate/client";
+import { etcdserverpb } from "@quorate/protocol";
 import { TraceCollector, type ExportedSpan } from "@quorate/testing";
-import { etcdserverpb } from "@quorate/wire";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { randomChance, randomInteger, randomPick, seededPrng } from "@quorate/base";
-import { encodeWatchOpen, etcdserverpb } from "@quorate/wire";
+import { encodeWatchOpen, etcdserverpb } from "@quorate/protocol";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";

@@ -1,5 +1,4 @@
-import type { etcdserverpb } from "@quorate/wire";
-
+import type { etcdserverpb } from "@quorate/protocol";
 import { CallError, EtcdClient } from "./etcd-client";
 
 const UNAVAILABLE = 14;

@@ -1,5 +1,5 @@
 import { credentials, Client, Metadata, type ChannelCredentials, type ServiceError } from "@grpc/grpc-js";
-import { etcdserverpb, v3electionpb, v3lockpb } from "@quorate/wire";
+import { etcdserverpb, v3electionpb, v3lockpb } from "@quorate/protocol";
 
 /** A unary method of the etcd API: its path and the encoding of its messages. */
 export interface UnaryMethod<Request, Response> {

@@ -1,5 +1,5 @@
 import { Client, credentials, type ClientReadableStream, type ServiceError } from "@grpc/grpc-js";
-import { v3electionpb } from "@quorate/wire";
+import { v3electionpb } from "@quorate/protocol";
 
 import { eventually } from "./eventually";
 

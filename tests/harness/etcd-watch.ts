@@ -1,5 +1,5 @@
 import { Client, credentials, Metadata, type ClientDuplexStream, type ServiceError } from "@grpc/grpc-js";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 
 import { eventually } from "./eventually";
 

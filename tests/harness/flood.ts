@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { EtcdClient } from "./etcd-client";
 import { HttpCaller } from "./http-caller";
 import { NatsCaller } from "./nats-caller";

@@ -1,6 +1,7 @@
 import { brokerAccess } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName } from "@quorate/wire";
+import { brokerUserOptions } from "@quorate/wire";
 import { connect, headers, type NatsConnection } from "nats";
+import { parseClusterName } from "@quorate/protocol";
 
 import { JsonWatch } from "./json-watch";
 

@@ -1,4 +1,5 @@
-import { quorate, Subjects, parseClusterName } from "@quorate/wire";
+import { parseClusterName, quorate } from "@quorate/protocol";
+import { Subjects } from "@quorate/wire";
 
 import { eventually } from "./eventually";
 import { NatsCaller } from "./nats-caller";

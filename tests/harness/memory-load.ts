@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import { setTimeout as pause } from "node:timers/promises";
 import { framed, MessageReader } from "@quorate/grpc";
-import { etcdserverpb as pb } from "@quorate/wire";
+import { etcdserverpb as pb } from "@quorate/protocol";
 
 import { CallError, etcdMethods, type UnaryMethod } from "./etcd-client";
 import { processTree } from "./process-tree";

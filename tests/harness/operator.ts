@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { credentials, type ChannelCredentials } from "@grpc/grpc-js";
 import type { ClusterEvent } from "@quorate/inspection";
-import { wireId } from "@quorate/wire";
+import { wireId } from "@quorate/protocol";
 
 import { run, type Finished } from "./child-process";
 import { authMethods, EtcdClient, etcdMethods } from "./etcd-client";

@@ -1,5 +1,4 @@
-import type { etcdserverpb as pb } from "@quorate/wire";
-
+import type { etcdserverpb as pb } from "@quorate/protocol";
 import { etcdMethods } from "./etcd-client";
 import { keyOf, type MemoryLoad } from "./memory-load";
 

@@ -1,5 +1,4 @@
-import type { etcdserverpb } from "@quorate/wire";
-
+import type { etcdserverpb } from "@quorate/protocol";
 import { prefixEnd, type KvRequest } from "../compatibility/request-generator";
 import { limitNamed } from "./product-limits";
 

@@ -1,5 +1,4 @@
-import type { etcdserverpb } from "@quorate/wire";
-
+import type { etcdserverpb } from "@quorate/protocol";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually, NotInTimeError } from "../harness/eventually";
 import { inShort } from "./in-short";

@@ -2,8 +2,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { randomPick, seededPrng } from "@quorate/base";
 import { QuorateClient } from "@quorate/client";
 import type { StreamId } from "@quorate/watch";
-import { encodeWatchOpen, parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { connect as connectToBroker } from "nats";
+import { encodeWatchOpen, parseClusterName } from "@quorate/protocol";
 
 import { etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";

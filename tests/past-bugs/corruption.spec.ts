@@ -1,16 +1,11 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Command, CommittedEntry } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import {
-  decodeMaintenanceRequest,
-  encodeNodeAnswer,
-  etcdserverpb,
-  parseClusterName,
-  Subjects,
-} from "@quorate/wire";
+import { decodeMaintenanceRequest, encodeNodeAnswer, Subjects } from "@quorate/wire";
 import { putRequest } from "../../libs/mvcc/testing/requests";
 import { StateFixture } from "../../libs/state-machine/testing/state-fixture";
 import type { NodeView } from "../../services/raft-node/src/messages/raft-messages";

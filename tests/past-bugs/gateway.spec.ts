@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { etcdserverpb, v3lockpb, wireId } from "@quorate/wire";
+import { etcdserverpb, v3lockpb, wireId } from "@quorate/protocol";
 import { LoneMember } from "../../libs/raft/testing/lone-member";
 import { NewestRevision } from "../../services/kv-gateway/src/routing/newest-revision";
 import { Proposer } from "../../services/kv-gateway/src/routing/proposer";

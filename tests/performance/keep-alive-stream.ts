@@ -1,5 +1,4 @@
-import { etcdserverpb, wireId } from "@quorate/wire";
-
+import { etcdserverpb, wireId } from "@quorate/protocol";
 import type { GrpcConnection } from "./grpc-connection";
 
 /** Renews many leases over one stream. A complete gRPC client would be slower than the server that it measures. */

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 
 import { EtcdClient } from "../harness/etcd-client";
 import { forgetPeakMemory, peakMemoryMib } from "../harness/process-memory";

@@ -1,5 +1,5 @@
 import { between, exactly, operation, QuorateClient } from "@quorate/client";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 
 import { EtcdClient } from "../harness/etcd-client";
 import { JetStreamBucket } from "../harness/jetstream-bucket";

@@ -1,5 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
-
+import { etcdserverpb } from "@quorate/protocol";
 import { countFields } from "./message-fields";
 
 describe("countFields", () => {

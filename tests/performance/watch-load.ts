@@ -1,5 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
-
+import { etcdserverpb } from "@quorate/protocol";
 import { eventually } from "../harness/eventually";
 import { GrpcConnection } from "./grpc-connection";
 import { percentile } from "./load";

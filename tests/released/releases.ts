@@ -47,7 +47,12 @@ function unpack(commit: string): string {
   const input = execFileSync("git", ["-C", repositoryRoot, "archive", commit], { maxBuffer: Infinity });
   execFileSync("tar", ["-x", "-C", root], { input });
   // Today's code of the messages stands in for that of the release, which takes 8 s to generate.
-  for (const path of ["node_modules", "libs/wire/gen", "libs/etcd-data/gen"])
-    if (existsSync(join(root, path, ".."))) symlinkSync(join(repositoryRoot, path), join(root, path));
+  const standIns = {
+    node_modules: "node_modules",
+    "libs/wire/gen": "libs/protocol/gen",
+    "libs/etcd-data/gen": "libs/etcd-data/gen",
+  };
+  for (const [path, today] of Object.entries(standIns))
+    if (existsSync(join(root, path, ".."))) symlinkSync(join(repositoryRoot, today), join(root, path));
   return root;
 }

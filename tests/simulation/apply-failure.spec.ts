@@ -1,6 +1,6 @@
 import { randomInteger, seededPrng, utf8 } from "@quorate/base";
+import { etcdserverpb } from "@quorate/protocol";
 import type { Command, StateMachine } from "@quorate/state-machine";
-import { etcdserverpb } from "@quorate/wire";
 import type { WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import type { SimulatedMember } from "./simulated-member";
 import { SmallCluster } from "./small-cluster";

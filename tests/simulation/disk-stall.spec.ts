@@ -1,7 +1,8 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { isOk, mayChange } from "../checkers/history";
 import { SimulatedClient } from "./simulated-client";
 import { SimulatedGateway } from "./simulated-gateway";

@@ -1,8 +1,9 @@
 import type { RequestedRole } from "@quorate/lifecycle";
 import { seededPrng, textOf, utf8, VirtualTime, type Prng } from "@quorate/base";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import { etcdserverpb, parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { HistoryViolation } from "../checkers/violation";
 import { ClusterObserver } from "./cluster-observer";

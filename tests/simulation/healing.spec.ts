@@ -1,5 +1,6 @@
 import { randomInteger } from "@quorate/base";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { parseClusterName } from "@quorate/protocol";
+import { Subjects } from "@quorate/wire";
 import { askMember } from "../../services/raft-node/src/healing/ask-leader";
 import { encodeHealMessage } from "../../services/raft-node/src/healing/heal-messages";
 import { HealingCluster, SPARE_AFTER_MS, type HealingClusterOptions } from "./healing-cluster";

@@ -1,5 +1,6 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
+import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
 import type { Command, LeaseChange, LeaseExpireRequest } from "@quorate/state-machine";
 import type { InboundMessage } from "@quorate/transport";
@@ -8,8 +9,6 @@ import {
   decodeLeaseRequest,
   decodeNodeAnswer,
   decodeRawCommandBatch,
-  etcdserverpb,
-  saturatingNumber,
   type LeaseQuery,
 } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";

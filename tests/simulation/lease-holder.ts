@@ -1,6 +1,7 @@
 import { type Prng, randomChance, randomInteger, type VirtualTime } from "@quorate/base";
-import { encodeLeaseGrantRequest, etcdserverpb, saturatingNumber, wireId } from "@quorate/wire";
+import { encodeLeaseGrantRequest } from "@quorate/wire";
 import type { LeaseId } from "@quorate/lease";
+import { etcdserverpb, saturatingNumber, wireId } from "@quorate/protocol";
 import type { Operation } from "../checkers/history";
 import type { HeldLease } from "../checkers/leases";
 import { HistoryViolation } from "../checkers/violation";

@@ -1,6 +1,7 @@
 import { type Prng, randomInteger, type VirtualTime } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { encodeLeaseGrantRequest, etcdserverpb, wireId } from "@quorate/wire";
+import { etcdserverpb, wireId } from "@quorate/protocol";
+import { encodeLeaseGrantRequest } from "@quorate/wire";
 import type { Operation, PutStep } from "../checkers/history";
 import type { HeldLease } from "../checkers/leases";
 import { HistoryViolation } from "../checkers/violation";

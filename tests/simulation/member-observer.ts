@@ -1,7 +1,8 @@
 import type { ActorRef, Clock } from "@quorate/base";
+import { hasMarginMark } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
 import type { LogFacts, Logger } from "@quorate/service";
-import { decodeRawCommandBatch, hasMarginMark } from "@quorate/wire";
+import { decodeRawCommandBatch } from "@quorate/wire";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";
 import type { Mark, Marks } from "./marks";

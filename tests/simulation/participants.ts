@@ -1,6 +1,7 @@
 import type { Prng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import { foreignClusterOf } from "./faults/foreign-cluster";
 import type { Crashable } from "./faults/world";

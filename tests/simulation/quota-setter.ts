@@ -9,7 +9,7 @@ import {
   type VirtualTime,
 } from "@quorate/base";
 import { liveBytesOf } from "@quorate/mvcc";
-import { quorate } from "@quorate/wire";
+import { quorate } from "@quorate/protocol";
 import { listedQuotas } from "../../libs/state-machine/testing/quota-commands";
 import { HistoryViolation } from "../checkers/violation";
 import type { SimulatedGateway } from "./simulated-gateway";

@@ -1,5 +1,5 @@
 import { type Prng, randomChance, randomInteger, type VirtualTime } from "@quorate/base";
-import { withMarginMark } from "@quorate/wire";
+import { withMarginMark } from "@quorate/protocol";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import {
   mayChange,

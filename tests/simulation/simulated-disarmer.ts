@@ -1,5 +1,5 @@
 import { type Prng, randomInteger, type VirtualTime } from "@quorate/base";
-import { alarmsFromWire, encodeAlarmRequest, etcdserverpb } from "@quorate/wire";
+import { alarmsFromWire, encodeAlarmRequest, etcdserverpb } from "@quorate/protocol";
 import type { SimulatedGateway } from "./simulated-gateway";
 
 const GET_ALARMS = etcdserverpb.AlarmRequest.encode({}).finish();

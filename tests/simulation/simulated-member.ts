@@ -1,5 +1,6 @@
 import type { Prng, VirtualTime } from "@quorate/base";
 import { readEvents, type Event, type Revision } from "@quorate/mvcc";
+import { parseClusterName } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
 import type { EntryId, MemberId, Term } from "@quorate/raft";
 import {
@@ -12,7 +13,7 @@ import { StorageWriteError } from "@quorate/storage";
 import type { MemorySnapshotStorage } from "../../libs/storage/testing/memory-snapshot-storage";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { HistoryViolation } from "../checkers/violation";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
 import {

@@ -8,7 +8,7 @@ import {
   type VirtualTime,
 } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { etcdserverpb, type mvccpb, saturatingNumber, signedId, type WireInt64 } from "@quorate/wire";
+import { etcdserverpb, saturatingNumber, signedId, type mvccpb, type WireInt64 } from "@quorate/protocol";
 import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
 import { AnswerJoiner } from "../../services/kv-gateway/testing/answer-joiner";
 import type { KeySpan } from "../checkers/history";

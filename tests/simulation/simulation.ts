@@ -1,7 +1,7 @@
 import { maxOf, type Prng, randomInteger, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb } from "@quorate/protocol";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import { etcdserverpb } from "@quorate/wire";
 import { isOk, mayChange, type Operation } from "../checkers/history";
 import { checkLeases, type LeaseFacts } from "../checkers/leases";
 import { checkLinearizable, SEARCH_LIMITS } from "../checkers/linearizability/check-linearizable";

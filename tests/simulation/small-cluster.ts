@@ -1,7 +1,8 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
-import { etcdserverpb, parseClusterName, Subjects, type RawCommand } from "@quorate/wire";
+import { Subjects, type RawCommand } from "@quorate/wire";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import { SimulatedGateway } from "./simulated-gateway";
 import { SimulatedMember } from "./simulated-member";

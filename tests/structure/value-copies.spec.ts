@@ -6,19 +6,14 @@
 import { ChunkPool, seededPrng, utf8, VirtualTime } from "@quorate/base";
 import { MessageWriter } from "@quorate/grpc";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
 import { STATE_COLUMNS, STATE_FORMAT, type StateBatch, type StateColumn } from "@quorate/state-machine";
 import { newTokenProvider } from "@quorate/tokens";
 import { ProcessExchange } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
-import {
-  encodeCommandBatch,
-  encodeLeaderNotice,
-  etcdserverpb,
-  parseClusterName,
-  Subjects,
-} from "@quorate/wire";
+import { encodeCommandBatch, encodeLeaderNotice, Subjects } from "@quorate/wire";
 import { MemorySnapshotStorage, MemoryStatePlace } from "../../libs/storage/testing/memory-snapshot-storage";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { WatchApi, type WatchApiDependencies } from "../../services/kv-gateway/src/api/watch/watch-api";

@@ -1,7 +1,8 @@
 import { join } from "node:path";
+import { parseClusterName, quorate, wireId } from "@quorate/protocol";
 
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
-import { parseClusterName, quorate, Subjects, wireId } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { WriteLoad } from "../e2e/write-load";
 import { buildEarlier, earlierCommit, hasCommit } from "../harness/earlier-build";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";

@@ -2,11 +2,12 @@ import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 
 import { crc32c } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX, STATE_COLUMNS } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { RocksKeyValueStore, RocksLogStorage } from "@quorate/storage-rocksdb";
-import { encodePeerEnvelope, parseClusterName, Subjects } from "@quorate/wire";
+import { encodePeerEnvelope, Subjects } from "@quorate/wire";
 import { run, type Finished } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { QuorateCluster } from "../harness/quorate-cluster";

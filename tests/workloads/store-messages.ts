@@ -1,6 +1,13 @@
 import { binaryString, bytesOfBinaryString } from "@quorate/base";
 import type { Event } from "@quorate/mvcc";
-import { etcdserverpb, saturatingNumber, signedId, wireId, type mvccpb, type WireInt64 } from "@quorate/wire";
+import {
+  etcdserverpb,
+  saturatingNumber,
+  signedId,
+  wireId,
+  type mvccpb,
+  type WireInt64,
+} from "@quorate/protocol";
 
 import type {
   Change,

@@ -2,9 +2,10 @@ import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
 import { systemClock } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import { startNatsServer } from "@quorate/testing";
 import { NatsTransport } from "@quorate/transport-nats";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { MemoryCluster } from "../testing/memory-cluster";
 
 /** Takes away what Node 20.0 doesn't have. `Symbol` is replaced, because its properties can't be deleted. */

@@ -29,7 +29,7 @@ export type {
   NatsSubscriptionLike,
 } from "./connection/nats-connection";
 export { BrokerAccessError, BrokerRefusedError, BrokerUnreachableError } from "@quorate/transport-nats";
-export { ClusterNameError } from "@quorate/wire";
+export { ClusterNameError } from "@quorate/protocol";
 export { KeyConflictError, QuorateError, type Outcome, type QuorateErrorCode } from "./errors";
 export type { TimeToLiveOptions } from "./kv/expiring-leases";
 export type { DeletedKey, DeletedKeys } from "./history/deleted-keys";

@@ -1,6 +1,4 @@
 import { copyOf, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "../../transport/testing/memory-network";
-import type { InboundMessage, Transport } from "@quorate/transport";
 import {
   decodeBatchRequest,
   decodeMessage,
@@ -8,7 +6,9 @@ import {
   etcdserverpb,
   type BatchAnswer,
   type BatchCall,
-} from "@quorate/wire";
+} from "@quorate/protocol";
+import { MemoryNetwork } from "../../transport/testing/memory-network";
+import type { InboundMessage, Transport } from "@quorate/transport";
 import { QuorateError } from "./errors";
 import { between, prefix } from "./values/key-range";
 import { QuorateClient } from "./quorate-client";

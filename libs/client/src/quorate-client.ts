@@ -7,12 +7,12 @@ import {
   etcdserverpb,
   isLongRange,
   parseClusterName,
-  Subjects,
-  wireId,
-  type BatchCall,
+  PublicSubjects,
   serviceHeaders,
+  wireId,
   withMarginMark,
-} from "@quorate/wire";
+  type BatchCall,
+} from "@quorate/protocol";
 import { ClusterAuth } from "./admin/cluster-auth";
 import { described, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
@@ -213,7 +213,7 @@ export class QuorateClient implements AsyncDisposable {
   readonly #options: ClientOptions;
   readonly #dependencies: ClientDependencies;
   readonly #timeoutMs: number;
-  readonly #subjects: Subjects;
+  readonly #subjects: PublicSubjects;
   readonly #transport: ClientTransport;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
@@ -246,7 +246,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#outlastsClose = namespace?.outlastsClose === true;
     this.#open = this.#marginOf === undefined ? new Set() : this.#marginOf.#open;
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
-    this.#subjects = new Subjects(parseClusterName(options.cluster));
+    this.#subjects = new PublicSubjects(parseClusterName(options.cluster));
     this.#transport = dependencies.transport;
     this.#clock = dependencies.clock ?? systemClock;
     this.#scheduler = dependencies.scheduler ?? systemScheduler;

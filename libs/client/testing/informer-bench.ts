@@ -1,6 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import type { Informer, InformerOptions } from "../src/informer/informer";
 import type { InformerEvent } from "../src/informer/informer-event";
 import type { InformerEvents } from "../src/informer/informer-events";

@@ -1,6 +1,15 @@
 import { binaryString, copyOf, type Clock, type Timer } from "@quorate/base";
 import { isReadOnlyTxn, type Event, type KeyValue, type LeaseId, type Revision } from "@quorate/mvcc";
 import {
+  decodeBatchRequest,
+  decodeMessage,
+  encodeBatchResponse,
+  etcdserverpb,
+  signedId,
+  type BatchAnswer,
+  type BatchCall,
+} from "@quorate/protocol";
+import {
   STATE_COLUMNS,
   StateMachine,
   type Command,
@@ -10,18 +19,11 @@ import {
 import { MemoryKeyValueStore } from "@quorate/storage";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import {
-  decodeBatchRequest,
   decodeCommand,
   decodeFeedBatch,
-  decodeMessage,
   decodeRead,
-  encodeBatchResponse,
   encodeFeedBatch,
-  etcdserverpb,
   ResponseEncoder,
-  signedId,
-  type BatchAnswer,
-  type BatchCall,
   type Subjects,
 } from "@quorate/wire";
 import { MeteredView } from "./metered-view";

@@ -1,6 +1,7 @@
 import { type Clock, seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { QuorateClient } from "../src/quorate-client";
 import { MemoryCluster } from "./memory-cluster";
 

@@ -1,5 +1,13 @@
 import { binaryString, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import {
+  decodeWatchControl,
+  decodeWatchOpen,
+  encodeWatchDelivery,
+  encodeWatchOpened,
+  mvccpb,
+  type WatchOrigin,
+} from "@quorate/protocol";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import {
   WatchHub,
@@ -9,15 +17,7 @@ import {
   type StreamId,
   type WatchEvent as HubEvent,
 } from "@quorate/watch";
-import {
-  decodeWatchControl,
-  decodeWatchOpen,
-  encodeWatchDelivery,
-  encodeWatchOpened,
-  mvccpb,
-  type Subjects,
-  type WatchOrigin,
-} from "@quorate/wire";
+import type { Subjects } from "@quorate/wire";
 
 /** A minimal fan-out for tests: a hub that the test feeds. */
 export class ScriptedFanout {

@@ -1,8 +1,5 @@
 import { binaryString, copyOf, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { InboundMessage } from "@quorate/transport";
-import type { MemoryNetwork } from "../../transport/testing/memory-network";
-import type { HistoryChunk, HistoryQuery, WatchEvent as HubEvent } from "@quorate/watch";
 import {
   decodeBatchRequest,
   decodeMessage,
@@ -11,8 +8,11 @@ import {
   mvccpb,
   saturatingNumber,
   type BatchAnswer,
-  type Subjects,
-} from "@quorate/wire";
+} from "@quorate/protocol";
+import type { InboundMessage } from "@quorate/transport";
+import type { MemoryNetwork } from "../../transport/testing/memory-network";
+import type { HistoryChunk, HistoryQuery, WatchEvent as HubEvent } from "@quorate/watch";
+import type { Subjects } from "@quorate/wire";
 import { ScriptedFanout } from "./scripted-fanout";
 
 const OUT_OF_RANGE = 11;

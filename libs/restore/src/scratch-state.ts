@@ -2,7 +2,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { invariant } from "@quorate/base";
 import { rangeSlice, type KeyRange, type KeyValue } from "@quorate/mvcc";
-import { decodeRangeRequest, etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
+import { decodeRangeRequest } from "@quorate/wire";
 import { restoreState, type RestoreRequest } from "./restore-state";
 import { openState } from "./open-state";
 

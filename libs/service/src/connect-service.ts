@@ -1,4 +1,5 @@
 import { systemClock } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { ShortWay, Transport } from "@quorate/transport";
 import {
   brokerAccess,
@@ -7,7 +8,7 @@ import {
   type BrokerSettings,
   type PatientOptions,
 } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
+import { brokerUserOptions, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
 import { withinHistory, type HistoryScope } from "./history/history-link";
 import { processMemory } from "./memory/process-memory";
 import { requestRoom } from "./memory/request-room";

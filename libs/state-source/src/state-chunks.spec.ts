@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
 import {
@@ -7,7 +8,6 @@ import {
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
-  parseClusterName,
   Subjects,
 } from "@quorate/wire";
 import { StateChunks } from "./state-chunks";

@@ -1,4 +1,5 @@
 import { type Clock, EMPTY_BYTES, equalBytes, pause, type Timer, BytePacer } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
@@ -10,7 +11,6 @@ import {
   type SnapshotChunk,
   type SnapshotSummary,
   type Subjects,
-  tryDecode,
 } from "@quorate/wire";
 
 export interface StateChunksOptions {

@@ -1,4 +1,5 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
 import {
@@ -9,7 +10,6 @@ import {
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
-  parseClusterName,
   Subjects,
   type NodeStatus,
 } from "@quorate/wire";

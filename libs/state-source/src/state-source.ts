@@ -1,4 +1,5 @@
 import { type Clock, EMPTY_BYTES, hexId, pause } from "@quorate/base";
+import { etcdserverpb, tryDecode } from "@quorate/protocol";
 import type { ByRole } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
@@ -6,10 +7,8 @@ import {
   decodeLeaderNotice,
   decodeNodeStatus,
   encodeMaintenanceRequest,
-  etcdserverpb,
   type NodeStatus,
   type Subjects,
-  tryDecode,
   decodeHashAnswer,
 } from "@quorate/wire";
 import { StateChunks } from "./state-chunks";

@@ -1,6 +1,6 @@
 import type { Timer } from "@quorate/base";
+import { DecodeError, decodeMessage, quorate } from "@quorate/protocol";
 import type { Subscription } from "@quorate/transport";
-import { DecodeError, decodeMessage, quorate } from "@quorate/wire";
 import type { TokenCluster, TokenDependencies } from "./token-provider";
 
 const { TokenUses: Message } = quorate.internal.v1;

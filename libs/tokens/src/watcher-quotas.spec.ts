@@ -1,5 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { parseClusterName } from "@quorate/protocol";
+import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
 import { WatcherQuotas } from "./watcher-quotas";
 

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
+import { decodeMessage, quorate, quotaRefusalText, tryDecode } from "@quorate/protocol";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeMessage, quorate, quotaRefusalText, tryDecode, type Subjects } from "@quorate/wire";
+import type { Subjects } from "@quorate/wire";
 
 const { TokenUses: Message } = quorate.internal.v1;
 type Counts = quorate.internal.v1.WatcherCounts.$Properties;

@@ -1,34 +1,42 @@
 import type { LeaseId } from "@quorate/lease";
-import { decodeBatchRequest, decodeBatchResponse, encodeBatchRequest } from "./batch";
-import { decodeCommandBatch, encodeCommandBatch } from "./commands";
-import { encodeLeaseCheckpoint } from "./lease-commands";
-import { DecodeError } from "./errors";
+import { decodeCommandBatch, encodeCommandBatch } from "./log/commands";
+import { encodeLeaseCheckpoint } from "./log/lease-commands";
 import {
   decodeCompactRequest,
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
-} from "./etcd-requests";
+} from "./etcd-api/etcd-requests";
 import {
   decodeFeedBatch,
   decodeFeedPosition,
   decodeFeedRequest,
   decodeHistoryRequest,
   decodeHistoryResponse,
-} from "./feed";
-import { messageToJson } from "./json";
+} from "./feed/feed";
 import {
   decodeLeaseRequest,
   decodeNodeAnswer,
   decodeProposeRequest,
   decodeReadRequest,
-} from "./node-requests";
-import { decodeLeaderNotice, decodeNodeStatus } from "./node-status";
-import { decodePeerEnvelope } from "./peer";
-import { etcdserverpb, quorate } from "./protocol";
-import { decodeWatchRequest } from "./watch-responses";
-import { decodeWatchControl, decodeWatchDelivery, decodeWatchOpen, decodeWatchOpened } from "./watch-stream";
+} from "./node/node-requests";
+import { decodeLeaderNotice, decodeNodeStatus } from "./node/node-status";
+import { decodePeerEnvelope } from "./peers/peer";
+import { decodeWatchRequest } from "./etcd-api/watch-responses";
 import fc from "fast-check";
+import {
+  decodeBatchRequest,
+  decodeBatchResponse,
+  DecodeError,
+  decodeWatchControl,
+  decodeWatchDelivery,
+  decodeWatchOpen,
+  decodeWatchOpened,
+  encodeBatchRequest,
+  etcdserverpb,
+  messageToJson,
+  quorate,
+} from "@quorate/protocol";
 
 // All decoders for messages from the broker. Each must return a value or throw DecodeError, because anyone who may
 // publish can send any bytes.

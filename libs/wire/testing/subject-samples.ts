@@ -1,6 +1,7 @@
 import { utf8 } from "@quorate/base";
-import type { BrokerRole } from "../src/broker-permissions";
-import { parseClusterName, Subjects, type ApiService, type NodeOperation } from "../src/subjects";
+import { parseClusterName, type ApiService } from "@quorate/protocol";
+import type { BrokerRole } from "../src/subjects/broker-permissions";
+import { Subjects, type NodeOperation } from "../src/subjects/subjects";
 
 /** The cluster of these subjects. */
 export const SAMPLE_CLUSTER = parseClusterName("c");

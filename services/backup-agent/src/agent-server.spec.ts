@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { ServiceDefinition } from "@quorate/transport";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { AgentServer, type AgentServerDependencies } from "./agent-server";
 
 describe("AgentServer", () => {

@@ -1,7 +1,8 @@
 import { EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
 import { takesParts, type InboundMessage, type ServiceHandle, type Transport } from "@quorate/transport";
-import { SERVICE_NAME, SERVICE_QUEUE, type Subjects } from "@quorate/wire";
+import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
+import { SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
 import type { BackupRequest } from "./actors/backup-scheduler";
 import type { AgentStatus, BackupNotice } from "./agent-status";
 import { QUORATE_VERSION } from "@quorate/service";

@@ -8,9 +8,10 @@ import {
   type BlobStore,
   type RepositoryProgress,
 } from "@quorate/backup";
+import { parseClusterName } from "@quorate/protocol";
 import { NO_TRACER, type Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { BackupRun, type BackupOutcome } from "./actors/backup-run";
 import { BackupEvents } from "./backup-events";
 import { SourceError } from "./source/backup-source";

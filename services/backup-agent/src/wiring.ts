@@ -2,6 +2,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { tmpdir } from "node:os";
 import { messageOf, systemClock } from "@quorate/base";
 import { BackupKey, DeferredBlobStore, locateBlobStore } from "@quorate/backup";
+import { parseClusterName } from "@quorate/protocol";
 import { loadEngine } from "@quorate/restore";
 import {
   brokerCheck,
@@ -17,7 +18,7 @@ import {
   type RunningService,
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { BackupAgent } from "./agent";
 import { cronSchedule } from "./cron-schedule";
 import { firstConnection } from "./first-connection";

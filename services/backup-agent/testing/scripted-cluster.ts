@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, utf8, writeUint64, type Clock } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
@@ -11,7 +12,6 @@ import {
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
-  parseClusterName,
   ResponseEncoder,
   Subjects,
   type ColumnRows,

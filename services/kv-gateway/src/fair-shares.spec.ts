@@ -1,5 +1,5 @@
 import { randomInteger, randomPick, seededPrng, utf8, VirtualTime } from "@quorate/base";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { testGateway } from "../testing/test-gateway";
 import type { Gateway } from "./gateway";
 

@@ -1,7 +1,8 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
-import { etcdserverpb, parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../src/routing/leader-tracker";
 import type { MemberId } from "../src/routing/leader-view";
 import { MemberDirectory } from "../src/routing/member-directory";

@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import type { CallContext } from "../src/call/api-method";
 import type { StreamCall, StreamMethod, StreamSink } from "../src/call/stream-method";
 

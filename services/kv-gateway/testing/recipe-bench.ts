@@ -1,5 +1,5 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
-import { etcdserverpb, wireId } from "@quorate/wire";
+import { etcdserverpb, wireId } from "@quorate/protocol";
 import { ScriptedFanout } from "../../../libs/client/testing/scripted-fanout";
 import type { CallOutcome } from "../src/call/routed-call";
 import type { Abandonable, ApiMethod, CallContext } from "../src/call/api-method";

@@ -1,4 +1,5 @@
 import { encodeAuth, NO_AUTH } from "@quorate/auth";
+import { etcdserverpb, quorate } from "@quorate/protocol";
 import type { Headers, Transport } from "@quorate/transport";
 import {
   backlogOf,
@@ -12,9 +13,7 @@ import {
   encodeLeaderNotice,
   encodeNodeAnswer,
   encodeNodeStatus,
-  etcdserverpb,
   PART_BYTES,
-  quorate,
   type AnswerPartRequest,
   type LeaseQuery,
   type MaintenanceRequest,

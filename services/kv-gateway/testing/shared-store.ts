@@ -1,5 +1,6 @@
 import { binaryString } from "@quorate/base";
 import type { Event, KeyValue } from "@quorate/mvcc";
+import { mvccpb, wireId } from "@quorate/protocol";
 import {
   StateMachine,
   STATE_COLUMNS,
@@ -13,9 +14,7 @@ import {
   decodeCommand,
   decodeRead,
   failureOf,
-  mvccpb,
   ResponseEncoder,
-  wireId,
   type NodeAnswer,
   type RawCommand,
   type RawRead,

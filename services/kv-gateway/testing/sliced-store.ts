@@ -1,6 +1,7 @@
 import { textOf, utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
-import { ResponseEncoder, etcdserverpb, saturatingNumber, type NodeAnswer, type Result } from "@quorate/wire";
+import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
+import { ResponseEncoder, type NodeAnswer, type Result } from "@quorate/wire";
 import type { SeenRead } from "./scripted-node";
 
 /** The store's revision at the first request. */

@@ -1,9 +1,10 @@
 import { type Clock, type Scheduler, seededPrng } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
+import { parseClusterName } from "@quorate/protocol";
 import { ClientMemory, NO_TRACER, type Tracer } from "@quorate/service";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { Gateway, type GatewayOptions } from "../src/gateway";
 import { parseGatewayOptions } from "../src/options";
 import { memberId } from "./bench";

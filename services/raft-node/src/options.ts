@@ -19,9 +19,9 @@ import {
   MEMORY_SETTINGS,
 } from "@quorate/service";
 import type { Lineage, RequestedRole } from "@quorate/lifecycle";
+import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
-import { parseClusterName, type ClusterName } from "@quorate/wire";
 import type { AlarmClearing } from "./space/quota-actor";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
 

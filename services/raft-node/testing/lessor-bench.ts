@@ -1,16 +1,11 @@
 import { VirtualTime } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, Command, LeaseChange } from "@quorate/state-machine";
 import { NO_TRACER } from "@quorate/service";
-import {
-  decodeCommandBatch,
-  decodeNodeAnswer,
-  etcdserverpb,
-  type LeaseQuery,
-  type NodeAnswer,
-} from "@quorate/wire";
+import { decodeCommandBatch, decodeNodeAnswer, type LeaseQuery, type NodeAnswer } from "@quorate/wire";
 import { LessorActor } from "../src/leases/lessor-actor";
 import type { ApplierMessage } from "../src/messages/applier-messages";
 import type { RaftMessage } from "../src/messages/raft-messages";

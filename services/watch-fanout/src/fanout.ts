@@ -26,24 +26,23 @@ import {
   serviceErrorHeaders,
 } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
+import { isServiceInbox, type Subjects } from "@quorate/wire";
+import { GrpcCode } from "@quorate/grpc";
 import {
   ANONYMOUS_INBOX,
-  inboxOf,
-  isServiceInbox,
+  BATCH_SIZE,
   decodeWatchControl,
   decodeWatchOpen,
+  hasMoreEntries,
+  inboxOf,
+  LIST_ENTRIES_MAX,
   SERVICE_NAME,
   SERVICE_QUEUE,
-  type Subjects,
-  tryDecode,
   serviceOf,
   shareOfSender,
-  BATCH_SIZE,
-  hasMoreEntries,
-  LIST_ENTRIES_MAX,
+  tryDecode,
   WATCH_COMMAND_LISTS,
-} from "@quorate/wire";
-import { GrpcCode } from "@quorate/grpc";
+} from "@quorate/protocol";
 import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
 import { FeedFollower } from "./feed/feed-follower";

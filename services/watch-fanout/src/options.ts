@@ -1,3 +1,4 @@
+import { EVENT_PREFIX, EVENT_PREFIX_FORM } from "@quorate/protocol";
 import {
   checkProbeOptions,
   defineOptions,
@@ -12,7 +13,6 @@ import {
   MEMORY_SETTINGS,
 } from "@quorate/service";
 import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
-import { EVENT_PREFIX, EVENT_PREFIX_FORM } from "@quorate/wire";
 
 /** The options that `quorate member` has under the same names. */
 export const FANOUT_SETTINGS = {

@@ -10,8 +10,9 @@ import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { callerOfToken, type TokenProvider } from "@quorate/tokens";
 import type { StreamShare } from "@quorate/watch";
-import { ACCESS_STATUS, type AuthStamp, type FeedPosition, inboxOf, shareOfSender } from "@quorate/wire";
+import { ACCESS_STATUS, type FeedPosition } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
+import { inboxOf, shareOfSender, type AuthStamp } from "@quorate/protocol";
 
 /** The sender of a watch that no gateway has checked. */
 export interface Application {

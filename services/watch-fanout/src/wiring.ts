@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
 import type { History } from "@quorate/lifecycle";
+import { eventPrefixBytes, parseClusterName } from "@quorate/protocol";
 import {
   brokerCheck,
   connectService,
@@ -20,7 +21,7 @@ import { newTokenProvider } from "@quorate/tokens";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import type { SourceId } from "@quorate/watch";
-import { eventPrefixBytes, parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { Fanout } from "./fanout";
 import type { FanoutProcessOptions } from "./options";
 

@@ -1,7 +1,8 @@
 import { dirname, join } from "node:path";
 import { SupervisedProcess } from "@quorate/programs";
+import { parseClusterName } from "@quorate/protocol";
 import { brokerAccess } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName } from "@quorate/wire";
+import { brokerUserOptions } from "@quorate/wire";
 
 import { EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";

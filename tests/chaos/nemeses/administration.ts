@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 
 import { randomInteger, randomPick } from "@quorate/base";
-import { wireId } from "@quorate/wire";
+import { wireId } from "@quorate/protocol";
 
 import { CallError, EtcdClient, etcdMethods } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";

@@ -1,5 +1,5 @@
 import { Client, credentials, Metadata, type StatusObject } from "@grpc/grpc-js";
-import { authpb, etcdserverpb, grpc, rpcSchemaOf, v3electionpb, v3lockpb } from "@quorate/wire";
+import { authpb, etcdserverpb, grpc, rpcSchemaOf, v3electionpb, v3lockpb } from "@quorate/protocol";
 import { answerOf, type Outcome } from "../outcome";
 
 interface MessageType {

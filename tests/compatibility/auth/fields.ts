@@ -1,4 +1,4 @@
-import { fieldsByMessage, rpcSchemaOf } from "@quorate/wire";
+import { fieldsByMessage, rpcSchemaOf } from "@quorate/protocol";
 import { CASES } from "./requests";
 
 /** Fields that never decide who may do something. Values of keys, and how an answer looks. */

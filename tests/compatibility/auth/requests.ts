@@ -1,4 +1,4 @@
-import type { etcdserverpb } from "@quorate/wire";
+import type { etcdserverpb } from "@quorate/protocol";
 
 /** What a caller needs for a request, besides being logged in. `[access, keys]`: this access to these keys. */
 export type Need = "nothing" | "login" | "root" | readonly (readonly [Access, Keys])[];

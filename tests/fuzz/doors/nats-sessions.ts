@@ -1,5 +1,5 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
-import { encodeBatchRequest, quorate } from "@quorate/wire";
+import { encodeBatchRequest, quorate } from "@quorate/protocol";
 import { bodyOf, UNARY } from "../hostile/hostile-requests";
 import { ODD_HEADERS } from "./http1-sessions";
 import { jsonText } from "./json-texts";

@@ -1,6 +1,6 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
-import { etcdserverpb } from "@quorate/wire";
 import Long from "long";
+import { etcdserverpb } from "@quorate/protocol";
 import { mutated } from "../engine/mutator";
 import { samplesOf } from "../targets/message-sample";
 

@@ -6,7 +6,7 @@ import {
   messageToJson,
   parseJson,
   type JsonValue,
-} from "@quorate/wire";
+} from "@quorate/protocol";
 import { JsonSplitter, JsonStreamError } from "../../../services/kv-gateway/src/front/http/json-splitter";
 import { exactText } from "../engine/shape";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import { Enum, Type, type Field } from "protobufjs/light";
-import { findMessageType } from "../../../libs/wire/src/json-schema";
+import { findMessageType } from "@quorate/protocol";
 
 const DEPTH_MAX = 3;
 

@@ -1,5 +1,6 @@
+import * as protocol from "@quorate/protocol";
 import * as wire from "@quorate/wire";
-import { decodeLeaseCheckpoint, decodeLeaseExpire } from "../../../libs/wire/src/lease-commands";
+import { decodeLeaseCheckpoint, decodeLeaseExpire } from "../../../libs/wire/src/log/lease-commands";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 import { samplesOf } from "./message-sample";
 
@@ -19,7 +20,7 @@ function message<Value>(
     name: type.slice(type.lastIndexOf(".") + 1),
     decode,
     ...(encode === undefined ? {} : { encode }),
-    declares: [wire.DecodeError],
+    declares: [protocol.DecodeError],
     skipsUnknownFields,
     seeds: () => samplesOf(type),
   });
@@ -103,8 +104,11 @@ export const messagesTargets: readonly FuzzTarget[] = [
   message(internal("MaintenanceRequest"), { decode: wire.decodeMaintenanceRequest }),
   message(internal("NodeStatus"), { decode: wire.decodeNodeStatus, encode: wire.encodeNodeStatus }),
   message(internal("LeaderNotice"), { decode: wire.decodeLeaderNotice, encode: wire.encodeLeaderNotice }),
-  message(api("WatchOpen"), { decode: wire.decodeWatchOpen, encode: wire.encodeWatchOpen }),
-  message(api("WatchOpened"), { decode: wire.decodeWatchOpened, encode: wire.encodeWatchOpened }),
-  message(api("WatchControl"), { decode: wire.decodeWatchControl, encode: wire.encodeWatchControl }),
-  message(api("WatchDelivery"), { decode: wire.decodeWatchDelivery, encode: wire.encodeWatchDelivery }),
+  message(api("WatchOpen"), { decode: protocol.decodeWatchOpen, encode: protocol.encodeWatchOpen }),
+  message(api("WatchOpened"), { decode: protocol.decodeWatchOpened, encode: protocol.encodeWatchOpened }),
+  message(api("WatchControl"), { decode: protocol.decodeWatchControl, encode: protocol.encodeWatchControl }),
+  message(api("WatchDelivery"), {
+    decode: protocol.decodeWatchDelivery,
+    encode: protocol.encodeWatchDelivery,
+  }),
 ];

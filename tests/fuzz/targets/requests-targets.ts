@@ -1,5 +1,6 @@
+import { eventMessageOf } from "@quorate/protocol";
+import * as protocol from "@quorate/protocol";
 import * as wire from "@quorate/wire";
-import { eventMessageOf } from "@quorate/wire";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 import { samplesOf } from "./message-sample";
 
@@ -12,13 +13,13 @@ function request<Value>(
     name: type.slice(type.lastIndexOf(".") + 1),
     decode,
     ...(encode === undefined ? {} : { encode }),
-    declares: [wire.DecodeError],
+    declares: [protocol.DecodeError],
     skipsUnknownFields: true,
     seeds: () => samplesOf(type),
   });
 }
 
-const subjects = new wire.Subjects(wire.parseClusterName("dev"));
+const subjects = new wire.Subjects(protocol.parseClusterName("dev"));
 
 /** Requests that any client can send to a gateway over gRPC or NATS, and answers that the client library reads. */
 export const requestsTargets: readonly FuzzTarget[] = [
@@ -32,9 +33,9 @@ export const requestsTargets: readonly FuzzTarget[] = [
   request("etcdserverpb.LeaseRevokeRequest", wire.decodeLeaseRevokeRequest),
   request("etcdserverpb.LeaseKeepAliveRequest", wire.decodeLeaseKeepAliveRequest),
   request("etcdserverpb.LeaseTimeToLiveRequest", wire.decodeLeaseTimeToLiveRequest),
-  request("etcdserverpb.AlarmRequest", wire.decodeAlarmQuery),
+  request("etcdserverpb.AlarmRequest", protocol.decodeAlarmQuery),
   request("etcdserverpb.WatchRequest", wire.decodeWatchRequest),
-  request("quorate.api.v1.BatchRequest", wire.decodeBatchRequest, wire.encodeBatchRequest),
-  request("quorate.api.v1.BatchResponse", wire.decodeBatchResponse, wire.encodeBatchResponse),
+  request("quorate.api.v1.BatchRequest", protocol.decodeBatchRequest, protocol.encodeBatchRequest),
+  request("quorate.api.v1.BatchResponse", protocol.decodeBatchResponse, protocol.encodeBatchResponse),
   request("mvccpb.Event", (bytes) => eventMessageOf(bytes, subjects)),
 ];

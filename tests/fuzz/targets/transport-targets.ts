@@ -1,4 +1,5 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { ClusterNameError, EVENT_SUBJECT_CHARACTERS_MAX, parseClusterName } from "@quorate/protocol";
 import {
   decodeFragment,
   encodeFragment,
@@ -8,13 +9,7 @@ import {
   subjectMatches,
 } from "@quorate/transport";
 import { traceIdsOf } from "@quorate/service";
-import {
-  ClusterNameError,
-  EVENT_SUBJECT_CHARACTERS_MAX,
-  parseClusterName,
-  senderOf,
-  Subjects,
-} from "@quorate/wire";
+import { senderOf, Subjects } from "@quorate/wire";
 import { readHeaderBlock } from "../../../libs/transport-nats/src/header-block";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 

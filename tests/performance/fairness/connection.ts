@@ -1,5 +1,5 @@
-import { etcdserverpb, wireId } from "@quorate/wire";
 import { connect, createInbox, headers } from "nats";
+import { etcdserverpb, wireId } from "@quorate/protocol";
 
 import { GrpcConnection } from "../grpc-connection";
 import { KeepAliveStream } from "../keep-alive-stream";

@@ -1,5 +1,4 @@
-import { etcdserverpb, wireId } from "@quorate/wire";
-
+import { etcdserverpb, wireId } from "@quorate/protocol";
 import { countFields } from "../message-fields";
 import type { Calls, Connection } from "./connection";
 import { fill, grantLease, keyAt, putRequest, rangeRequest } from "./requests";

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 
 import type { Calls } from "./connection";
 

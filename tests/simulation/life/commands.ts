@@ -10,9 +10,10 @@ import {
   type FoundData,
   type Survey,
 } from "@quorate/lifecycle";
+import { etcdserverpb } from "@quorate/protocol";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { etcdserverpb, type NodeStatus } from "@quorate/wire";
+import type { NodeStatus } from "@quorate/wire";
 import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
 import type { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
 import { appliedOf, endOf, firstEntry, includes, lastOf, type Data } from "./data";

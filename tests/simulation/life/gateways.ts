@@ -1,13 +1,8 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
 import type { History } from "@quorate/lifecycle";
+import { parseClusterName } from "@quorate/protocol";
 import type { BrokerLink, LinkMessage, LinkReceiver, Transport } from "@quorate/transport";
-import {
-  decodeLeaderNotice,
-  encodeLeaderNotice,
-  parseClusterName,
-  Subjects,
-  type LeaderNotice,
-} from "@quorate/wire";
+import { decodeLeaderNotice, encodeLeaderNotice, Subjects, type LeaderNotice } from "@quorate/wire";
 import { HistoryBinding } from "../../../libs/service/src/history/history-binding";
 import { withinHistory, type HistoryScope } from "../../../libs/service/src/history/history-link";
 import { LeaderView } from "../../../services/kv-gateway/src/routing/leader-view";

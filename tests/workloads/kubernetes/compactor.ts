@@ -1,5 +1,4 @@
-import type { etcdserverpb } from "@quorate/wire";
-
+import type { etcdserverpb } from "@quorate/protocol";
 import { CallError, type EtcdClient } from "../../harness/etcd-client";
 
 const COMPACT_REVISION_KEY = Buffer.from("compact_rev_key");

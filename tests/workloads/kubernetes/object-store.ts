@@ -1,5 +1,4 @@
-import type { etcdserverpb, mvccpb } from "@quorate/wire";
-
+import type { etcdserverpb, mvccpb } from "@quorate/protocol";
 import type { EtcdClient } from "../../harness/etcd-client";
 
 /** An object of an API server: its key, content and resource version. */

@@ -1,5 +1,4 @@
-import { etcdserverpb, mvccpb } from "@quorate/wire";
-
+import { etcdserverpb, mvccpb } from "@quorate/protocol";
 import { EtcdWatch } from "../../harness/etcd-watch";
 import { eventually } from "../../harness/eventually";
 import { objectOf, prefixEnd, type ObjectStore, type StoredObject } from "./object-store";

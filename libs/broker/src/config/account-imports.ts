@@ -1,4 +1,5 @@
-import { brokerPermissions, SERVICE_NAME, Subjects, type ClusterName } from "@quorate/wire";
+import { SERVICE_NAME, type ClusterName } from "@quorate/protocol";
+import { brokerPermissions, Subjects } from "@quorate/wire";
 import { quoted } from "./broker-config";
 
 /** Another account of the brokers, whose users are applications of the cluster. */

@@ -1,4 +1,4 @@
-import { parseClusterName } from "@quorate/wire";
+import { parseClusterName } from "@quorate/protocol";
 import { brokerConfig, withRoutes, type BrokerPlan, type RoutesPlan } from "./broker-config";
 import { brokerUsersText } from "./broker-users";
 

@@ -1,5 +1,5 @@
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { HANDSHAKE_MS } from "@quorate/tls";
-import { PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
 
 export interface BrokerPlan {
   readonly name: string;

@@ -1,11 +1,5 @@
-import {
-  ANONYMOUS_USER,
-  brokerPermissions,
-  Subjects,
-  type BrokerPermissions,
-  type BrokerRole,
-  type ClusterName,
-} from "@quorate/wire";
+import { ANONYMOUS_USER, type ClusterName } from "@quorate/protocol";
+import { brokerPermissions, Subjects, type BrokerPermissions, type BrokerRole } from "@quorate/wire";
 import { loginOf, loginOfUser, type BrokerIdentity } from "@quorate/transport-nats";
 import { quoted } from "./broker-config";
 

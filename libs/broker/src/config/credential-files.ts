@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { messageOf } from "@quorate/base";
+import { eventPrefixBytes, isEventPrefix } from "@quorate/protocol";
 import { BrokerAccessError, identityIn, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
-import { eventPrefixBytes, isEventPrefix } from "@quorate/wire";
 import type { BrokerLogin } from "./broker-users";
 
 /**

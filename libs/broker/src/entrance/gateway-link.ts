@@ -1,3 +1,4 @@
+import type { ClusterName } from "@quorate/protocol";
 import {
   LinkLayer,
   type BrokerLink,
@@ -8,7 +9,7 @@ import {
   type LinkServiceHandle,
   type LinkEndpoint,
 } from "@quorate/transport";
-import { brokerPermissions, type ClusterName } from "@quorate/wire";
+import { brokerPermissions } from "@quorate/wire";
 
 /** Gives an answer to the client that asked. Returns false if the answer must go through the broker. */
 export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;

@@ -1,5 +1,5 @@
+import { ANONYMOUS_INBOX, ANONYMOUS_USER } from "@quorate/protocol";
 import { loginOf } from "@quorate/transport-nats";
-import { ANONYMOUS_INBOX, ANONYMOUS_USER } from "@quorate/wire";
 import { REFUSED_PREFIX } from "../config/broker-users";
 
 export interface InboxGuardOptions {

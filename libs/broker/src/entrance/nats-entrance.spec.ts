@@ -7,10 +7,10 @@ import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
 import { SILENT_LOGGER } from "@quorate/service";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
 import { brokerAccess, loginOf, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
-import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/wire";
 import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
+import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
 import { answerTo, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { systemClock, systemScheduler } from "@quorate/base";
+import { ANONYMOUS_USER, parseJson, type ClusterName } from "@quorate/protocol";
 import {
   incompleteRequests,
   LargeRequests,
@@ -15,7 +16,6 @@ import {
 } from "@quorate/service";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
-import { ANONYMOUS_USER, parseJson, type ClusterName } from "@quorate/wire";
 import { ApplicationConnection, type ApplicationConnectionDependencies } from "./application-connection";
 import { reachableUrls } from "./default-host";
 import { GatewayLink } from "./gateway-link";

@@ -1,11 +1,11 @@
 import { compactLast } from "@quorate/base";
+import { hostOf, shareOfSender } from "@quorate/protocol";
 import {
   type IncompleteRequest,
   type IncompleteRequests,
   type LargeRequest,
   type LargeRequests,
 } from "@quorate/service";
-import { hostOf, shareOfSender } from "@quorate/wire";
 import type { NatsPipe } from "./nats-pipe";
 
 /**

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/wire";
+import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/protocol";
 import { described, type Bytes } from "../values/bytes";
 import type { PrivacyCheck } from "../connection/broker-privacy";
 import { invalidArgument } from "../errors";

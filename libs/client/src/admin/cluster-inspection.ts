@@ -6,7 +6,7 @@ import {
   type Timeline,
   type Usage,
 } from "@quorate/inspection";
-import { decodeMessage, quorate } from "@quorate/wire";
+import { decodeMessage, quorate } from "@quorate/protocol";
 import { bytesOf, type Bytes } from "../values/bytes";
 import type { SendOnce } from "./cluster-membership";
 import { checkOptions } from "../calls/options";

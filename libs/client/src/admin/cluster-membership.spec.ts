@@ -1,6 +1,7 @@
 import { copyOf, seededPrng, VirtualTime } from "@quorate/base";
+import { etcdserverpb, parseClusterName, type ApiService } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
-import { etcdserverpb, parseClusterName, Subjects, type ApiService } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { QuorateClient } from "../quorate-client";
 
 const pb = etcdserverpb;

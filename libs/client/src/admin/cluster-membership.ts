@@ -1,4 +1,4 @@
-import { decodeMessage, etcdserverpb, wireId, type ApiService } from "@quorate/wire";
+import { decodeMessage, etcdserverpb, wireId, type ApiService } from "@quorate/protocol";
 import { checkNames } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
 import { givenId } from "../values/whole-number";

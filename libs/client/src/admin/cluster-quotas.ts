@@ -1,5 +1,5 @@
 import { copyOf, EMPTY_BYTES, pushAll } from "@quorate/base";
-import { decodeMessage, quorate, saturatingNumber } from "@quorate/wire";
+import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
 import type { CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
 import { bytesOf, described, type Bytes } from "../values/bytes";

@@ -1,12 +1,12 @@
 import type { Scheduler } from "@quorate/base";
-import type { Headers, Transport } from "@quorate/transport";
 import {
   decodeBatchResponse,
   encodeBatchRequest,
+  tryDecode,
   type BatchAnswer,
   type BatchCall,
-  tryDecode,
-} from "@quorate/wire";
+} from "@quorate/protocol";
+import type { Headers, Transport } from "@quorate/transport";
 import { errorCodeOf } from "../errors";
 import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";

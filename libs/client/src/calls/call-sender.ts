@@ -1,6 +1,6 @@
 import type { Clock, Scheduler } from "@quorate/base";
+import type { BatchCall, PublicSubjects } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
-import type { BatchCall, Subjects } from "@quorate/wire";
 import { CallBatcher, type QueuedCall, type WaitsFor } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "../errors";
@@ -13,7 +13,7 @@ import { activeTraceparent, SAMPLED } from "./traces";
 import { attempt, failed } from "./transport-failure";
 
 export interface CallSenderOptions {
-  readonly subjects: Subjects;
+  readonly subjects: PublicSubjects;
   /** The timeout of calls that have none of their own, in milliseconds. */
   readonly timeoutMs: number;
   /** Calls that may be pending. One more is refused. */

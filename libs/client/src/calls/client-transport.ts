@@ -1,6 +1,6 @@
+import type { RevisionTraces } from "@quorate/protocol";
 import type { Transport } from "@quorate/transport";
 import type { WatchItem } from "@quorate/watch";
-import type { RevisionTraces } from "@quorate/wire";
 import type { RequestLogin } from "./login-session";
 import type { WatchConnection } from "./watch-connection";
 

@@ -1,4 +1,4 @@
-import { quotaRefusalOf } from "@quorate/wire";
+import { quotaRefusalOf } from "@quorate/protocol";
 import { QuorateError } from "../errors";
 
 /** A quota refuses the call. Nothing was changed, and the library doesn't repeat the call. */

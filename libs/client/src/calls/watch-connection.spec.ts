@@ -1,8 +1,9 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import type { StreamId } from "@quorate/watch";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { KeySpace } from "../kv/key-space";
 import type { ScriptedFanout } from "../../testing/scripted-fanout";
 import { ScriptedStore } from "../../testing/scripted-store";

@@ -1,5 +1,14 @@
 import { Deque, type Clock, type Scheduler, type Timer, backOffMs } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import {
+  decodeWatchDelivery,
+  decodeWatchOpened,
+  encodeWatchControl,
+  encodeWatchOpen,
+  tryDecode,
+  type RevisionTraces,
+  type WatchOrigin,
+} from "@quorate/protocol";
 import type {
   Headers,
   InboundMessage,
@@ -17,15 +26,6 @@ import {
   type WatcherSpec,
   type WatchItem,
 } from "@quorate/watch";
-import {
-  decodeWatchDelivery,
-  decodeWatchOpened,
-  encodeWatchControl,
-  encodeWatchOpen,
-  type WatchOrigin,
-  tryDecode,
-  type RevisionTraces,
-} from "@quorate/wire";
 import type { QuorateError } from "../errors";
 import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";

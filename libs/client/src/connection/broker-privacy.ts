@@ -1,4 +1,4 @@
-import { PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { QuorateError } from "../errors";
 
 /** The parts of a broker's greeting that tell who else can listen. */

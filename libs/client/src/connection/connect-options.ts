@@ -1,4 +1,4 @@
-import { parseClusterName } from "@quorate/wire";
+import { parseClusterName } from "@quorate/protocol";
 import { checkNames } from "../calls/options";
 import { invalidArgument } from "../errors";
 import { described } from "../values/bytes";

@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
+import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { DEFAULT_FRAGMENT_BYTES, TransportCore, type Transport } from "@quorate/transport";
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
-import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, Subjects } from "@quorate/wire";
 import { ApplicationLink } from "./application-link";
 import { privacyError, type BrokerGreeting, type PrivacyCheck } from "./broker-privacy";
 import { Denials } from "./denials";
@@ -73,7 +73,7 @@ export interface Connected {
 function inboxOf(cluster: string | undefined, user: string | undefined, usual: string): string {
   return cluster === undefined || user === undefined
     ? usual
-    : new Subjects(parseClusterName(cluster)).inbox(user);
+    : new PublicSubjects(parseClusterName(cluster)).inbox(user);
 }
 
 function anonymousUser({ credentials }: InboxOptions): string | undefined {

@@ -1,8 +1,9 @@
 import { systemClock } from "@quorate/base";
 import { startNatsServer, type NatsServer } from "@quorate/testing";
 import { NatsTransport } from "@quorate/transport-nats";
-import { parseClusterName, SERVICE_NAME, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { connect } from "@nats-io/transport-node";
+import { parseClusterName, SERVICE_NAME } from "@quorate/protocol";
 import { collectWarnings } from "../../testing/warnings";
 import { QuorateClient, type ConnectOptions } from "../quorate-client";
 

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
+import { parseClusterName, PublicSubjects, SERVICE_NAME } from "@quorate/protocol";
 import { IGNORED_HEADERS } from "@quorate/transport";
-import { parseClusterName, SERVICE_NAME, Subjects } from "@quorate/wire";
 import { deferred } from "../calls/deferred";
 import { invalidArgument, QuorateError } from "../errors";
 import { clustersHeard, infoSubject } from "./clusters-heard";
@@ -99,7 +99,7 @@ class ClusterSearch {
 
   /** Returns `cluster`, unless the name is wrong or no answer of it could arrive. */
   async confirmed(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
-    const calls = new Subjects(parseClusterName(cluster)).api("kv", "batch");
+    const calls = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
     if ((await this.#mayBeHeardAt(calls)) && !this.isInboxDenied) return cluster;
     const clusters = await this.#clusters(ROUNDS.named, cluster);
     const reportMissing = (others: string): void => {

@@ -1,7 +1,7 @@
 import { assertNever, type Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import type { RevisionTraces } from "@quorate/protocol";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
-import type { RevisionTraces } from "@quorate/wire";
 import type { WatchStream } from "../calls/client-transport";
 import { deferred } from "../calls/deferred";
 import { invalidArgument, QuorateError } from "../errors";

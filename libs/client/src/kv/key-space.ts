@@ -1,5 +1,5 @@
 import { concatBytes } from "@quorate/base";
-import type { etcdserverpb, mvccpb } from "@quorate/wire";
+import type { etcdserverpb, mvccpb } from "@quorate/protocol";
 import { invalidArgument } from "../errors";
 import { bytesOf, type Bytes } from "../values/bytes";
 import { isUnbounded, prefix as keysAfter, type KeyRange } from "../values/key-range";

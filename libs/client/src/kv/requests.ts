@@ -1,4 +1,4 @@
-import { etcdserverpb, wireId } from "@quorate/wire";
+import { etcdserverpb, wireId } from "@quorate/protocol";
 import { bytesOf, type Bytes } from "../values/bytes";
 import type { TimeToLiveOptions } from "./expiring-leases";
 import { rangeOf, type KeyRange } from "../values/key-range";

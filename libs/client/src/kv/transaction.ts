@@ -1,4 +1,4 @@
-import { etcdserverpb, wireId } from "@quorate/wire";
+import { etcdserverpb, wireId } from "@quorate/protocol";
 import { bytesOf, described, copyIfBytes, type Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";

@@ -1,14 +1,14 @@
 import { copyOf, seededPrng, VirtualTime } from "@quorate/base";
-import { MemoryNetwork } from "../../../transport/testing/memory-network";
-import type { InboundMessage } from "@quorate/transport";
 import {
   decodeBatchRequest,
   encodeBatchResponse,
   etcdserverpb,
   parseClusterName,
-  Subjects,
   type BatchAnswer,
-} from "@quorate/wire";
+} from "@quorate/protocol";
+import { MemoryNetwork } from "../../../transport/testing/memory-network";
+import type { InboundMessage } from "@quorate/transport";
+import { Subjects } from "@quorate/wire";
 import { QuorateClient, type ClientOptions } from "../quorate-client";
 import { ScriptedFanout } from "../../testing/scripted-fanout";
 import { AccessError } from "../calls/access-error";

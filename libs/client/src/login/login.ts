@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
+import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
-import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/wire";
 import type { ClientTransport } from "../calls/client-transport";
 import type { PrivacyCheck } from "../connection/broker-privacy";
 import { QuorateError, invalidArgument } from "../errors";

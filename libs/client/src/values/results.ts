@@ -8,7 +8,7 @@ import {
   unsignedId,
   type mvccpb,
   type WireInt64,
-} from "@quorate/wire";
+} from "@quorate/protocol";
 import { KeyValue } from "./key-value";
 import { withJson } from "../json";
 

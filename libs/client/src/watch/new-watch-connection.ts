@@ -1,7 +1,7 @@
 import type { Clock, Scheduler } from "@quorate/base";
+import type { PublicSubjects } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
 import type { StreamId, WatcherNumber } from "@quorate/watch";
-import type { Subjects } from "@quorate/wire";
 import type { ClientTransport, WatchListener, WatchStream } from "../calls/client-transport";
 import type { RequestLogin } from "../calls/login-session";
 import { OutageWarning } from "../calls/outage-warning";
@@ -15,7 +15,7 @@ export interface WatchPorts {
   /** Sends the requests to open a stream. Default: `transport`. */
   readonly requests?: Pick<ClientTransport, "request"> | undefined;
   readonly pace?: WatchThrottles | undefined;
-  readonly subjects: Subjects;
+  readonly subjects: PublicSubjects;
   /** The keys that the watcher sees. */
   readonly keys: KeySpace;
   /** The prefix of the subjects on which events arrive. */

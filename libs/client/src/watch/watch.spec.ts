@@ -1,7 +1,8 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { prefix } from "../values/key-range";
 import { QuorateClient } from "../quorate-client";
 import { RecipeBench } from "../../testing/recipe-bench";

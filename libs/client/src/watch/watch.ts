@@ -1,7 +1,7 @@
 import { Deque, EMPTY_BYTES, pushAll } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { decodeMessage, mvccpb, type RevisionTraces } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
-import { decodeMessage, mvccpb, type RevisionTraces } from "@quorate/wire";
 import type { WatchStream } from "../calls/client-transport";
 import { deferred } from "../calls/deferred";
 import { handleEach, type Traced } from "../calls/traces";

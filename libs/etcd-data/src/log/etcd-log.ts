@@ -1,5 +1,5 @@
 import { copyOf, EMPTY_BYTES, hexId, parseHexId } from "@quorate/base";
-import { DecodeError } from "@quorate/wire";
+import { DecodeError } from "@quorate/protocol";
 import { DamagedLogError } from "../file/errors";
 import { logRecords, type LogRecord } from "./log-file";
 import { decodeLoggedRequest, type LoggedRequest } from "./logged-request";

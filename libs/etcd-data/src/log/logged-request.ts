@@ -1,6 +1,6 @@
 import { textOf } from "@quorate/base";
-import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/wire";
 import { Reader } from "protobufjs/minimal";
+import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
 /** A request in a log entry of etcd: `etcdserverpb.InternalRaftRequest`, or `etcdserverpb.Request` of the API of etcd 2. */

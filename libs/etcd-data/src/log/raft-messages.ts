@@ -1,4 +1,4 @@
-import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/wire";
+import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
 // The messages of raftpb, walpb and snappb that etcd stores in its log and its snapshot files. Byte fields are views.

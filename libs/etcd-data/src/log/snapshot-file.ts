@@ -1,5 +1,5 @@
 import { crc32c } from "@quorate/base";
-import { DecodeError, decodeMessage, unsignedId } from "@quorate/wire";
+import { DecodeError, decodeMessage, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 import { DamagedLogError } from "../file/errors";
 import { entryIdOf, type EtcdEntryId } from "./raft-messages";

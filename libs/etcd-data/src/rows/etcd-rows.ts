@@ -1,8 +1,9 @@
 import { copyOf } from "@quorate/base";
+import { decodeMessage, mvccpb } from "@quorate/protocol";
 import { EtcdBucket, QUOTA_BUCKET } from "./etcd-schema";
 import type { BucketReader, DatabaseReader, Row } from "../bbolt/database-reader";
 import type { QuotaDefinition } from "@quorate/state-machine";
-import { type EtcdAuthRows, decodeMessage, decodeQuotaCommand, mvccpb } from "@quorate/wire";
+import { type EtcdAuthRows, decodeQuotaCommand } from "@quorate/wire";
 import { type EtcdLease, decodeLeaseRow } from "./lease-row";
 import { type EtcdRevision, revisionKey, revisionOfKey } from "./revision-key";
 import { DamagedDatabaseError } from "../file/errors";

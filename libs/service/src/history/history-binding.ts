@@ -1,7 +1,8 @@
 import { EMPTY_BYTES, hexId, type Clock, type Timer, onBeat } from "@quorate/base";
 import { ancestorIn, isSameHistory, remedyText, type History, type Lineage } from "@quorate/lifecycle";
+import { tryDecode } from "@quorate/protocol";
 import type { Transport } from "@quorate/transport";
-import { decodeLeaderNotice, tryDecode, type Subjects } from "@quorate/wire";
+import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
 import type { Logger } from "../telemetry/logger";
 import { historyText, type HistoryScope } from "./history-link";
 

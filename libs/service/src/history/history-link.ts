@@ -1,5 +1,6 @@
 import { hexId } from "@quorate/base";
 import { isSameHistory, type History } from "@quorate/lifecycle";
+import { tryDecode } from "@quorate/protocol";
 import {
   LinkLayer,
   type BrokerLink,
@@ -10,7 +11,7 @@ import {
   type Subscription,
   shortWays,
 } from "@quorate/transport";
-import { decodeLeaderNotice, tryDecode } from "@quorate/wire";
+import { decodeLeaderNotice } from "@quorate/wire";
 
 /** The history that a service serves. Once it is set, it never changes. */
 export interface HistoryScope {

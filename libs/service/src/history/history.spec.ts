@@ -1,13 +1,8 @@
 import { EMPTY_BYTES, seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { History, Lineage } from "@quorate/lifecycle";
+import { parseClusterName } from "@quorate/protocol";
 import { DirectConnections, type Transport } from "@quorate/transport";
-import {
-  encodeLeaderNotice,
-  hasOneReceiver,
-  parseClusterName,
-  Subjects,
-  type LeaderNotice,
-} from "@quorate/wire";
+import { encodeLeaderNotice, hasOneReceiver, Subjects, type LeaderNotice } from "@quorate/wire";
 import { LentBuffer } from "../../../transport/testing/lane";
 import { MemoryChannels } from "../../../transport/testing/memory-channels";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";

@@ -1,6 +1,6 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
-import { type Share } from "@quorate/wire";
+import type { Share } from "@quorate/protocol";
 import { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
 
 /** A request of which the client may send only this much before it is its turn. HTTP/2 begins with this window. */

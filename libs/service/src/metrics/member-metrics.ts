@@ -1,4 +1,5 @@
-import { ALARM_NAMES, type NodeStatus } from "@quorate/wire";
+import { ALARM_NAMES } from "@quorate/protocol";
+import type { NodeStatus } from "@quorate/wire";
 import type { MetricRegistry, Sample } from "./metric-registry";
 
 /**

@@ -1,6 +1,6 @@
 import { NO_PRESSURE } from "@quorate/service";
 import fc from "fast-check";
-import { type Share } from "@quorate/wire";
+import type { Share } from "@quorate/protocol";
 import { AnswerBudget, type AnswerClaim } from "./answer-budget";
 
 const ONE: Share = ["one", ""];

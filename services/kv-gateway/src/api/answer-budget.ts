@@ -1,6 +1,6 @@
 import { FairQueue, type Ticket } from "@quorate/fair";
+import type { Share } from "@quorate/protocol";
 import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
-import { type Share } from "@quorate/wire";
 import type { AnswerParts } from "../call/answer-parts";
 import type { AnswerCallback } from "../call/api-method";
 

@@ -1,4 +1,5 @@
 import type { Clock, ActorRef } from "@quorate/base";
+import { DecodeError } from "@quorate/protocol";
 import {
   parseTraceContext,
   sampledContext,
@@ -6,7 +7,6 @@ import {
   type TraceContext,
   type Tracer,
 } from "@quorate/service";
-import { DecodeError } from "@quorate/wire";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
 import { type Abandonable, type CallContext, type AnswerCallback, fail } from "../call/api-method";

@@ -1,16 +1,9 @@
 import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@quorate/auth";
 import type { TokenProvider } from "@quorate/tokens";
 import type { ActorRef, Clock } from "@quorate/base";
+import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/protocol";
 import { SINCE } from "@quorate/state-machine";
-import {
-  decodeMessage,
-  encodeAuthCommand,
-  etcdserverpb,
-  HEALTH_IS_ENOUGH,
-  permissionOf,
-  rangeOf,
-  wirePermission,
-} from "@quorate/wire";
+import { encodeAuthCommand, permissionOf, rangeOf, wirePermission } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
 import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait";
 import { healthToken } from "../middleware/auth/health-token";

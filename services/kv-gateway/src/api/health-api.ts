@@ -1,4 +1,4 @@
-import { grpc } from "@quorate/wire";
+import { grpc } from "@quorate/protocol";
 import { type ApiMethod, fail } from "../call/api-method";
 import type { StreamMethod, StreamSink } from "../call/stream-method";
 

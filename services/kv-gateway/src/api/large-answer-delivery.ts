@@ -1,4 +1,4 @@
-import type { Share } from "@quorate/wire";
+import type { Share } from "@quorate/protocol";
 import type { AnswerParts } from "../call/answer-parts";
 import { fail, type AnswerCallback, type CallContext } from "../call/api-method";
 import { shareOf } from "../call/shares";

@@ -1,4 +1,4 @@
-import type { Share } from "@quorate/wire";
+import type { Share } from "@quorate/protocol";
 import { AnswerBudget, connectionOf, type AnswerClaim } from "./answer-budget";
 
 /** The memory of one answer whose parts are on their way: those that are asked for in advance, here and at the member. */

@@ -1,5 +1,5 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { quorate } from "@quorate/wire";
+import { quorate } from "@quorate/protocol";
 import { testGateway } from "../../testing/test-gateway";
 import type { ApiMethod } from "../call/api-method";
 import { statusOf } from "../call/request-failure";

@@ -1,14 +1,7 @@
 import { copyOf, type ActorRef, type Clock } from "@quorate/base";
+import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
 import { appliedLimits, faultOfQuotaCommand, SINCE, type QuotaDefinition } from "@quorate/state-machine";
-import {
-  decodeMessage,
-  encodeQuotaCommand,
-  encodeQuotaQuery,
-  quorate,
-  quotaDefinitionOf,
-  quotaErrorText,
-  saturatingNumber,
-} from "@quorate/wire";
+import { encodeQuotaCommand, encodeQuotaQuery, quotaDefinitionOf, quotaErrorText } from "@quorate/wire";
 import { fail, type AnswerCallback, type ApiMethod, type CallContext } from "../call/api-method";
 import type { ReadCall, WriteCall } from "../call/routed-call";
 import type { AuthCallback, AuthView } from "../middleware/auth/auth-view";

@@ -1,10 +1,10 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   ALL_PARTS,
   decodeReadRequest,
   encodeAnswerPart,
-  parseClusterName,
   Subjects,
   type AnswerPartRequest,
 } from "@quorate/wire";

@@ -1,12 +1,7 @@
 import type { Clock, Timer } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import type { RequestResult, Transport } from "@quorate/transport";
-import {
-  ALL_PARTS,
-  decodeAnswerPart,
-  encodeAnswerPartRequest,
-  type Subjects,
-  tryDecode,
-} from "@quorate/wire";
+import { ALL_PARTS, decodeAnswerPart, encodeAnswerPartRequest, type Subjects } from "@quorate/wire";
 import type { RequestFailure } from "./request-failure";
 
 export interface AnswerPartsOptions {

@@ -1,7 +1,7 @@
 import type { Caller } from "@quorate/auth";
 import type { KeyRange } from "@quorate/mvcc";
-import type { JsonInputOptions, JsonOutputOptions } from "@quorate/wire";
 import { tooLargeText } from "@quorate/grpc";
+import type { JsonInputOptions, JsonOutputOptions } from "@quorate/protocol";
 import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
 import { type FailureCode, definite } from "./request-failure";

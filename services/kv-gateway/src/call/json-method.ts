@@ -5,7 +5,7 @@ import {
   parseJson,
   TooManyEntriesError,
   type JsonOutputOptions,
-} from "@quorate/wire";
+} from "@quorate/protocol";
 import type { ApiMethod } from "./api-method";
 import type { CallOutcome } from "./routed-call";
 import { JsonText } from "./json-text";

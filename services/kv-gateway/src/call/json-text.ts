@@ -1,4 +1,4 @@
-import { jsonPieces, type JsonOutputOptions } from "@quorate/wire";
+import { jsonPieces, type JsonOutputOptions } from "@quorate/protocol";
 
 /** Pieces that are made in one turn of the event loop when all are joined. They take a few milliseconds. */
 const PIECES_PER_TURN = 32;

@@ -1,4 +1,4 @@
-import { shareOfSender, type Share } from "@quorate/wire";
+import { shareOfSender, type Share } from "@quorate/protocol";
 import type { CallContext } from "./api-method";
 
 export function shareOf({ caller, certifiedName, client }: CallContext): Share {

@@ -1,5 +1,6 @@
 import { SYSTEM } from "@quorate/auth";
 import { utf8 } from "@quorate/base";
+import { etcdserverpb } from "@quorate/protocol";
 import {
   brokerCheck,
   instantCheck,
@@ -9,7 +10,6 @@ import {
   type StopNotice,
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import { etcdserverpb } from "@quorate/wire";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import type { MemberId } from "../routing/leader-view";
 import type { MemberDirectory } from "../routing/member-directory";

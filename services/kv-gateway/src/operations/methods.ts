@@ -1,4 +1,4 @@
-import { rpcSchemaOf } from "@quorate/wire";
+import { rpcSchemaOf, type Permission, OPERATIONS, operationNames } from "@quorate/protocol";
 import type { RequestAudit } from "../middleware/audit/request-audit";
 import { guardedMethod, guardedStream } from "../middleware/auth/guards";
 import type { Login } from "../middleware/auth/login";
@@ -10,8 +10,7 @@ import { refusingProbeAtLearner } from "../api/kv/learner-probe";
 import type { ApiMethod } from "../call/api-method";
 import type { StreamMethod } from "../call/stream-method";
 import type { Gateway } from "../gateway";
-import type { Permission } from "../middleware/auth/permissions";
-import { OPERATIONS } from "./operations";
+import { HANDLERS } from "./handlers";
 
 /** The methods of the API by their gRPC names, `etcdserverpb.KV/Range`. */
 export interface ApiMethods {
@@ -32,7 +31,9 @@ export function apiMethods(
 ): ApiMethods {
   const unary: Record<string, ApiMethod> = {};
   const streams: Record<string, StreamMethod> = {};
-  for (const [name, { permission, call, stream }] of Object.entries(OPERATIONS)) {
+  for (const name of operationNames()) {
+    const { permission } = OPERATIONS[name];
+    const { call, stream } = HANDLERS[name];
     const meter = meters.messagesOf(name);
     const { request } = rpcSchemaOf(name);
     if (call !== undefined) {

@@ -1,6 +1,6 @@
 import { Deque } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
-import { shareOfSender } from "@quorate/wire";
+import { shareOfSender } from "@quorate/protocol";
 import type { RoutedCall } from "../call/routed-call";
 import { BULK_COST } from "./call-costs";
 import { prefixOf, staysInPrefix } from "./key-prefixes";

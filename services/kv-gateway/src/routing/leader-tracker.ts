@@ -1,6 +1,7 @@
 import { type Clock, EMPTY_BYTES, type Instant, type Timer } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeLeaderNotice, type Room, type Subjects, tryDecode } from "@quorate/wire";
+import { decodeLeaderNotice, type Room, type Subjects } from "@quorate/wire";
 import { LeaderView, type LeaderAt, type LeaderReport, type MemberId } from "./leader-view";
 
 export interface KnownLeader extends LeaderAt {

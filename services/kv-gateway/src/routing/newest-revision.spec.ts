@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { NewestRevision } from "./newest-revision";
 
 function answer(revision: number): { ok: true; bytes: Uint8Array } {

@@ -1,6 +1,7 @@
 import type { Revision } from "@quorate/mvcc";
+import { headerRevisionOf } from "@quorate/protocol";
 import type { SeenRevision } from "@quorate/watch";
-import { decodeCompactRequest, headerRevisionOf } from "@quorate/wire";
+import { decodeCompactRequest } from "@quorate/wire";
 
 /**
  * The newest revision that a client of this gateway may have seen. A member of etcd answers only from its own state, so its revisions

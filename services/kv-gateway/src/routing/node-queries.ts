@@ -1,4 +1,5 @@
 import type { TimelineQuery } from "@quorate/inspection";
+import { tryDecode } from "@quorate/protocol";
 import type { RequestResult, Transport } from "@quorate/transport";
 import {
   decodeNodeStatus,
@@ -14,7 +15,6 @@ import {
   type RawMaintenanceQuery,
   type ReadRequest,
   type Subjects,
-  tryDecode,
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 

@@ -1,4 +1,5 @@
-import { decodeNodeAnswer, type NodeAnswer, type Result, tryDecode } from "@quorate/wire";
+import { tryDecode } from "@quorate/protocol";
+import { decodeNodeAnswer, type NodeAnswer, type Result } from "@quorate/wire";
 import { definite } from "../call/request-failure";
 import { AnswerParts, type AnswerPartsOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";

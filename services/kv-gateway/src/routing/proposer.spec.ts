@@ -1,6 +1,7 @@
 import { textOf } from "@quorate/base";
+import { etcdserverpb } from "@quorate/protocol";
 import { NewestRevision } from "./newest-revision";
-import { batchCostHeaders, etcdserverpb } from "@quorate/wire";
+import { batchCostHeaders } from "@quorate/wire";
 import { Bench, memberId } from "../../testing/bench";
 import { acceptAll, refuse, responseAt, type ScriptedNode } from "../../testing/scripted-node";
 import { definite } from "../call/request-failure";

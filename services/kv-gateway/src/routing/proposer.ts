@@ -6,8 +6,9 @@ import {
   type BackOffOptions,
   DeadlineTimer,
 } from "@quorate/base";
+import type { CommandTrace } from "@quorate/protocol";
 import type { RequestResult, Subscription } from "@quorate/transport";
-import { backlogHeaders, batchCostOf, encodeProposal, type Refusal, type CommandTrace } from "@quorate/wire";
+import { backlogHeaders, batchCostOf, encodeProposal, type Refusal } from "@quorate/wire";
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";

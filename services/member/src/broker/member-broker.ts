@@ -23,8 +23,8 @@ import {
   NatsEntrance,
 } from "@quorate/broker";
 import { replaceFileAsync } from "@quorate/files";
+import { parseClusterName } from "@quorate/protocol";
 import type { ShortWay } from "@quorate/transport";
-import { parseClusterName } from "@quorate/wire";
 import { writeBrokerConfig } from "../folder/broker-files";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";

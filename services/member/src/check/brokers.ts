@@ -1,6 +1,7 @@
 import { messageOf, systemClock } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import { askBroker, brokerAccess, BrokerUnreachableError, connectWithRetry } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName, Subjects, type BrokerRole } from "@quorate/wire";
+import { brokerUserOptions, Subjects, type BrokerRole } from "@quorate/wire";
 import type { CheckPlan } from "./check-plan";
 import { failure, ok, warning, type Finding, ANSWER_MS } from "./finding";
 import { oldProgramAdvice } from "./versions";

@@ -1,7 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseClusterName } from "@quorate/wire";
 import {
   type PlannedLogin,
   type BrokerUsers,
@@ -12,6 +11,7 @@ import {
   type BrokerPlan,
   type RoutesPlan,
 } from "@quorate/broker";
+import { parseClusterName } from "@quorate/protocol";
 
 /** Users of a member's own broker. They get new secrets at each start. */
 const LOGINS: readonly PlannedLogin[] = [

@@ -1,4 +1,4 @@
-import { parseClusterName } from "@quorate/wire";
+import { parseClusterName } from "@quorate/protocol";
 import { foundedClusterId, founderId, parseInitialCluster, clusterNameOf } from "./member-ids";
 
 describe("the ids of founders", () => {

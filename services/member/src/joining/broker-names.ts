@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { unescape } from "node:querystring";
 import { hexId, parseHexId } from "@quorate/base";
 import type { Ancestor, BrokerName } from "@quorate/lifecycle";
-import { PRIVATE_BROKER_SUFFIX } from "@quorate/wire";
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
 /*
  * Brokers connect only if their clusters have the same name. After `--force-new-cluster` with the same token, the former members have the

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import { AccessError, QuorateClient } from "@quorate/client";
 import type { MemberList, MemberReport } from "@quorate/lifecycle";
+import type { ClusterName } from "@quorate/protocol";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import { answerTo, type Transport } from "@quorate/transport";
 import {
@@ -10,7 +11,6 @@ import {
   encodeNodeStatusRequest,
   encodeReadRequest,
   Subjects,
-  type ClusterName,
   type NodeStatus,
 } from "@quorate/wire";
 

@@ -16,6 +16,7 @@ import {
   type TakeoverOutcome,
   type UnfinishedWork,
 } from "@quorate/lifecycle";
+import { parseClusterName } from "@quorate/protocol";
 import {
   BaseHost,
   changeRecord,
@@ -30,7 +31,7 @@ import type { Logger } from "@quorate/service";
 import { asideNames, moveInto } from "@quorate/storage";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName, Subjects } from "@quorate/wire";
+import { brokerUserOptions, Subjects } from "@quorate/wire";
 import { startMemberBroker, type MemberBroker } from "../broker/member-broker";
 import { NatsPorts } from "../broker/nats-port";
 import { isUsableUrl } from "../broker/peer-keeper";

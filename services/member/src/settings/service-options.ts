@@ -15,12 +15,12 @@ import {
   type DirectHosts,
 } from "@quorate/service";
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
-import { parseClusterName } from "@quorate/wire";
 import { encryptsPlainUrls } from "@quorate/broker";
 import { hasSelfSignedFiles } from "@quorate/tls";
 import { memberDirectory, givenDirectory } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { Run } from "@quorate/lifecycle";
+import { parseClusterName } from "@quorate/protocol";
 import { foundersOf, parseInitialCluster, type FounderIdentity } from "../folder/member-ids";
 import { advertisedPeerUrls } from "../options/founder-check";
 import { durationMs, type MemberOptions } from "../options/member-options";

@@ -12,15 +12,9 @@ import {
   etcdLeases,
   quotasIn,
 } from "@quorate/etcd-data";
+import { alarmsFromWire, decodeMessage, etcdserverpb, saturatingNumber, signedId } from "@quorate/protocol";
 import type { Alarm, QuotaDefinition, StateLoader } from "@quorate/state-machine";
-import {
-  alarmsFromWire,
-  decodeEtcdAuth,
-  decodeMessage,
-  etcdserverpb,
-  saturatingNumber,
-  signedId,
-} from "@quorate/wire";
+import { decodeEtcdAuth } from "@quorate/wire";
 
 export type Change = Parameters<StateLoader<unknown>["load"]>[0][number];
 

@@ -1,5 +1,5 @@
-import { etcdserverpb } from "@quorate/wire";
 import { compareSync, hashSync } from "bcryptjs";
+import { etcdserverpb } from "@quorate/protocol";
 import { authCommandOf } from "./logged-auth";
 
 describe("a change of a password in etcd's log", () => {

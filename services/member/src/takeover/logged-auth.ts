@@ -1,8 +1,9 @@
 import type { ChangeKind, LoggedCaller } from "@quorate/etcd-data";
 import { drawTokenKey } from "@quorate/tokens";
 import type { Command } from "@quorate/state-machine";
-import { decodeMessage, etcdserverpb, permissionOf, rangeOf } from "@quorate/wire";
+import { permissionOf, rangeOf } from "@quorate/wire";
 import { hashSync } from "bcryptjs";
+import { decodeMessage, etcdserverpb } from "@quorate/protocol";
 
 type Caller = NonNullable<Command["caller"]>;
 type AuthCommand = Extract<Command, { readonly kind: "auth" }>["request"];

@@ -4,19 +4,15 @@ import {
   type EtcdEntryId,
   type LoggedRequest,
 } from "@quorate/etcd-data";
+import { decodeAlarmQuery, decodeMessage, etcdserverpb, saturatingNumber, signedId } from "@quorate/protocol";
 import type { Command, CommittedEntry, LoadedState } from "@quorate/state-machine";
 import {
-  decodeAlarmQuery,
   decodeCompactRequest,
   decodeDeleteRangeRequest,
   decodeLeaseGrantRequest,
   decodeLeaseRevokeRequest,
-  decodeMessage,
   decodePutRequest,
   decodeTxnRequest,
-  etcdserverpb,
-  saturatingNumber,
-  signedId,
 } from "@quorate/wire";
 import { authCommandOf, callerOf } from "./logged-auth";
 

@@ -1,7 +1,8 @@
 import { systemClock } from "@quorate/base";
 import { clustersHeard as listenForClusters } from "@quorate/client";
+import { parseClusterName, SERVICE_NAME } from "@quorate/protocol";
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName, SERVICE_NAME } from "@quorate/wire";
+import { brokerUserOptions } from "@quorate/wire";
 import type { ClusterAddress } from "./cluster-address";
 
 const LISTEN_MS = 500;

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
+import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/protocol";
 import { ConfigurationError } from "@quorate/service";
-import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/wire";
 import { usageError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 import { parseNodeOptions } from "@quorate/raft-node";

@@ -1,9 +1,15 @@
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import type { EndpointConnection, RequestLogin, WatchListener, WatchStream } from "@quorate/client";
 import { type RequestOptions, type RequestResult, serviceErrorHeaders } from "@quorate/transport";
-import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer } from "@quorate/wire";
 import { type CallOptions, type GrpcConnection, type GrpcStatus, GrpcCode } from "@quorate/grpc";
-import { BATCHED, METHODS } from "./endpoint-operations";
+import {
+  decodeBatchRequest,
+  encodeBatchResponse,
+  type BatchAnswer,
+  grpcPathOf,
+  batchOperation,
+  operationAt,
+} from "@quorate/protocol";
 import type { EndpointPool } from "./endpoint-pool";
 import { EndpointWatch } from "./endpoint-watch";
 
@@ -50,17 +56,18 @@ export class EndpointTransport implements EndpointConnection {
   async #answer(operation: string, payload: Uint8Array, options: CallOptions): Promise<RequestResult> {
     if (operation === "kv.batch") {
       const calls = decodeBatchRequest(payload).map(({ kind, bytes }) =>
-        this.#call(BATCHED[kind], bytes, options),
+        this.#call(grpcPathOf(batchOperation(kind)), bytes, options),
       );
       const bytes = encodeBatchResponse(await Promise.all(calls));
       return { kind: "answer", payload: bytes, headers: undefined };
     }
-    const path = METHODS[operation];
-    if (path === undefined) {
+    const name = operationAt(operation);
+    if (name === undefined) {
       return resultOf(
         failed(GrpcCode.UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),
       );
     }
+    const path = grpcPathOf(name);
     const answer = await this.#call(path, payload, options);
     const mustFindLeader = operation === "maintenance.moveleader" && answer.reason === "not-leader";
     return resultOf(mustFindLeader ? await this.#callLeader(path, payload, options) : answer);

@@ -9,9 +9,16 @@ import {
   type WatchListener,
   type WatchStream,
 } from "@quorate/client";
-import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId, wireId } from "@quorate/wire";
 import { type GrpcConnection, type GrpcStatus, type GrpcStream, GrpcCode } from "@quorate/grpc";
-import { WATCH } from "./endpoint-operations";
+import {
+  decodeMessage,
+  etcdserverpb,
+  mvccpb,
+  saturatingNumber,
+  signedId,
+  wireId,
+  grpcPathOf,
+} from "@quorate/protocol";
 import type { EndpointPool } from "./endpoint-pool";
 
 type WatcherNumber = ReturnType<WatchStream["create"]>;
@@ -96,7 +103,7 @@ export class EndpointWatch implements WatchStream {
     }
     if (this.#isClosed) return;
     this.#session = this.login?.session;
-    const stream = connection.openStream(WATCH, this.#session?.token, {
+    const stream = connection.openStream(grpcPathOf("etcdserverpb.Watch/Watch"), this.#session?.token, {
       message: (message) => {
         if (stream === this.#stream) this.#receive(message);
       },

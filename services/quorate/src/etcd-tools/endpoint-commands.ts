@@ -1,9 +1,8 @@
 import { copyOf, messageOf, utf8 } from "@quorate/base";
 import { GrpcCode, type GrpcAddress } from "@quorate/grpc";
-import { decodeMessage, etcdserverpb } from "@quorate/wire";
 import { Command } from "commander";
+import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import { withClient } from "../connection/connection";
-import { BATCHED, METHODS } from "../endpoints/endpoint-operations";
 import { parseOutputFormat, textLine } from "../output/output-format";
 import { CommandError } from "../terminal/command-error";
 import {
@@ -51,7 +50,7 @@ export function defragCommand(): Command {
         flags,
         (text) => `defragment etcd member[${text}]`,
         async (endpoint, text) => {
-          await endpoint.call("/etcdserverpb.Maintenance/Defragment");
+          await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Defragment"));
           process.stdout.write(textLine(`Finished defragmenting etcd member[${text}]`));
         },
       );
@@ -82,7 +81,7 @@ async function healthOf(address: GrpcAddress, access: EndpointAccess): Promise<H
   try {
     using endpoint = await SingleEndpoint.open(address, access);
     await endpoint
-      .call(BATCHED.range, RangeRequest.encode({ key: utf8("health") }).finish())
+      .call(grpcPathOf("etcdserverpb.KV/Range"), RangeRequest.encode({ key: utf8("health") }).finish())
       .catch((error: unknown) => {
         // A member checks the permission only after a majority has confirmed the read.
         if ((error as EndpointError).code !== GrpcCode.PERMISSION_DENIED) throw error;
@@ -90,7 +89,7 @@ async function healthOf(address: GrpcAddress, access: EndpointAccess): Promise<H
     const { alarms } = decodeMessage(
       "AlarmResponse",
       AlarmResponse,
-      await endpoint.call(METHODS["maintenance.alarm"]!),
+      await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Alarm")),
     );
     const names = alarms.map(({ alarm }) => `${AlarmType[alarm ?? 0] ?? "UNKNOWN"} `);
     return result(names.length === 0 ? "" : `Active Alarm(s): ${names.join("")}`);
@@ -108,7 +107,7 @@ async function printStatuses(flags: MemberFlags): Promise<void> {
       decodeMessage(
         "StatusResponse",
         etcdserverpb.StatusResponse,
-        await endpoint.call(METHODS["maintenance.status"]!),
+        await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Status")),
       ),
   );
   process.stdout.write(renderStatuses(all, format));
@@ -125,7 +124,7 @@ async function printHashes(flags: MemberFlags): Promise<void> {
       decodeMessage(
         "HashKVResponse",
         HashKVResponse,
-        await endpoint.call("/etcdserverpb.Maintenance/HashKV", request),
+        await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/HashKV"), request),
       ),
   );
   process.stdout.write(renderHashes(all, format));

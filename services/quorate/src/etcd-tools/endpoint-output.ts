@@ -1,6 +1,6 @@
 import { hexId } from "@quorate/base";
 import { responseHeader } from "@quorate/client";
-import { saturatingNumber, unsignedId, type etcdserverpb } from "@quorate/wire";
+import { saturatingNumber, unsignedId, type etcdserverpb } from "@quorate/protocol";
 import { headerFields } from "../output/kv-fields";
 import { headerJson } from "../output/kv-json";
 import { fieldLines, jsonLine, textLine, withoutZeros, type OutputFormat } from "../output/output-format";

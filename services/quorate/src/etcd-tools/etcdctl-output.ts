@@ -1,7 +1,7 @@
 import { printable } from "@quorate/base";
 import type { Alarm, Member, ResponseHeader } from "@quorate/client";
 import type { SnapshotStatus } from "@quorate/etcd-data";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { renderAlarms } from "../admin/members/alarm-command";
 import { MEMBER_HEAD, memberRow, renderMembers } from "../admin/members/member-output";
 import { headerJson } from "../output/kv-json";

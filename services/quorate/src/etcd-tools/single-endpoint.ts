@@ -1,11 +1,10 @@
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import type { Credentials } from "@quorate/client";
 import { GrpcCode, GrpcConnection, type GrpcAddress, type GrpcStatus } from "@quorate/grpc";
-import { decodeMessage, etcdserverpb } from "@quorate/wire";
+import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import type { ConnectionFlags } from "../connection/cluster-address";
 import { timeoutOf } from "../connection/connection";
 import { credentialsOf } from "../connection/credentials";
-import { METHODS } from "../endpoints/endpoint-operations";
 import {
   endpointSettings,
   withEtcdctlVariables,
@@ -109,7 +108,7 @@ export class SingleEndpoint implements Disposable {
       password: credentials.password,
     }).finish();
     try {
-      const answer = await this.call(METHODS["auth.authenticate"]!, request);
+      const answer = await this.call(grpcPathOf("etcdserverpb.Auth/Authenticate"), request);
       this.#token = decodeMessage("AuthenticateResponse", AuthenticateResponse, answer).token;
     } catch (error) {
       if (messageOf(error) !== NO_USERS) throw error;

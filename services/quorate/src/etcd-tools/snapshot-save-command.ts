@@ -1,8 +1,8 @@
 import { messageOf, startTimer } from "@quorate/base";
 import { hasSnapshotDigest } from "@quorate/etcd-data";
 import { TOO_LATE, type GrpcAddress } from "@quorate/grpc";
-import { decodeMessage, etcdserverpb } from "@quorate/wire";
 import { Command } from "commander";
+import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import { OutputFile } from "../admin/export/output-file";
 import { textLine } from "../output/output-format";
 import { CommandError } from "../terminal/command-error";
@@ -56,7 +56,7 @@ async function save(path: string, { address, access, hasDeadline, signal }: Sour
       : undefined;
     signal.addEventListener("abort", () => reject(new CommandError("it was interrupted")));
     endpoint
-      .receive("/etcdserverpb.Maintenance/Snapshot", (answer) => {
+      .receive(grpcPathOf("etcdserverpb.Maintenance/Snapshot"), (answer) => {
         const { blob } = decodeMessage("SnapshotResponse", etcdserverpb.SnapshotResponse, answer);
         bytes += blob.length;
         return file.write(blob);

@@ -1,15 +1,9 @@
 import { VirtualTime } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
+import { etcdserverpb } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { CommandOutcome } from "@quorate/state-machine";
-import {
-  ALL_PARTS,
-  decodeAnswerPart,
-  etcdserverpb,
-  PART_BYTES,
-  ResponseEncoder,
-  type Result,
-} from "@quorate/wire";
+import { ALL_PARTS, decodeAnswerPart, PART_BYTES, ResponseEncoder, type Result } from "@quorate/wire";
 import { deleteRequest, lease, putRequest } from "../../../../libs/mvcc/testing/requests";
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import { AnswerEncoder } from "./answer-encoder";

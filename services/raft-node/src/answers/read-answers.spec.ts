@@ -1,12 +1,12 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
+import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
 import {
   decodeNodeAnswer,
   encodeReadRequest,
-  etcdserverpb,
   ResponseEncoder,
   type RawRead,
   type Result,

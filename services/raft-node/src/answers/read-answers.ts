@@ -1,9 +1,9 @@
 import { Deque, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
 import { isSingleKey, type RangeBudget } from "@quorate/mvcc";
+import { DecodeError } from "@quorate/protocol";
 import type { ReadOutcome, StateMachine } from "@quorate/state-machine";
 import {
   decodeRead,
-  DecodeError,
   decodeReadRequest,
   encodeReadResults,
   failureOf,

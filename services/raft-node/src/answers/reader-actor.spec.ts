@@ -1,9 +1,10 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
+import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn, type StateView } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
-import { decodeNodeAnswer, encodeReadRequest, etcdserverpb, type RawRead } from "@quorate/wire";
+import { decodeNodeAnswer, encodeReadRequest, type RawRead } from "@quorate/wire";
 import { ReaderActor, type ReaderReport } from "./reader-actor";
 
 const TERM = 3 as Term;

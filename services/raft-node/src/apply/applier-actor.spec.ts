@@ -1,5 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, saturatingNumber, withTraces } from "@quorate/protocol";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
@@ -19,9 +20,6 @@ import {
   encodeCommandBatch,
   encodeHistoryRequest,
   encodeReadRequest,
-  etcdserverpb,
-  saturatingNumber,
-  withTraces,
   type RawCommand,
 } from "@quorate/wire";
 import { KEPT_IDLE_MS, KEPT_MS_MAX } from "../watch-feed/kept-history";

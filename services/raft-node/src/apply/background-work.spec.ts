@@ -1,15 +1,10 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE, type Revision } from "@quorate/mvcc";
+import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
-import {
-  decodeNodeAnswer,
-  etcdserverpb,
-  ResponseEncoder,
-  saturatingNumber,
-  type MaintenanceQuery,
-} from "@quorate/wire";
+import { decodeNodeAnswer, ResponseEncoder, type MaintenanceQuery } from "@quorate/wire";
 import { QueueCensus } from "../disk/queue-census";
 import { ThreadMeters } from "../meters/thread-meters";
 import { BackgroundWork, type BackgroundWorkDependencies } from "./background-work";

@@ -1,6 +1,7 @@
+import { DecodeError } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
 import { UnsupportedVersionError, type Command, type CommittedEntry } from "@quorate/state-machine";
-import { decodeCommandBatch, DecodeError, decodeMembershipEntry } from "@quorate/wire";
+import { decodeCommandBatch, decodeMembershipEntry } from "@quorate/wire";
 
 /**
  * Decodes an entry for the state machine. An entry that can't be decoded changes nothing. This is the same on every

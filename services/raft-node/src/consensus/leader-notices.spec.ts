@@ -1,13 +1,8 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import {
-  decodeLeaderNotice,
-  parseClusterName,
-  Subjects,
-  type LeaderNotice,
-  type NodeMember,
-} from "@quorate/wire";
+import { decodeLeaderNotice, Subjects, type LeaderNotice, type NodeMember } from "@quorate/wire";
 import { LeaderNotices } from "./leader-notices";
 
 const MEMBER = 1n as MemberId;

@@ -1,4 +1,5 @@
 import { isSameHistory, type Lineage } from "@quorate/lifecycle";
+import { tryDecode } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";
 import {
@@ -7,7 +8,6 @@ import {
   type NodeMember,
   type Room,
   type Subjects,
-  tryDecode,
 } from "@quorate/wire";
 
 export interface LeaderNoticesOptions {

@@ -1,4 +1,5 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { etcdserverpb } from "@quorate/protocol";
 import {
   crcChainHash,
   Raft,
@@ -12,7 +13,7 @@ import { UNFOUNDED, type AppliedPosition } from "@quorate/state-machine";
 import { MemoryAnchorDisk } from "../../../../libs/storage/testing/memory-anchor";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
 import { SlottedAnchor } from "@quorate/storage";
-import { decodeCommandBatch, encodeCommandBatch, etcdserverpb } from "@quorate/wire";
+import { decodeCommandBatch, encodeCommandBatch } from "@quorate/wire";
 import { AnchorKeeper } from "../log/anchor-keeper";
 import { LogWriterActor } from "../log/log-writer-actor";
 import type { LogWriterReport } from "../messages/log-writer-messages";

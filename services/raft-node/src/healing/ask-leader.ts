@@ -7,9 +7,10 @@ import {
   type Question,
   type Verdict,
 } from "@quorate/lifecycle";
+import { tryDecode } from "@quorate/protocol";
 import type { Logger } from "@quorate/service";
 import { answerTo, type Transport } from "@quorate/transport";
-import { decodeLeaderNotice, tryDecode, type Subjects } from "@quorate/wire";
+import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
 import {
   decodeHealMessage,
   encodeHealMessage,

@@ -1,9 +1,10 @@
 import { type ActorRef, type Clock, hexId } from "@quorate/base";
+import { encodeAlarmRequest } from "@quorate/protocol";
 import { membersOf, isMajority } from "@quorate/quorum";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
-import { encodeAlarmRequest, type Damage, type EffectDigest, type IntegrityNote } from "@quorate/wire";
+import type { Damage, EffectDigest, IntegrityNote } from "@quorate/wire";
 import type { AlarmClearing } from "../space/quota-actor";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { EffectComparison, EffectHistory } from "./effect-comparison";

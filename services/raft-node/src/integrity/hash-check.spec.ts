@@ -1,15 +1,10 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { MemberId, Role } from "@quorate/raft";
 import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import {
-  decodeMaintenanceRequest,
-  encodeNodeAnswer,
-  etcdserverpb,
-  parseClusterName,
-  Subjects,
-} from "@quorate/wire";
+import { decodeMaintenanceRequest, encodeNodeAnswer, Subjects } from "@quorate/wire";
 import type { NodeView } from "../messages/raft-messages";
 import { HashCheck } from "./hash-check";
 import type { HashVerdict } from "./hash-verdict";

@@ -5,12 +5,11 @@ import type { Transport } from "@quorate/transport";
 import {
   type Subjects,
   encodeMaintenanceRequest,
-  etcdserverpb,
   type RawMaintenanceQuery,
-  tryDecode,
   decodeHashAnswer,
 } from "@quorate/wire";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, tryDecode } from "@quorate/protocol";
 import type { NodeView } from "../messages/raft-messages";
 import { judgeHashes, type HashVerdict } from "./hash-verdict";
 

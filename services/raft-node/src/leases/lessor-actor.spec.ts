@@ -1,7 +1,8 @@
 import type { LeaseId } from "@quorate/lease";
+import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, Term } from "@quorate/raft";
 import type { Command, LeaseChange } from "@quorate/state-machine";
-import { encodeCommandBatch, encodeNodeAnswer, etcdserverpb, type LeaseQuery } from "@quorate/wire";
+import { encodeCommandBatch, encodeNodeAnswer, type LeaseQuery } from "@quorate/wire";
 import { RENEWAL_WAIT_MS } from "./lessor-actor";
 import { LEASE, LessorBench as Bench, SELF, TERM, TTL_MS, ttlOf } from "../../testing/lessor-bench";
 

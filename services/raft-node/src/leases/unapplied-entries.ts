@@ -1,7 +1,8 @@
 import { Deque } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
+import { DecodeError } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
-import { decodeCommand, DecodeError, decodeRawCommandBatch } from "@quorate/wire";
+import { decodeCommand, decodeRawCommandBatch } from "@quorate/wire";
 
 /**
  * The committed entries that the applier is working on. Few of them can change the answer to a renewal. They are decoded only when

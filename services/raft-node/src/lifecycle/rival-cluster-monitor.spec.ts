@@ -1,7 +1,8 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Flags } from "@quorate/lifecycle";
+import { parseClusterName } from "@quorate/protocol";
 import { SILENT_LOGGER } from "@quorate/service";
-import { parseClusterName, Subjects, type NodeStatus } from "@quorate/wire";
+import { Subjects, type NodeStatus } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { RivalClusterMonitor } from "./rival-cluster-monitor";
 

@@ -1,13 +1,9 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { UNFOUNDED, type Membership } from "@quorate/state-machine";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import {
-  decodeMembershipOrder,
-  parseClusterName,
-  Subjects,
-  type MembershipChangeRequest,
-} from "@quorate/wire";
+import { decodeMembershipOrder, Subjects, type MembershipChangeRequest } from "@quorate/wire";
 import { AttributePublisher } from "./attribute-publisher";
 
 const LEADER = 2n as MemberId;

@@ -1,5 +1,6 @@
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
+import type { RevisionTraces } from "@quorate/protocol";
 import type { Entry, LogIndex, Term } from "@quorate/raft";
 import type {
   AppliedPosition,
@@ -9,13 +10,7 @@ import type {
   ApplyReport,
   Command,
 } from "@quorate/state-machine";
-import {
-  type AnswerAs,
-  type FeedSpan,
-  type MaintenanceQuery,
-  type Result,
-  type RevisionTraces,
-} from "@quorate/wire";
+import type { AnswerAs, FeedSpan, MaintenanceQuery, Result } from "@quorate/wire";
 import type { ScrubReport } from "./log-writer-messages";
 import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
 

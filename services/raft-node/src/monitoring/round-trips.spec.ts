@@ -1,8 +1,9 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { RoundTrips } from "./round-trips";
 
 const [self, other] = [0xa1n, 0xb2n] as [MemberId, MemberId];

@@ -1,10 +1,10 @@
 import { utf8, type ActorRef } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
   decodeMaintenanceRequest,
   decodeTimelineRequest,
-  tryDecode,
   type RefusalReason,
   type Subjects,
 } from "@quorate/wire";

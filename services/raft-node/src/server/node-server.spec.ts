@@ -1,4 +1,5 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import { bytesKeptBy, useUpPool } from "@quorate/testing";
@@ -9,8 +10,6 @@ import {
   decodeNodeAnswer,
   encodeCommandBatch,
   encodeProposeRequest,
-  etcdserverpb,
-  parseClusterName,
   Subjects,
   type NodeAnswer,
   type NodeStatus,

@@ -1,6 +1,7 @@
 import { ByteArena, type ActorRef, type Clock } from "@quorate/base";
 import { BATCH_COST, BatchLimit } from "@quorate/fair";
 import type { NoteContents } from "@quorate/inspection";
+import { tryDecode, wireId, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Tracer } from "@quorate/service";
 import { SINCE } from "@quorate/state-machine";
@@ -21,13 +22,10 @@ import {
   decodeReadRequest,
   encodeNodeStatus,
   isApplicable,
-  wireId,
   type AgedNote,
   type AnswerPartRequest,
   type NodeStatus,
   type Subjects,
-  tryDecode,
-  withTraces,
 } from "@quorate/wire";
 import { FANOUT_NOTE_CHARACTERS_MAX, Notes } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";

@@ -1,5 +1,6 @@
 import type { AuthCommand } from "@quorate/auth";
 import { readUint64, seededPrng, utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
@@ -13,8 +14,6 @@ import {
   decodeSnapshotRows,
   encodeBackupRequest,
   encodeCommandBatch,
-  etcdserverpb,
-  parseClusterName,
   Subjects,
   type SnapshotChunk,
 } from "@quorate/wire";

@@ -1,13 +1,8 @@
 import type { ActorRef } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
-import {
-  decodeBackupRequest,
-  decodeSnapshotChunkRequest,
-  senderOf,
-  tryDecode,
-  type Subjects,
-} from "@quorate/wire";
+import { decodeBackupRequest, decodeSnapshotChunkRequest, senderOf, type Subjects } from "@quorate/wire";
 import { RelayServer } from "../messages/relay-server";
 import type { SnapshotMessage } from "../messages/snapshot-messages";
 

@@ -1,8 +1,9 @@
 import { type ActorRef, type Clock, hexId, type Timer, BytePacer } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import type { MemberId, RaftEffect } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { RequestResult, Transport } from "@quorate/transport";
-import { decodeSnapshotChunk, encodeSnapshotChunkRequest, type Subjects, tryDecode } from "@quorate/wire";
+import { decodeSnapshotChunk, encodeSnapshotChunkRequest, type Subjects } from "@quorate/wire";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 
 export interface SnapshotFetcherOptions {

@@ -1,14 +1,9 @@
 import { type ActorRef, compareBytes, EMPTY_BYTES } from "@quorate/base";
+import { DecodeError } from "@quorate/protocol";
 import type { Configuration, SnapshotHead } from "@quorate/raft";
 import { isStateColumn, type StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch, KeyValueStore } from "@quorate/storage";
-import {
-  chainChunk,
-  DecodeError,
-  decodeSnapshotChunk,
-  decodeSnapshotRows,
-  type SnapshotSummary,
-} from "@quorate/wire";
+import { chainChunk, decodeSnapshotChunk, decodeSnapshotRows, type SnapshotSummary } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type { AnswerFailedReport } from "../messages/applier-messages";
 import type { AppliedState } from "../disk/applied-state";

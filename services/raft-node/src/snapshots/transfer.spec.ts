@@ -1,4 +1,5 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import {
@@ -10,8 +11,6 @@ import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network
 import {
   decodeSnapshotChunk,
   encodeSnapshotChunk,
-  etcdserverpb,
-  parseClusterName,
   Subjects,
   decodeCommandBatch,
   encodeCommandBatch,

@@ -1,8 +1,9 @@
 import type { ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import { decodeNodeAnswer, etcdserverpb } from "@quorate/wire";
+import { decodeNodeAnswer } from "@quorate/wire";
 import { compactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { Ticker } from "../messages/ticker";

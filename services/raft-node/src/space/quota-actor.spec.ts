@@ -1,12 +1,7 @@
+import { etcdserverpb } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Alarm, StoreCondition } from "@quorate/state-machine";
-import {
-  decodeCommandBatch,
-  encodeCommandBatch,
-  encodeNodeAnswer,
-  etcdserverpb,
-  type RawCommand,
-} from "@quorate/wire";
+import { decodeCommandBatch, encodeCommandBatch, encodeNodeAnswer, type RawCommand } from "@quorate/wire";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { QuotaActor, type AlarmClearing } from "./quota-actor";
 

@@ -1,7 +1,8 @@
 import type { ActorRef } from "@quorate/base";
+import { encodeAlarmRequest } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { AlarmRequest, StoreCondition } from "@quorate/state-machine";
-import { decodeNodeAnswer, encodeAlarmRequest, encodeCommandBatch, encodeQuotaCommand } from "@quorate/wire";
+import { decodeNodeAnswer, encodeCommandBatch, encodeQuotaCommand } from "@quorate/wire";
 import { ownProposal, type LeadershipChange, type RaftMessage } from "../messages/raft-messages";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 import { QuotaMargin, type ProposedEntry } from "./quota-margin";

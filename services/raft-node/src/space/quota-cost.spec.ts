@@ -1,6 +1,7 @@
 import fc from "fast-check";
+import { etcdserverpb } from "@quorate/protocol";
 import { around } from "@quorate/testing";
-import { encodeCommandBatch, etcdserverpb, type RawCommand } from "@quorate/wire";
+import { encodeCommandBatch, type RawCommand } from "@quorate/wire";
 import { costOfBatch, costOfBatchMax } from "./quota-cost";
 
 const { LeaseGrantRequest, PutRequest, TxnRequest } = etcdserverpb;

@@ -1,6 +1,7 @@
 import type { RequestOp } from "@quorate/mvcc";
+import { tryDecode } from "@quorate/protocol";
 import type { Command } from "@quorate/state-machine";
-import { decodeCommandBatch, tryDecode } from "@quorate/wire";
+import { decodeCommandBatch } from "@quorate/wire";
 
 /** The fixed cost of a put and of a lease, as in etcd (server/storage/quota.go). */
 const PUT_BYTES = 256;

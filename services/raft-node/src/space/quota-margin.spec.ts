@@ -1,14 +1,12 @@
 import { utf8 } from "@quorate/base";
+import { encodeAlarmRequest, etcdserverpb, withMarginMark } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
 import {
   decodeCommandBatch,
   decodeNodeAnswer,
-  encodeAlarmRequest,
   encodeCommandBatch,
   encodeNodeAnswer,
-  etcdserverpb,
-  withMarginMark,
   type RawCommand,
 } from "@quorate/wire";
 import { QuotaMargin } from "./quota-margin";

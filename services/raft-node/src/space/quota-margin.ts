@@ -1,14 +1,7 @@
+import { encodeAlarmRequest, hasMarginMark, tryDecode } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { Alarm, AlarmRequest, StoreCondition } from "@quorate/state-machine";
-import {
-  decodeNodeAnswer,
-  decodeRawCommandBatch,
-  encodeAlarmRequest,
-  encodeCommandBatch,
-  hasMarginMark,
-  tryDecode,
-  type RawCommand,
-} from "@quorate/wire";
+import { decodeNodeAnswer, decodeRawCommandBatch, encodeCommandBatch, type RawCommand } from "@quorate/wire";
 import type { Requester } from "../messages/raft-messages";
 import { answerWith } from "../messages/node-answers";
 

@@ -1,5 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb } from "@quorate/protocol";
 import type { Entry, Role, Term } from "@quorate/raft";
 import { SILENT_LOGGER } from "@quorate/service";
 import type { Alarm, AppliedPosition, StoreCondition } from "@quorate/state-machine";
@@ -8,7 +9,6 @@ import {
   decodeNodeAnswer,
   encodeCommandBatch,
   encodeNodeAnswer,
-  etcdserverpb,
   type Room,
 } from "@quorate/wire";
 import type { ApplierMessage } from "../messages/applier-messages";

@@ -1,9 +1,10 @@
 import { binaryString, bytesOfBinaryString } from "@quorate/base";
 import { keyText } from "@quorate/inspection";
 import type { RequestOp } from "@quorate/mvcc";
+import { tryDecode } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
-import { decodeCommandBatch, tryDecode } from "@quorate/wire";
+import { decodeCommandBatch } from "@quorate/wire";
 
 const KEYS_MAX = 64;
 const KEY_BYTES_MAX = 128;

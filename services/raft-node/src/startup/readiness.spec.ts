@@ -1,7 +1,8 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import { encodeNodeStatus, parseClusterName, Subjects, type NodeStatus } from "@quorate/wire";
+import { encodeNodeStatus, Subjects, type NodeStatus } from "@quorate/wire";
 import { nodeReadiness } from "./readiness";
 
 const SELF = 1n as MemberId;

@@ -1,7 +1,8 @@
+import { tryDecode } from "@quorate/protocol";
 import { brokerCheck, instantCheck, type HealthCheck } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
-import { decodeNodeStatus, type NodeStatus, type Subjects, tryDecode } from "@quorate/wire";
+import { decodeNodeStatus, type NodeStatus, type Subjects } from "@quorate/wire";
 
 export interface ReadinessOptions {
   readonly memberId: MemberId;

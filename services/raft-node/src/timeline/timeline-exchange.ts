@@ -1,8 +1,9 @@
 import { hexId, textOf, type Clock } from "@quorate/base";
 import type { TimelineAnswer, TimelineCursor, TimelineQuery } from "@quorate/inspection";
+import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
-import { decodeNodeAnswer, encodeTimelineRequest, tryDecode, type Subjects } from "@quorate/wire";
+import { decodeNodeAnswer, encodeTimelineRequest, type Subjects } from "@quorate/wire";
 import type { TimelineContents, TimelineStore } from "./timeline-store";
 
 export interface TimelineExchangeDependencies {

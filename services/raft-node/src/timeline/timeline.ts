@@ -1,9 +1,9 @@
 import { hexId } from "@quorate/base";
 import { sumId, type EventKind, type EventRecord, type TimelineQuery } from "@quorate/inspection";
 import { keptRevisionsText, type Ancestor, type KeptWrites } from "@quorate/lifecycle";
+import { ALARM_NAMES } from "@quorate/protocol";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
-import { ALARM_NAMES } from "@quorate/wire";
 import { membershipEvents, nameOf } from "./membership-events";
 import { parsed, TimelineExchange, type TimelineExchangeDependencies } from "./timeline-exchange";
 import type { TimelineStore } from "./timeline-store";

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "@quorate/base";
-import type { FeedSpan, RevisionTraces } from "@quorate/wire";
+import type { RevisionTraces } from "@quorate/protocol";
+import type { FeedSpan } from "@quorate/wire";
 
 export interface FeedPositionBatcherOptions {
   /** How long a span may wait for the next one, in milliseconds. */

@@ -1,5 +1,6 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { parseClusterName } from "@quorate/protocol";
 import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
 import type { MemberId, Term } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
@@ -12,7 +13,6 @@ import {
   encodeNodeAnswer,
   type NodeAnswer,
   encodeFeedRequest,
-  parseClusterName,
   Subjects,
   type FeedSpan,
 } from "@quorate/wire";

@@ -1,5 +1,6 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { DecodeError, tryDecode, type RevisionTraces } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import {
   traceContextOf,
@@ -11,7 +12,6 @@ import {
 } from "@quorate/service";
 import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
-  DecodeError,
   decodePublisherElectionRequest,
   decodeFeedRequest,
   decodeHistoryRequest,
@@ -24,9 +24,7 @@ import {
   type FeedSpan,
   type Note,
   type PublisherElectionAnswer,
-  type RevisionTraces,
   type Subjects,
-  tryDecode,
 } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { PublisherElection } from "./publisher-election";

@@ -1,8 +1,9 @@
 import { authVersionOf, NO_AUTH, encodeAuth, type AuthState } from "@quorate/auth";
 import { type ActorRef, bytesOfBinaryString, Deque, EMPTY_BYTES } from "@quorate/base";
+import type { RevisionTraces } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
-import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan, type RevisionTraces } from "@quorate/wire";
+import { decodeHistoryRequest, encodeFeedBatch, type FeedSpan } from "@quorate/wire";
 import { answerFailed } from "../answers/answer-failure";
 import type { AnswerFailedReport, ApplierMessage, FeedMode, FeedReport } from "../messages/applier-messages";
 import { encodeHistory, FED_EVENTS_MAX, fitsFeed, withoutPreviousOf, withPreviousOf } from "./history";

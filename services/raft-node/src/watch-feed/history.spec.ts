@@ -1,7 +1,8 @@
 import { utf8 } from "@quorate/base";
 import { NO_LEASE, type Revision } from "@quorate/mvcc";
+import { mvccpb } from "@quorate/protocol";
 import type { EventPosition } from "@quorate/watch";
-import { decodeHistoryResponse, mvccpb, type HistoryRequest, type HistoryResponse } from "@quorate/wire";
+import { decodeHistoryResponse, type HistoryRequest, type HistoryResponse } from "@quorate/wire";
 import { StateFixture } from "../../../../libs/state-machine/testing/state-fixture";
 import { encodeHistory } from "./history";
 

@@ -1,5 +1,5 @@
+import { tracesOfEntry, type RevisionTraces } from "@quorate/protocol";
 import type { CommandOutcome } from "@quorate/state-machine";
-import { tracesOfEntry, type RevisionTraces } from "@quorate/wire";
 import type { ApplyMessage } from "../messages/applier-messages";
 
 /**

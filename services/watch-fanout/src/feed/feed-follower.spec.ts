@@ -1,5 +1,6 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { parseClusterName } from "@quorate/protocol";
 import { SILENT_LOGGER } from "@quorate/service";
 import { bytesKeptBy, useUpPool } from "@quorate/testing";
 import {
@@ -7,7 +8,6 @@ import {
   encodeFeedBatch,
   encodeFeedPosition,
   encodeLeaderNotice,
-  parseClusterName,
   Subjects,
   type LeaderNotice,
 } from "@quorate/wire";

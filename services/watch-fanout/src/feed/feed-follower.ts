@@ -1,4 +1,5 @@
 import { ByteArena, type ActorRef, type Clock, hexId, type Timer, onBeat } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import { traceContextOf, type Logger, type TraceContext } from "@quorate/service";
 import {
   lastingPayload,
@@ -16,7 +17,6 @@ import {
   type FeedBatchMessage,
   type FeedPosition,
   type Subjects,
-  tryDecode,
 } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 

@@ -1,14 +1,9 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE, type Event, type Revision } from "@quorate/mvcc";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { EventPosition, HistoryQuery } from "@quorate/watch";
-import {
-  decodeHistoryRequest,
-  encodeHistoryEvents,
-  parseClusterName,
-  Subjects,
-  type HistoryRequest,
-} from "@quorate/wire";
+import { decodeHistoryRequest, encodeHistoryEvents, Subjects, type HistoryRequest } from "@quorate/wire";
 import type { FeedFollower } from "./feed-follower";
 import { HistoryReader, type HistoryMessage } from "./history-reader";
 import type { MemberId } from "./node-directory";

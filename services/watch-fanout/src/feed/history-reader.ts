@@ -1,9 +1,10 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import type { AuthStamp } from "@quorate/protocol";
 import { traceHeaders, type TraceContext } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { EventPosition, HistoryChunk, HistoryQuery } from "@quorate/watch";
-import type { AuthStamp, Subjects } from "@quorate/wire";
+import type { Subjects } from "@quorate/wire";
 import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
 

@@ -1,11 +1,11 @@
 import { type Transport, type RequestOptions, lastingPayload } from "@quorate/transport";
 import type { Timer, Clock } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import {
   type Subjects,
   type HistoryRequest,
   type HistoryResponse,
   encodeHistoryRequest,
-  tryDecode,
   decodeHistoryResponse,
 } from "@quorate/wire";
 import type { MemberId } from "./node-directory";

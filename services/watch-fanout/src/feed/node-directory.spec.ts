@@ -1,6 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
-import { encodeLeaderNotice, parseClusterName, Subjects, type LeaderNotice } from "@quorate/wire";
+import { encodeLeaderNotice, Subjects, type LeaderNotice } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 
 function memberId(id: number): MemberId {

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "@quorate/base";
+import { tryDecode } from "@quorate/protocol";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeLeaderNotice, isLateNotice, type LeaderNotice, type Subjects, tryDecode } from "@quorate/wire";
+import { decodeLeaderNotice, isLateNotice, type LeaderNotice, type Subjects } from "@quorate/wire";
 
 export type MemberId = LeaderNotice["sender"];
 

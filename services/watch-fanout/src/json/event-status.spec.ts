@@ -1,6 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { parseClusterName } from "@quorate/protocol";
+import { Subjects } from "@quorate/wire";
 import { eventStatus } from "./event-status";
 
 describe("eventStatus", () => {

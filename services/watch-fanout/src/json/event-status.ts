@@ -1,5 +1,6 @@
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import { eventsBelow, eventsOfKey, isBelowAny, type Subjects } from "@quorate/wire";
+import { eventsBelow, eventsOfKey, isBelowAny } from "@quorate/protocol";
+import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
 /** What a subscriber to event subjects may ask: whether there are any, and the subject of a key or of all keys in a folder. */

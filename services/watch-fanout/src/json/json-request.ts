@@ -1,14 +1,9 @@
 import { headerOf, type InboundMessage } from "@quorate/transport";
 import { afterPrefix, textOf } from "@quorate/base";
 import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
+import { JsonMappingError, messageFromJson, parseJson, type JsonValue } from "@quorate/protocol";
 import type { WatcherSpec } from "@quorate/watch";
-import {
-  decodeWatchRequest,
-  JsonMappingError,
-  messageFromJson,
-  parseJson,
-  type JsonValue,
-} from "@quorate/wire";
+import { decodeWatchRequest } from "@quorate/wire";
 
 /**
  * Where a watch goes on: at `revision`, after the first `events` events of it that the watch has sent. Messages show it as one text,

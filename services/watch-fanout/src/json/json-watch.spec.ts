@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { mvccpb } from "@quorate/protocol";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
-import { mvccpb } from "@quorate/wire";
 import { JsonWatch } from "./json-watch";
 import { JsonRequestError, readJsonRequest } from "./json-request";
 

@@ -1,8 +1,8 @@
 import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
-import { messageToJson, type JsonValue, type WatchOrigin, type RevisionTraces } from "@quorate/wire";
 import { type EventPlace, NOW, textOfPlace, type JsonWatchRequest } from "./json-request";
 import { GrpcCode } from "@quorate/grpc";
+import { messageToJson, type JsonValue, type RevisionTraces, type WatchOrigin } from "@quorate/protocol";
 import type { Refusal } from "../watch-permissions";
 
 export const WATCH_LIMITS = { messageBytes: 256 * 1024, watchBytes: 4 * 1024 * 1024 };

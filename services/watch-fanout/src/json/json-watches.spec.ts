@@ -1,7 +1,7 @@
 import { binaryString, textOf, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { mvccpb } from "@quorate/protocol";
 import { WatchHub, type SourceId, type StreamId, type WatchEvent } from "@quorate/watch";
-import { mvccpb } from "@quorate/wire";
 import { readJsonRequest } from "./json-request";
 import { JsonWatches, type JsonWatchesMessage } from "./json-watches";
 

@@ -8,8 +8,8 @@ import type {
   WatcherNumber,
   WatchHub,
 } from "@quorate/watch";
-import { type WatchOrigin, type RevisionTraces } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
+import type { RevisionTraces, WatchOrigin } from "@quorate/protocol";
 import type { Application, Refusal } from "../watch-permissions";
 import type { JsonOpenMessage } from "./json-requests";
 import { JsonWatch, refusalOf, WATCH_LIMITS } from "./json-watch";

@@ -1,8 +1,9 @@
 import { utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { mvccpb, parseClusterName } from "@quorate/protocol";
 import { SILENT_LOGGER } from "@quorate/service";
 import { WatchHub, type WatchEvent } from "@quorate/watch";
-import { mvccpb, parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import { EVENT_STREAM, EventPublisher } from "./event-publisher";
 
 const WINDOW_BYTES = 400;

@@ -1,9 +1,10 @@
 import { assertNever } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
+import { eventMessageOf } from "@quorate/protocol";
 import type { Logger } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { StreamId, WatchDelivery, WatcherNumber, WatchHub, WatchItem } from "@quorate/watch";
-import { eventMessageOf, type Subjects } from "@quorate/wire";
+import type { Subjects } from "@quorate/wire";
 
 /** The result of the last election: whether this fan-out publishes event subjects, and how far they are published. */
 export interface PublisherElectionMessage {

@@ -1,8 +1,9 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { SourceId } from "@quorate/watch";
-import { encodePublisherElectionAnswer, parseClusterName, Subjects } from "@quorate/wire";
+import { encodePublisherElectionAnswer, Subjects } from "@quorate/wire";
 import type { PublisherElectionMessage } from "./event-publisher";
 import type { MemberId } from "../feed/node-directory";
 import { PublisherCandidate } from "./publisher-candidate";

@@ -1,5 +1,6 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { tryDecode } from "@quorate/protocol";
 import type { RequestResult, Transport } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
 import {
@@ -7,7 +8,6 @@ import {
   encodePublisherElectionRequest,
   type PublisherElectionAnswer,
   type Subjects,
-  tryDecode,
 } from "@quorate/wire";
 import type { PublisherElectionMessage } from "./event-publisher";
 import type { MemberId } from "../feed/node-directory";

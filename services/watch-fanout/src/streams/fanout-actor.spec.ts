@@ -8,10 +8,11 @@ import {
 } from "@quorate/auth";
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { decodeWatchDelivery, mvccpb, parseClusterName } from "@quorate/protocol";
 import { ClientMemory, createLogger, NO_PRESSURE, NO_TRACER } from "@quorate/service";
 import { newTokenProvider } from "@quorate/tokens";
 import type { SourceId, StreamId, WatchCommand, WatcherNumber } from "@quorate/watch";
-import { decodeWatchDelivery, mvccpb, parseClusterName, Subjects, type FeedPosition } from "@quorate/wire";
+import { Subjects, type FeedPosition } from "@quorate/wire";
 import { readJsonRequest } from "../json/json-request";
 import type { Application } from "../watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./fanout-actor";

@@ -1,6 +1,7 @@
 import { type Actor, assertNever } from "@quorate/base";
 import { mostWatching, type NamedWatchers } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
+import type { WatchOrigin } from "@quorate/protocol";
 import type { TokenProvider } from "@quorate/tokens";
 import type { MemoryPressure, TraceContext, Tracer } from "@quorate/service";
 import {
@@ -10,7 +11,7 @@ import {
   type WatchDelivery,
   type WatchHubOptions,
 } from "@quorate/watch";
-import type { FeedPosition, Subjects, WatchOrigin } from "@quorate/wire";
+import type { FeedPosition, Subjects } from "@quorate/wire";
 import { WatchPermissions } from "../watch-permissions";
 import type { JsonOpenMessage } from "../json/json-requests";
 import type { JsonWatchesMessage } from "../json/json-watches";

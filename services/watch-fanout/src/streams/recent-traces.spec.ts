@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
+import { mvccpb } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
-import { mvccpb } from "@quorate/wire";
 import { RecentTraces, TRACES_MAX } from "./recent-traces";
 
 function eventsAt(...revisions: readonly number[]): WatchItem {

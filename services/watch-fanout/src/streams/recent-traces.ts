@@ -1,6 +1,6 @@
 import { Deque } from "@quorate/base";
+import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
-import { revisionOfEvent, type RevisionTraces } from "@quorate/wire";
 
 /** They take about 1.5 MB. A watcher that is further behind gets its events without traces. */
 export const TRACES_MAX = 10_000;

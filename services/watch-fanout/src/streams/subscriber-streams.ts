@@ -12,16 +12,16 @@ import {
   type WatchDelivery,
   type WatchHub,
 } from "@quorate/watch";
+import { GrpcCode } from "@quorate/grpc";
 import {
   encodeWatchDelivery,
   encodeWatchOpened,
+  type RevisionTraces,
+  type Share,
   type WatchControl,
   type WatchOpen,
   type WatchOrigin,
-  type RevisionTraces,
-  type Share,
-} from "@quorate/wire";
-import { GrpcCode } from "@quorate/grpc";
+} from "@quorate/protocol";
 import {
   TOO_MANY_STREAMS,
   type Application,

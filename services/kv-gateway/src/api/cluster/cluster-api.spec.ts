@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, VirtualTime } from "@quorate/base";
-import { etcdserverpb, messageToJson } from "@quorate/wire";
+import { etcdserverpb, messageToJson } from "@quorate/protocol";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway } from "../../../testing/test-gateway";
 

@@ -1,6 +1,7 @@
 import type { Clock } from "@quorate/base";
+import { etcdserverpb, wireId } from "@quorate/protocol";
 import { isLearnerRole } from "@quorate/quorum";
-import { etcdserverpb, wireId, type NodeStatus, type NodeMember } from "@quorate/wire";
+import type { NodeStatus, NodeMember } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";

@@ -1,6 +1,7 @@
 import { copyOf, VirtualTime } from "@quorate/base";
+import { etcdserverpb, messageToJson } from "@quorate/protocol";
 import { roleOfLearnerFlag } from "@quorate/quorum";
-import { encodeMembershipResult, etcdserverpb, messageToJson, type NodeAnswer } from "@quorate/wire";
+import { encodeMembershipResult, type NodeAnswer } from "@quorate/wire";
 import type { MemberId, Term } from "../../routing/leader-view";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";

@@ -1,15 +1,15 @@
 import type { Clock } from "@quorate/base";
-import { roleOfLearnerFlag } from "@quorate/quorum";
-import type { MembershipChange } from "@quorate/state-machine";
 import {
-  decodeMembershipResult,
   decodeMessage,
   etcdserverpb,
+  tryDecode,
   unsignedId,
   wireId,
   type WireInt64,
-  tryDecode,
-} from "@quorate/wire";
+} from "@quorate/protocol";
+import { roleOfLearnerFlag } from "@quorate/quorum";
+import type { MembershipChange } from "@quorate/state-machine";
+import { decodeMembershipResult } from "@quorate/wire";
 import type { LeaderRequests, RequestLimits } from "../../routing/leader-requests";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiCalls } from "../api-calls";

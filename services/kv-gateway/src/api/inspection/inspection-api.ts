@@ -9,11 +9,11 @@ import {
   type TimelineQuery,
   type Usage,
 } from "@quorate/inspection";
+import { quorate } from "@quorate/protocol";
 import {
   decodeEventsRequest,
   decodeRevisionTimesRequest,
   decodeUsageRequest,
-  quorate,
   type NodeMember,
   type NodeStatus,
 } from "@quorate/wire";

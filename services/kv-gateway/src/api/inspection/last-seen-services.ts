@@ -10,7 +10,8 @@ import {
   type ProcessFacts,
   type ServiceOverview,
 } from "@quorate/inspection";
-import { PRIVATE_BROKER_SUFFIX, type AgedNote } from "@quorate/wire";
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
+import type { AgedNote } from "@quorate/wire";
 import { contentsOf } from "./note-contents";
 
 /** In the order of the list. An idle gateway reports every ten seconds, and so does its broker through it. */

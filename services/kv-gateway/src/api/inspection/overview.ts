@@ -1,7 +1,8 @@
 import { hexId, maxOf } from "@quorate/base";
 import { type MemberState, type Overview, type OverviewDetails, shownRole } from "@quorate/inspection";
+import { ALARM_NAMES } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
-import { ALARM_NAMES, type AgedNote, type NodeMember, type NodeStatus } from "@quorate/wire";
+import type { AgedNote, NodeMember, NodeStatus } from "@quorate/wire";
 import { contentsOf, natsWatchersIn } from "./note-contents";
 
 /** Returns the status of the member that knows most. */

@@ -1,5 +1,5 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
-import { quorate } from "@quorate/wire";
+import { quorate } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaGuard } from "../../middleware/limits/quota-guard";
 import { QuotaSampler } from "./quota-sampler";

@@ -1,7 +1,8 @@
 import { SYSTEM } from "@quorate/auth";
 import { copyOf, EMPTY_BYTES, pushAll, type Clock, type Timer, onBeat } from "@quorate/base";
 import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
-import { decodeMessage, quorate, quotaDefinitionOf, saturatingNumber, tryDecode } from "@quorate/wire";
+import { decodeMessage, quorate, saturatingNumber, tryDecode } from "@quorate/protocol";
+import { quotaDefinitionOf } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaGuard } from "../../middleware/limits/quota-guard";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";

@@ -1,13 +1,7 @@
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
-import {
-  hasMarginMark,
-  isHistoryToBlame,
-  reserveBytesOf,
-  isUser,
-  shareOfSender,
-  type Share,
-} from "@quorate/wire";
+import { hasMarginMark, isUser, shareOfSender, type Share } from "@quorate/protocol";
+import { isHistoryToBlame, reserveBytesOf } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome, RoutedCall } from "../../call/routed-call";

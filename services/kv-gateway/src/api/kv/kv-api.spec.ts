@@ -1,6 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
+import { etcdserverpb } from "@quorate/protocol";
 import { NO_TRACER, type Span, type TraceContext, type Tracer } from "@quorate/service";
-import { etcdserverpb } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway } from "../../../testing/test-gateway";
 import { PROPOSAL_OVERHEAD_BYTES } from "../api-calls";

@@ -14,13 +14,13 @@ import {
   type TxnRequest,
   type TxnLimits,
 } from "@quorate/mvcc";
+import type { BatchCall } from "@quorate/protocol";
 import {
   decodeCompactRequest,
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
-  type BatchCall,
 } from "@quorate/wire";
 import type { KeyRequest, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
 import type { RateQuotas } from "../../middleware/limits/rate-quotas";

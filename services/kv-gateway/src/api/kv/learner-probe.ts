@@ -1,6 +1,6 @@
 import { equalBytes, utf8 } from "@quorate/base";
+import { etcdserverpb } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
-import { etcdserverpb } from "@quorate/wire";
 import type { Abandonable, ApiMethod } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
 import type { MemberId } from "../../routing/leader-view";

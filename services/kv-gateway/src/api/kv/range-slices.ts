@@ -1,6 +1,6 @@
 import { returnMemory } from "@quorate/base";
 import type { KeyRange, RangeRequest } from "@quorate/mvcc";
-import { DecodeError, etcdserverpb, rangePageOf, type RangeEnd, type RangePage } from "@quorate/wire";
+import { DecodeError, etcdserverpb, rangePageOf, type RangeEnd, type RangePage } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";

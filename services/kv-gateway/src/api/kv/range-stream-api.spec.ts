@@ -1,5 +1,5 @@
 import { utf8, VirtualTime } from "@quorate/base";
-import { etcdserverpb, saturatingNumber } from "@quorate/wire";
+import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import { CURRENT, SlicedStore } from "../../../testing/sliced-store";
 import { testGateway } from "../../../testing/test-gateway";
 import type { RequestFailure } from "../../call/request-failure";

@@ -1,6 +1,7 @@
 import { validateRange, type RangeRequest } from "@quorate/mvcc";
+import { DecodeError, encodeRangeChunk, type RangeEnd } from "@quorate/protocol";
 import type { Span } from "@quorate/service";
-import { DecodeError, decodeRangeRequest, encodeRangeChunk, type RangeEnd } from "@quorate/wire";
+import { decodeRangeRequest } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { StreamMethod, StreamCall, StreamSink } from "../../call/stream-method";

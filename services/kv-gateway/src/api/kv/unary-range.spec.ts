@@ -1,6 +1,6 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
-import { etcdserverpb, saturatingNumber } from "@quorate/wire";
 import fc from "fast-check";
+import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { CURRENT, SlicedStore } from "../../../testing/sliced-store";

@@ -1,7 +1,7 @@
 import { equalBytes, lendMemory, returnMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
+import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/protocol";
 import type { TraceContext } from "@quorate/service";
-import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/wire";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import { type AnswerBudget, type AnswerClaim, type AnswerRefusal, answerHolding } from "../answer-budget";
 import { partOf } from "../api-calls";

@@ -1,5 +1,6 @@
 import { VirtualTime } from "@quorate/base";
-import { decodeCommand, encodeLeaderNotice, etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
+import { decodeCommand, encodeLeaderNotice } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import { acceptAll, refuse, responseAt } from "../../../testing/scripted-node";
 import { DRAWN_LEASE, testGateway, type TestGateway } from "../../../testing/test-gateway";

@@ -1,16 +1,13 @@
 import type { ActorRef } from "@quorate/base";
 import { LEASE_TTL_SECONDS_MAX, leaseTtlSecondsMin, NO_LEASE, type LeaseId } from "@quorate/lease";
+import { decodeMessage, etcdserverpb, hasMarginMark, withMarginMark } from "@quorate/protocol";
 import {
   decodeLeaseGrantRequest,
   decodeLeaseKeepAliveRequest,
   decodeLeaseRevokeRequest,
   decodeLeaseTimeToLiveRequest,
-  decodeMessage,
   encodeLeaseAccess,
   encodeLeaseGrantRequest,
-  etcdserverpb,
-  hasMarginMark,
-  withMarginMark,
   type LeaseAccess,
 } from "@quorate/wire";
 import type { LeaseQueryCall, ReadCall, WriteCall } from "../../call/routed-call";

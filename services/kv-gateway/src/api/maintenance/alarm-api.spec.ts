@@ -1,5 +1,6 @@
 import { VirtualTime } from "@quorate/base";
-import { decodeCommand, etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
+import { decodeCommand } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway, type TestGateway } from "../../../testing/test-gateway";
 

@@ -1,5 +1,5 @@
 import type { ActorRef } from "@quorate/base";
-import { decodeAlarmQuery } from "@quorate/wire";
+import { decodeAlarmQuery } from "@quorate/protocol";
 import type { ReadCall, WriteCall } from "../../call/routed-call";
 import type { ApiCalls } from "../api-calls";
 import type { ApiMethod } from "../../call/api-method";

@@ -12,8 +12,8 @@ import {
 } from "@quorate/etcd-data";
 import { NO_LEASE, type KeyValue, type Revision } from "@quorate/mvcc";
 import type { Command } from "@quorate/state-machine";
-import { decodeMessage, mvccpb, signedId } from "@quorate/wire";
 import * as fc from "fast-check";
+import { decodeMessage, mvccpb, signedId } from "@quorate/protocol";
 import {
   commands as storeCommands,
   resolveRevisions,

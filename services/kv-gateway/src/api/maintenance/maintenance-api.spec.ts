@@ -1,6 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { etcdserverpb, type NodeAnswer } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
+import type { NodeAnswer } from "@quorate/wire";
 import type { CallOutcome } from "../../call/routed-call";
 import type { GatewayOptions } from "../../gateway";
 import { memberId } from "../../../testing/bench";

@@ -1,16 +1,9 @@
 import type { Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { ALARM_NAMES, etcdserverpb, headerRevisionOf, wireId } from "@quorate/protocol";
 import { isLearnerRole } from "@quorate/quorum";
 import type { Alarm } from "@quorate/state-machine";
-import {
-  ALARM_NAMES,
-  etcdserverpb,
-  headerRevisionOf,
-  wireId,
-  type NodeAnswer,
-  type NodeStatus,
-  type RawMaintenanceQuery,
-} from "@quorate/wire";
+import type { NodeAnswer, NodeStatus, RawMaintenanceQuery } from "@quorate/wire";
 import { LeaderStatus } from "../../routing/leader-status";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";

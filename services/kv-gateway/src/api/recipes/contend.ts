@@ -8,7 +8,7 @@ import {
   type ResponseHeader,
 } from "@quorate/client";
 import type { LeaseId } from "@quorate/lease";
-import { signedId, type v3lockpb } from "@quorate/wire";
+import { signedId, type v3lockpb } from "@quorate/protocol";
 import type { FailureCode } from "../../call/request-failure";
 import type { Deletions } from "./deletions";
 import { RecipeError, REPEATED, type Caller, type RecipeStore } from "./recipe-store";

@@ -1,4 +1,4 @@
-import { decodeMessage, etcdserverpb, signedId } from "@quorate/wire";
+import { decodeMessage, etcdserverpb, signedId } from "@quorate/protocol";
 import type { WatchApi } from "../watch/watch-api";
 import type { WatchStream } from "../watch/watch-stream";
 import { createRequest } from "./wire-messages";

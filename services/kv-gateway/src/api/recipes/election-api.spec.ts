@@ -1,6 +1,6 @@
 import { textOf, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { saturatingNumber, v3electionpb, wireId } from "@quorate/wire";
+import { saturatingNumber, v3electionpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import type { StreamCall } from "../../call/stream-method";
 import { grpcStatusOf } from "../../call/request-failure";

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
 import { contenderKeys, FIRST_CONTENDER, valueChange, type Contender } from "@quorate/client";
 import type { LeaseId } from "@quorate/lease";
-import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/wire";
+import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import type { StreamMethod } from "../../call/stream-method";
 import type { WatchApi } from "../watch/watch-api";

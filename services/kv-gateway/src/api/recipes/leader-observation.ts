@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@quorate/base";
 import { contenderKeys, FIRST_CONTENDER, leaderEvents, type LeaderEventSource } from "@quorate/client";
-import { decodeMessage, DecodeError, v3electionpb } from "@quorate/wire";
+import { DecodeError, decodeMessage, v3electionpb } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { StreamCall, StreamSink } from "../../call/stream-method";

@@ -7,7 +7,7 @@ import {
   type LeaderEvent,
   type ResponseHeader,
 } from "@quorate/client";
-import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId } from "@quorate/wire";
+import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId } from "@quorate/protocol";
 import { failureFor } from "../../middleware/auth/permissions";
 import type { CallContext, WatchableRanges } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";

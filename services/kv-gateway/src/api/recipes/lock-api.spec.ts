@@ -1,6 +1,6 @@
 import { textOf, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/wire";
+import { etcdserverpb, saturatingNumber, v3lockpb, wireId } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import { RecipeBench, type Asked } from "../../../testing/recipe-bench";
 import { refuse } from "../../../testing/scripted-node";

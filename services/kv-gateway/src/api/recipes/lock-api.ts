@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { signedId, v3lockpb } from "@quorate/wire";
+import { signedId, v3lockpb } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import { contend, placeOf, type ContendDependencies } from "./contend";
 import type { RecipeCalls } from "./recipe-calls";

@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { DecodeError, decodeMessage } from "@quorate/wire";
+import { DecodeError, decodeMessage } from "@quorate/protocol";
 import type { ApiCalls } from "../api-calls";
 import {
   type AnswerCallback,

@@ -13,7 +13,7 @@ import {
   type TransactionResult,
 } from "@quorate/client";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
-import { decodeMessage, etcdserverpb, signedId } from "@quorate/wire";
+import { decodeMessage, etcdserverpb, signedId } from "@quorate/protocol";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import type { KvApi } from "../kv/kv-api";
 import type { LeaseApi } from "../lease/lease-api";

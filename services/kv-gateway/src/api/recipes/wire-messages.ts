@@ -1,6 +1,7 @@
 import type { KeyValue, ResponseHeader } from "@quorate/client";
-import { wireId, type etcdserverpb, type mvccpb, type WatchRequest } from "@quorate/wire";
+import type { WatchRequest } from "@quorate/wire";
 import type { KeyRange, Revision } from "@quorate/mvcc";
+import { wireId, type etcdserverpb, type mvccpb } from "@quorate/protocol";
 
 export function wireHeader(header: ResponseHeader): etcdserverpb.ResponseHeader.$Properties {
   const { clusterId, memberId, revision, term } = header;

@@ -1,7 +1,7 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
+import { etcdserverpb, mvccpb } from "@quorate/protocol";
 import type { HistoryChunk, HistoryQuery, WatchEvent } from "@quorate/watch";
-import { etcdserverpb, mvccpb } from "@quorate/wire";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../../call/request-failure";
 import { AnswerJoiner } from "../../../testing/answer-joiner";

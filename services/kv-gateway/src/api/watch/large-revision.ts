@@ -1,6 +1,7 @@
 import { pushAll } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { watchEventsSize, type Share } from "@quorate/wire";
+import type { Share } from "@quorate/protocol";
+import { watchEventsSize } from "@quorate/wire";
 import type { AnswerBudget, AnswerClaim, AnswerRefusal } from "../answer-budget";
 import { encodeEvents, HEAD_BYTES, type AnswerForm } from "./revision-answers";
 

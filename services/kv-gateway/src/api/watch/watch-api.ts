@@ -1,10 +1,11 @@
 import { WatchConnection } from "@quorate/client";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
+import { shareOfSender, type Share } from "@quorate/protocol";
 import { parseTraceContext, type ClientMemory, type Tracer } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Transport } from "@quorate/transport";
 import type { StreamId } from "@quorate/watch";
-import { type AnswerAs, type Subjects, shareOfSender, type Share } from "@quorate/wire";
+import type { AnswerAs, Subjects } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
 import { AnswerBudget } from "../answer-budget";

@@ -1,4 +1,5 @@
-import { DecodeError, decodeWatchRequest, type WatchRequest } from "@quorate/wire";
+import { DecodeError } from "@quorate/protocol";
+import { decodeWatchRequest, type WatchRequest } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
 import { shareOf } from "../../call/shares";
 import { type StreamMethod, ENDED } from "../../call/stream-method";

@@ -1,6 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import { etcdserverpb, type WatchRequest } from "@quorate/wire";
+import type { WatchRequest } from "@quorate/wire";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { RequestFailure } from "../../call/request-failure";
 import type { SharedMessages } from "@quorate/grpc";
@@ -9,6 +9,7 @@ import { testGateway } from "../../../testing/test-gateway";
 import { LeaderWatch } from "../recipes/leader-watch";
 import type { WatchStream } from "./watch-stream";
 import { WorkTurns } from "@quorate/fair";
+import { etcdserverpb } from "@quorate/protocol";
 
 type Create = Extract<WatchRequest, { kind: "create" }>;
 

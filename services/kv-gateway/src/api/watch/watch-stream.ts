@@ -15,11 +15,10 @@ import {
   encodeWatchId,
   encodeWatchResponse,
   type AnswerAs,
-  type WatchOrigin,
   type WatchRequest,
-  type Share,
 } from "@quorate/wire";
 import { SharedMessages } from "@quorate/grpc";
+import type { Share, WatchOrigin } from "@quorate/protocol";
 import {
   goErrorText,
   statusOf,

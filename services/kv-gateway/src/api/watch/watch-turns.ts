@@ -1,7 +1,7 @@
 import type { Scheduler } from "@quorate/base";
 import { WorkTurns } from "@quorate/fair";
+import type { Share } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
-import type { Share } from "@quorate/wire";
 import type { Wait } from "./waiting-line";
 
 /** Costs are in bytes. A put needs several turns of the event loop, so each must be short. */

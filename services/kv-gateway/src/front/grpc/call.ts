@@ -12,8 +12,8 @@ import {
   timeoutMsOf,
   firstValue,
 } from "@quorate/grpc";
+import { hostOf, shareOfSender, type Sender, operationNamed } from "@quorate/protocol";
 import { tokenOf } from "@quorate/tokens";
-import { hostOf, shareOfSender, type Sender } from "@quorate/wire";
 import {
   type IncompleteRequest,
   type IncompleteRequests,
@@ -31,7 +31,6 @@ import {
 } from "../../call/request-failure";
 import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { CallContext } from "../../call/api-method";
-import { WRITES } from "../../middleware/limits/large-writes";
 
 export interface GrpcCallOptions {
   /** `etcdserverpb.KV/Range` */
@@ -178,7 +177,12 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
 
   #awaitTurn(bytes: number): void {
     const { largeRequests, stream, sender = {} } = this.dependencies;
-    if (largeRequests === undefined || bytes <= FIRST_BYTES || !WRITES.has(this.options.name)) return;
+    if (
+      largeRequests === undefined ||
+      bytes <= FIRST_BYTES ||
+      operationNamed(this.options.name)?.large !== "request"
+    )
+      return;
     this.#isLarge = stream.holdsWindow = true;
     largeRequests.enter(this, bytes, shareOfSender(sender));
   }

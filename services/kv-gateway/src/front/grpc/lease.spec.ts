@@ -1,6 +1,6 @@
 import { Client, credentials, Metadata, type ClientDuplexStream, type ServiceError } from "@grpc/grpc-js";
 import { systemClock, systemScheduler } from "@quorate/base";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { testGateway, type TestGateway } from "../../../testing/test-gateway";
 import { KeepAliveStreams } from "../../api/lease/keep-alive-streams";
 import type { ClientPort } from "../client-port/client-port";

@@ -3,7 +3,6 @@ import { connect as connectHttp2, constants } from "node:http2";
 import { connect } from "node:net";
 import { Client, credentials, Metadata, type ClientReadableStream, type ServiceError } from "@grpc/grpc-js";
 import { concatBytes, systemClock, systemScheduler, utf8 } from "@quorate/base";
-import { etcdserverpb, grpc as grpcMessages, messageToJson } from "@quorate/wire";
 import { largeDeletion, refuse, responseAt } from "../../../testing/scripted-node";
 import { testGateway, type TestGateway } from "../../../testing/test-gateway";
 import type { ClientPort } from "../client-port/client-port";
@@ -12,6 +11,7 @@ import { grpcServer } from "../../../testing/grpc-server";
 import { resetCall, HTTP2_PREFACE } from "../../../../../libs/grpc/testing/http2-frames";
 import { testMethods } from "../../../testing/test-methods";
 import { framed } from "@quorate/grpc";
+import { etcdserverpb, grpc as grpcMessages, messageToJson } from "@quorate/protocol";
 import type { GrpcServer } from "./server";
 
 const {

@@ -13,8 +13,9 @@ import {
   type IncompleteRequests,
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import { ALARM_NAMES, type NodeStatus } from "@quorate/wire";
+import type { NodeStatus } from "@quorate/wire";
 import { utf8 } from "@quorate/base";
+import { ALARM_NAMES } from "@quorate/protocol";
 import { hasVote, isMajority } from "@quorate/quorum";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiMethods } from "../../operations/methods";

@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { FakeStreams } from "../../../testing/fake-stream";
 import { postText } from "../../../testing/http-client";
 import { INCOMPLETE_BYTES_MAX, SHORT_LIMITS, TestHttpApi } from "../../../testing/test-http-api";

@@ -10,7 +10,7 @@ import {
   type LargeRequests,
 } from "@quorate/service";
 import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
-import { hostOf, shareOfSender } from "@quorate/wire";
+import { hostOf, shareOfSender } from "@quorate/protocol";
 import type { FailureListener } from "../../call/request-failure";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import type { CallContext } from "../../call/api-method";

@@ -1,6 +1,6 @@
-import { declaredRpcs, type DeclaredRpc } from "@quorate/wire";
 import { type HttpHandler, pageHandler, pathOf, type HttpResponse } from "@quorate/service";
 import { GrpcCode } from "@quorate/grpc";
+import { declaredRpcs, type DeclaredRpc, operationNamed } from "@quorate/protocol";
 import { definite } from "../../call/request-failure";
 import type { ApiMethods } from "../../operations/methods";
 import { answerError, httpStatusOf } from "./answer";
@@ -15,17 +15,6 @@ export interface RpcRoutes {
   stop(): void;
 }
 
-/**
- * These calls wait for other clients, maybe for ever. A client that closes its side of the connection is taken for gone at once, or it could
- * still get a lock after its end.
- */
-const WAITING = new Set([
-  "etcdserverpb.Watch/Watch",
-  "v3electionpb.Election/Campaign",
-  "v3electionpb.Election/Observe",
-  "v3lockpb.Lock/Lock",
-]);
-
 /** Makes a handler for every path in the proto files. A spec makes sure that each of their operations has a method. */
 export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
   const openStreams: OpenStreams = new Set();
@@ -38,7 +27,9 @@ export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDep
   return {
     handlers: new Map(
       served.flatMap((rpc) => {
-        const handler = WAITING.has(rpc.name) ? whileClientSends(handlerOf(rpc)) : handlerOf(rpc);
+        const handler = operationNamed(rpc.name)?.waitsForOthers
+          ? whileClientSends(handlerOf(rpc))
+          : handlerOf(rpc);
         return rpc.httpPaths.map((path) => [path, handler] as const);
       }),
     ),
@@ -48,6 +39,7 @@ export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDep
   };
 }
 
+/** Takes a client that closes its side of the connection for gone at once. */
 function whileClientSends(handler: HttpHandler): HttpHandler {
   return (request, response) => {
     const { socket } = request;

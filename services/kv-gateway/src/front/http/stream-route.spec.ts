@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { definite } from "../../call/request-failure";
 import { FakeStreams } from "../../../testing/fake-stream";
 import { postText } from "../../../testing/http-client";

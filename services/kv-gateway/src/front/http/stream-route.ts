@@ -6,6 +6,7 @@ import type {
   IncompleteRequest,
   IncompleteRequests,
 } from "@quorate/service";
+import { type SharedMessages, GrpcCode, type GrpcStatus } from "@quorate/grpc";
 import {
   hostOf,
   messageFromJson,
@@ -13,8 +14,7 @@ import {
   parseJson,
   rpcSchemaOf,
   type RpcSchema,
-} from "@quorate/wire";
-import { type SharedMessages, GrpcCode, type GrpcStatus } from "@quorate/grpc";
+} from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure, statusOf } from "../../call/request-failure";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";

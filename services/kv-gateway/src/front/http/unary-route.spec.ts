@@ -1,6 +1,6 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { utf8, VirtualTime } from "@quorate/base";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { LargeRequests } from "@quorate/service";
 import { postText } from "../../../testing/http-client";
 import { largeDeletion, responseAt } from "../../../testing/scripted-node";

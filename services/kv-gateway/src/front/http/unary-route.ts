@@ -1,11 +1,10 @@
+import { rpcSchemaOf, operationNamed } from "@quorate/protocol";
 import { answerJson, type HttpHandler, type HttpResponse, RETRY_MS } from "@quorate/service";
-import { rpcSchemaOf } from "@quorate/wire";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
 import { definite, statusOf, tooManyRequests, type FailureListener } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
-import { WRITES } from "../../middleware/limits/large-writes";
 import { metered } from "../../middleware/metrics/call-meters";
 import { answerError, beginStream } from "./answer";
 import { awaitTurn, contextOf, readBody, type RouteDependencies } from "./request";
@@ -40,7 +39,7 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
       });
     });
   };
-  if (!WRITES.has(name)) return serve;
+  if (operationNamed(name)?.large !== "request") return serve;
   return (request, response) =>
     awaitTurn(request, response, dependencies, (isAdmitted) => {
       if (isAdmitted) void serve(request, response);

@@ -1,21 +1,24 @@
 import {
   BATCH_LISTS,
   BATCH_SIZE,
+  fieldsByMessage,
   rpcSchemaOf,
   type ApiService,
-  fieldsByMessage,
   type BatchCall,
-} from "@quorate/wire";
-import { batchOperation } from "../../middleware/audit/described-operations";
+  type Permission,
+  batchOperation,
+  OPERATIONS,
+  natsSubjectOf,
+  operationNames,
+} from "@quorate/protocol";
 import type { RequestAudit } from "../../middleware/audit/request-audit";
 import { guardedMethod } from "../../middleware/auth/guards";
 import type { Login } from "../../middleware/auth/login";
-import type { Permission } from "../../middleware/auth/permissions";
 import { checkedFirst } from "../../middleware/limits/first-checks";
 import type { JsonMessages } from "../../call/json-method";
 import { type ApiMethod, limited } from "../../call/api-method";
-import { natsSubjectOf, OPERATIONS } from "../../operations/operations";
 import type { Gateway } from "../../gateway";
+import { HANDLERS } from "../../operations/handlers";
 import { checkedMethod } from "../../operations/methods";
 import { batchMethod } from "./batch-method";
 
@@ -46,14 +49,14 @@ export function natsMethods(
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
   const { kv, rates, entriesMax, metBug } = gateway;
-  const methods = Object.entries(OPERATIONS).flatMap(([name, operation]): NatsMethod[] => {
-    const subject = natsSubjectOf(name, operation);
-    const call = operation.natsCall ?? operation.call;
+  const methods = operationNames().flatMap((name): NatsMethod[] => {
+    const subject = natsSubjectOf(name);
+    const call = HANDLERS[name].natsCall ?? HANDLERS[name].call;
     if (subject === undefined || call === undefined) return [];
     const [service, method] = subject.split(".") as [ApiService, string];
     const checked = checkedMethod(
       name,
-      operation.permission,
+      OPERATIONS[name].permission,
       rates.method(name, call(gateway)),
       login,
       audit,
@@ -64,7 +67,7 @@ export function natsMethods(
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
     const name = batchOperation(kind);
-    const method = guardedInBatch(OPERATIONS[name]!.permission, kv.methodOf(kind), login);
+    const method = guardedInBatch(OPERATIONS[name].permission, kv.methodOf(kind), login);
     return rates.method(name, limited(audit?.method(name, method) ?? method, messageBytesMax));
   };
   const batch = checkedMethod(

@@ -1,5 +1,5 @@
 import { messageOf } from "@quorate/base";
-import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer, type BatchCall } from "@quorate/wire";
+import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer, type BatchCall } from "@quorate/protocol";
 import { type ApiMethod, fail } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { statusOf, definite } from "../../call/request-failure";

@@ -1,6 +1,6 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { decodeBatchResponse, encodeBatchRequest, etcdserverpb, type ApiService } from "@quorate/protocol";
 import { NotConnectedError, type RequestResult, type Transport } from "@quorate/transport";
-import { decodeBatchResponse, encodeBatchRequest, etcdserverpb, type ApiService } from "@quorate/wire";
 import { acceptAll, largeDeletion, responseAt } from "../../../testing/scripted-node";
 import { testGateway, type TestGateway } from "../../../testing/test-gateway";
 import { NO_LOGIN } from "../../../testing/test-methods";

@@ -10,15 +10,9 @@ import {
   takesParts,
   serviceErrorHeaders,
 } from "@quorate/transport";
-import {
-  SERVICE_NAME,
-  SERVICE_QUEUE,
-  type ApiService,
-  type Subjects,
-  inboxOf,
-  serviceOf,
-} from "@quorate/wire";
+import type { Subjects } from "@quorate/wire";
 import { invalidTimeoutText, timeoutMsOf } from "@quorate/grpc";
+import { inboxOf, SERVICE_NAME, SERVICE_QUEUE, serviceOf, type ApiService } from "@quorate/protocol";
 import { QUORATE_VERSION } from "@quorate/service";
 import { tokenOf } from "@quorate/tokens";
 import type { ApiMethod, CallContext } from "../../call/api-method";

@@ -1,6 +1,5 @@
+import { OPERATIONS, operationAt } from "@quorate/protocol";
 import { definite, type RequestFailure } from "../../call/request-failure";
-import { DESCRIBED_OPERATIONS } from "../../middleware/audit/described-operations";
-import { natsSubjectOf, OPERATIONS } from "../../operations/operations";
 
 /** How to get a smaller answer, for the methods that have a way. */
 const ADVICE: Readonly<Record<string, string>> = {
@@ -37,10 +36,8 @@ export function endlessAnswer(bytesMax: number): RequestFailure {
 
 /** True if no request to this subject changes anything, so that a failure is always definite. */
 function isRead(subject: string): boolean {
-  return Object.entries(OPERATIONS).some(
-    ([name, operation]) =>
-      natsSubjectOf(name, operation) === subject && DESCRIBED_OPERATIONS[name]?.kind === "read",
-  );
+  const name = operationAt(subject);
+  return name !== undefined && OPERATIONS[name].audit === "read";
 }
 
 function refusal(name: string, size: string): RequestFailure {

@@ -1,6 +1,6 @@
 import { keyOfText } from "@quorate/inspection";
+import type { AuditKind } from "@quorate/protocol";
 import type { AuditedKey, AuditOutcome } from "./audit-entry";
-import type { AuditKind } from "./described-operations";
 import { isSelected, selectPrefix, type KeySelection } from "./key-selection";
 
 export interface AuditFilterOptions {

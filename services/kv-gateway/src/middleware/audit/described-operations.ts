@@ -11,40 +11,40 @@ import {
 import {
   decodeAlarmQuery,
   decodeBatchRequest,
+  decodeMessage,
+  etcdserverpb,
+  quorate,
+  saturatingNumber,
+  signedId,
+  unsignedId,
+  v3electionpb,
+  type WireInt64,
+  batchOperation,
+  messageClassOf,
+  operationNames,
+  OPERATIONS,
+  rpcSchemaOf,
+  type AuditKind,
+  type Operation,
+  type OperationName,
+} from "@quorate/protocol";
+import {
   decodeCompactRequest,
   decodeDeleteRangeRequest,
   decodeLeaseGrantRequest,
   decodeLeaseKeepAliveRequest,
   decodeLeaseRevokeRequest,
   decodeLeaseTimeToLiveRequest,
-  decodeMessage,
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
   decodeWatchRequest,
-  etcdserverpb,
   permissionOf,
-  quorate,
   quotaDefinitionOf,
   rangeOf,
-  saturatingNumber,
-  signedId,
-  unsignedId,
-  v3electionpb,
-  v3lockpb,
-  type WireInt64,
 } from "@quorate/wire";
 import type { AuditedKey, AuditedRequest, KeyAction } from "./audit-entry";
 import { keyTextOf } from "./key-text";
-
-/**
- * - `write`: changes of keys and leases
- * - `read`: requests that change nothing
- * - `renew`: renewals of leases
- * - `login`: users who ask for a token
- * - `admin`: users, roles, members, alarms, snapshots and other work on the cluster
- */
-export type AuditKind = "write" | "read" | "renew" | "login" | "admin";
 
 /** How an operation appears in the audit log. Only what is named here can get into an entry. */
 export interface DescribedOperation {
@@ -69,12 +69,10 @@ interface Message<T> {
 
 /** Describes a request by names in it. */
 function named<T>(
-  kind: AuditKind,
   type: Message<T>,
   details: (request: T) => Readonly<Record<string, string>>,
-): DescribedOperation {
+): Pick<DescribedOperation, "describe"> {
   return {
-    kind,
     describe: (bytes) => ({ details: shortened(details(decodeMessage("request", type, bytes))) }),
   };
 }
@@ -92,22 +90,18 @@ const idOf = (id: WireInt64): string => hexId(unsignedId(id));
 /** The name of a lock or an election is a part of its keys. */
 const nameText = (name: Uint8Array): string => keyText(name.subarray(0, NAME_CHARACTERS_MAX));
 
-/** Every operation of the API, by its gRPC name. */
-export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> = {
+/** What the rows of `OPERATIONS` can't say: keys, details that come from the answer, and kinds that depend on the request. */
+const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   "etcdserverpb.KV/Range": {
-    kind: "read",
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),
   },
   "etcdserverpb.KV/RangeStream": {
-    kind: "read",
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),
   },
   "etcdserverpb.KV/Put": {
-    kind: "write",
     describe: (bytes) => ({ keys: [putKey(decodePutRequest(bytes))] }),
   },
   "etcdserverpb.KV/DeleteRange": {
-    kind: "write",
     describe: (bytes, answer) => {
       const key = auditedKey("delete", decodeDeleteRangeRequest(bytes));
       if (answer === undefined) return { keys: [key] };
@@ -127,22 +121,10 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
     },
   },
   "etcdserverpb.KV/Compact": {
-    kind: "write",
     describe: (bytes) => ({ details: { compactRevision: String(decodeCompactRequest(bytes).revision) } }),
-  },
-  /** Only over NATS. */
-  "quorate.KV/Batch": {
-    kind: "write",
-    inParts: true,
-    describe: (bytes) => ({
-      keys: decodeBatchRequest(bytes).flatMap(({ kind, bytes: call }) => {
-        return DESCRIBED_OPERATIONS[BATCH_OPERATIONS[kind]]!.describe!(call, undefined).keys ?? [];
-      }),
-    }),
   },
 
   "etcdserverpb.Watch/Watch": {
-    kind: "read",
     streams: "requests",
     describe: (bytes) => {
       const request = decodeWatchRequest(bytes);
@@ -151,7 +133,6 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
   },
 
   "etcdserverpb.Lease/LeaseGrant": {
-    kind: "write",
     describe: (bytes, answer) => {
       const { id, ttlSeconds } = decodeLeaseGrantRequest(bytes);
       const drawn =
@@ -162,35 +143,15 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
     },
   },
   "etcdserverpb.Lease/LeaseRevoke": {
-    kind: "write",
     describe: (bytes) => ({ lease: hexId(decodeLeaseRevokeRequest(bytes).id) }),
   },
   "etcdserverpb.Lease/LeaseKeepAlive": {
-    kind: "renew",
     streams: "requests",
     describe: (bytes) => ({ lease: hexId(decodeLeaseKeepAliveRequest(bytes)) }),
   },
   "etcdserverpb.Lease/LeaseTimeToLive": {
-    kind: "read",
     describe: (bytes) => ({ lease: hexId(decodeLeaseTimeToLiveRequest(bytes).id) }),
   },
-  "etcdserverpb.Lease/LeaseLeases": { kind: "read" },
-
-  "etcdserverpb.Cluster/MemberAdd": named("admin", etcdserverpb.MemberAddRequest, ({ peerURLs }) => ({
-    peerUrls: peerURLs.join(),
-  })),
-  "etcdserverpb.Cluster/MemberRemove": named("admin", etcdserverpb.MemberRemoveRequest, ({ ID }) => ({
-    member: idOf(ID),
-  })),
-  "etcdserverpb.Cluster/MemberUpdate": named(
-    "admin",
-    etcdserverpb.MemberUpdateRequest,
-    ({ ID, peerURLs }) => ({ member: idOf(ID), peerUrls: peerURLs.join() }),
-  ),
-  "etcdserverpb.Cluster/MemberList": { kind: "read" },
-  "etcdserverpb.Cluster/MemberPromote": named("admin", etcdserverpb.MemberPromoteRequest, ({ ID }) => ({
-    member: idOf(ID),
-  })),
 
   "etcdserverpb.Maintenance/Alarm": {
     kind: (bytes) => (decodeAlarmQuery(bytes).action === "get" ? "read" : "admin"),
@@ -206,73 +167,19 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
       };
     },
   },
-  "quorate.api.v1.Inspection/Overview": { kind: "read" },
-  "quorate.api.v1.Inspection/Usage": { kind: "read" },
-  "quorate.api.v1.Inspection/Events": { kind: "read" },
-  "quorate.api.v1.Inspection/RevisionTimes": { kind: "read" },
-  "quorate.api.v1.Quotas/QuotaSet": named("admin", quorate.api.v1.QuotaSetRequest, quotaDetails),
-  "quorate.api.v1.Quotas/QuotaRemove": named("admin", quorate.api.v1.QuotaRemoveRequest, quotaDetails),
-  "quorate.api.v1.Quotas/QuotaList": { kind: "read" },
-  "etcdserverpb.Maintenance/Status": { kind: "read" },
-  "etcdserverpb.Maintenance/Defragment": { kind: "admin" },
-  "etcdserverpb.Maintenance/Hash": { kind: "read" },
-  "etcdserverpb.Maintenance/HashKV": { kind: "read" },
-  "etcdserverpb.Maintenance/Snapshot": { kind: "admin" },
-  "etcdserverpb.Maintenance/MoveLeader": named("admin", etcdserverpb.MoveLeaderRequest, ({ targetID }) => ({
-    member: idOf(targetID),
+  "quorate.api.v1.Quotas/QuotaSet": named(quorate.api.v1.QuotaSetRequest, quotaDetails),
+  "quorate.api.v1.Quotas/QuotaRemove": named(quorate.api.v1.QuotaRemoveRequest, quotaDetails),
+  "etcdserverpb.Maintenance/Downgrade": named(etcdserverpb.DowngradeRequest, ({ action, version }) => ({
+    action: String(etcdserverpb.DowngradeRequest.DowngradeAction[action] ?? action),
+    version,
   })),
-  "etcdserverpb.Maintenance/Downgrade": named(
-    "admin",
-    etcdserverpb.DowngradeRequest,
-    ({ action, version }) => ({
-      action: String(etcdserverpb.DowngradeRequest.DowngradeAction[action] ?? action),
-      version,
-    }),
-  ),
 
-  "etcdserverpb.Auth/AuthEnable": { kind: "admin" },
-  "etcdserverpb.Auth/AuthDisable": { kind: "admin" },
-  "quorate.api.v1.Tokens/ReplaceKey": { kind: "admin" },
-  "etcdserverpb.Auth/AuthStatus": { kind: "read" },
-  "etcdserverpb.Auth/Authenticate": named("login", etcdserverpb.AuthenticateRequest, ({ name }) => ({
-    name,
-  })),
-  "etcdserverpb.Auth/UserAdd": named("admin", etcdserverpb.AuthUserAddRequest, ({ name }) => ({ name })),
   "etcdserverpb.Auth/UserGet": {
-    ...named("read", etcdserverpb.AuthUserGetRequest, ({ name }) => ({ name })),
     // A hash lets its reader try passwords.
     kind: (bytes) =>
       decodeMessage("request", etcdserverpb.AuthUserGetRequest, bytes).withHashedPassword ? "admin" : "read",
   },
-  "etcdserverpb.Auth/UserList": { kind: "read" },
-  "etcdserverpb.Auth/UserDelete": named("admin", etcdserverpb.AuthUserDeleteRequest, ({ name }) => ({
-    name,
-  })),
-  "etcdserverpb.Auth/UserChangePassword": named(
-    "admin",
-    etcdserverpb.AuthUserChangePasswordRequest,
-    ({ name }) => ({ name }),
-  ),
-  "etcdserverpb.Auth/UserGrantRole": named(
-    "admin",
-    etcdserverpb.AuthUserGrantRoleRequest,
-    ({ user, role }) => ({ name: user, role }),
-  ),
-  "etcdserverpb.Auth/UserRevokeRole": named(
-    "admin",
-    etcdserverpb.AuthUserRevokeRoleRequest,
-    ({ name, role }) => ({ name, role }),
-  ),
-  "etcdserverpb.Auth/RoleAdd": named("admin", etcdserverpb.AuthRoleAddRequest, ({ name }) => ({
-    role: name,
-  })),
-  "etcdserverpb.Auth/RoleGet": named("read", etcdserverpb.AuthRoleGetRequest, ({ role }) => ({ role })),
-  "etcdserverpb.Auth/RoleList": { kind: "read" },
-  "etcdserverpb.Auth/RoleDelete": named("admin", etcdserverpb.AuthRoleDeleteRequest, ({ role }) => ({
-    role,
-  })),
   "etcdserverpb.Auth/RoleGrantPermission": {
-    kind: "admin",
     describe: (bytes) => {
       const type = etcdserverpb.AuthRoleGrantPermissionRequest;
       const { name, perm } = decodeMessage("request", type, bytes);
@@ -282,7 +189,6 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
     },
   },
   "etcdserverpb.Auth/RoleRevokePermission": {
-    kind: "admin",
     describe: (bytes) => {
       const type = etcdserverpb.AuthRoleRevokePermissionRequest;
       const { role, key, rangeEnd } = decodeMessage("request", type, bytes);
@@ -291,32 +197,47 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
   },
 
   // The keys of locks and elections are in the entries of the transactions that the gateway runs for them.
-  "v3lockpb.Lock/Lock": named("write", v3lockpb.LockRequest, ({ name }) => ({ name: nameText(name) })),
-  "v3lockpb.Lock/Unlock": named("write", v3lockpb.UnlockRequest, ({ key }) => ({ name: nameText(key) })),
-  "v3electionpb.Election/Campaign": named("write", v3electionpb.CampaignRequest, ({ name }) => ({
-    name: nameText(name),
-  })),
-  "v3electionpb.Election/Proclaim": named("write", v3electionpb.ProclaimRequest, leaderDetails),
-  "v3electionpb.Election/Leader": named("read", v3electionpb.LeaderRequest, ({ name }) => ({
-    name: nameText(name),
-  })),
-  "v3electionpb.Election/Observe": named("read", v3electionpb.LeaderRequest, ({ name }) => ({
-    name: nameText(name),
-  })),
-  "v3electionpb.Election/Resign": named("write", v3electionpb.ResignRequest, leaderDetails),
+  "v3electionpb.Election/Proclaim": named(v3electionpb.ProclaimRequest, leaderDetails),
+  "v3electionpb.Election/Resign": named(v3electionpb.ResignRequest, leaderDetails),
 };
 
-const BATCH_OPERATIONS = {
-  range: "etcdserverpb.KV/Range",
-  put: "etcdserverpb.KV/Put",
-  "delete-range": "etcdserverpb.KV/DeleteRange",
-  txn: "etcdserverpb.KV/Txn",
-  compact: "etcdserverpb.KV/Compact",
-} as const;
+/** Every operation that the audit log records, by its gRPC name. */
+export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> = {
+  ...Object.fromEntries(
+    operationNames().flatMap((name) => {
+      const { audit: kind, logs } = OPERATIONS[name];
+      if (kind === "none") return [];
+      const logged =
+        logs && named(messageClassOf(rpcSchemaOf(name).request), (request) => loggedFields(logs, request));
+      return [[name, { kind, ...logged, ...SPECIAL[name] }]];
+    }),
+  ),
+  /** Only over NATS. */
+  "quorate.KV/Batch": {
+    kind: "write",
+    inParts: true,
+    describe: (bytes) => ({
+      keys: decodeBatchRequest(bytes).flatMap(({ kind, bytes: call }) => {
+        return DESCRIBED_OPERATIONS[batchOperation(kind)]!.describe!(call, undefined).keys ?? [];
+      }),
+    }),
+  },
+};
 
-/** Returns the gRPC name of a call in a batch over NATS. */
-export function batchOperation(kind: keyof typeof BATCH_OPERATIONS): string {
-  return BATCH_OPERATIONS[kind];
+function loggedFields(
+  logs: NonNullable<Operation["logs"]>,
+  request: Readonly<Record<string, unknown>>,
+): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(logs).map(([detail, field]) => [detail, fieldText(request[field])]),
+  );
+}
+
+function fieldText(value: unknown): string {
+  if (value instanceof Uint8Array) return nameText(value);
+  if (Array.isArray(value)) return value.join();
+  // Only a field of 64 bits is an object, and those are ids.
+  return typeof value === "object" ? idOf(value as WireInt64) : String(value as string | number | boolean);
 }
 
 function leaderDetails({
@@ -352,7 +273,6 @@ function putKey({ key, lease, ignoreLease }: PutRequest): AuditedKey {
 
 type TxnResult = Pick<etcdserverpb.TxnResponse.$Properties, "succeeded" | "responses">;
 
-/** Returns the compared keys and those of the branch that ran. Without a result, those of both branches. */
 function quotaDetails(request: quorate.api.v1.QuotaSetRequest.$Properties): Record<string, string> {
   const { prefix, user, limits } = quotaDefinitionOf(request);
   return {
@@ -361,6 +281,7 @@ function quotaDetails(request: quorate.api.v1.QuotaSetRequest.$Properties): Reco
   };
 }
 
+/** Returns the compared keys and those of the branch that ran. Without a result, those of both branches. */
 function txnKeys({ compare, success, failure }: TxnRequest, result: TxnResult | undefined): AuditedKey[] {
   const keys = compare.map((one) => auditedKey("compare", one));
   const branch =

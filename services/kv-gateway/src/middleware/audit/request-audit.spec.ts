@@ -1,14 +1,21 @@
 import { utf8 } from "@quorate/base";
-import { encodeBatchRequest, etcdserverpb, rpcSchemaOf, fieldsByMessage, v3electionpb } from "@quorate/wire";
 import * as fc from "fast-check";
+import {
+  encodeBatchRequest,
+  etcdserverpb,
+  fieldsByMessage,
+  rpcSchemaOf,
+  v3electionpb,
+  batchOperation,
+  OPERATIONS,
+} from "@quorate/protocol";
 import type { ApiMethod, CallContext } from "../../call/api-method";
-import { OPERATIONS } from "../../operations/operations";
 import { definite, unknownOutcome } from "../../call/request-failure";
 import { ENDED, type StreamSink } from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { AuditFilter, type AuditFilterOptions } from "./audit-filter";
 import type { NewEntry } from "./audit-log";
-import { batchOperation, DESCRIBED_OPERATIONS } from "./described-operations";
+import { DESCRIBED_OPERATIONS } from "./described-operations";
 import { RequestAudit } from "./request-audit";
 
 const { DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest } = etcdserverpb;

@@ -1,6 +1,6 @@
-import { DecodeError, headerRevisionOf } from "@quorate/wire";
 import { traceIdsOf } from "@quorate/service";
 import type { KeyRange } from "@quorate/mvcc";
+import { DecodeError, headerRevisionOf, type AuditKind } from "@quorate/protocol";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { ENDED, type StreamCall, type StreamMethod, type StreamSink } from "../../call/stream-method";
@@ -8,12 +8,7 @@ import type { CallOutcome } from "../../call/routed-call";
 import type { AuditedRequest, AuditOutcome } from "./audit-entry";
 import type { AuditFilter } from "./audit-filter";
 import type { AuditLog } from "./audit-log";
-import {
-  auditedKey,
-  DESCRIBED_OPERATIONS,
-  type AuditKind,
-  type DescribedOperation,
-} from "./described-operations";
+import { auditedKey, DESCRIBED_OPERATIONS, type DescribedOperation } from "./described-operations";
 
 /** The failures with which a check of users and permissions ends. */
 const DENIALS: ReadonlySet<FailureCode> = new Set([

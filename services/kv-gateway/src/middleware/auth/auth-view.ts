@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, equalBytes, type ActorRef, type Clock, type Timer, messageOf } from "@quorate/base";
 import { AccessControl, authVersionOf, decodeAuth } from "@quorate/auth";
-import { counterOf, decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/wire";
+import { counterOf, decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/protocol";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";

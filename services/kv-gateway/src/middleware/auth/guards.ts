@@ -1,10 +1,10 @@
-import { DecodeError } from "@quorate/wire";
+import { DecodeError, type Permission } from "@quorate/protocol";
 import type { Abandonable, ApiMethod, CallContext, AnswerCallback } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { Login } from "./login";
-import { failureFor, freshnessOf, refusalOf, type LoggedIn, type Permission } from "./permissions";
+import { failureFor, freshnessOf, refusalOf, type LoggedIn } from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
 const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([

@@ -12,18 +12,18 @@ import {
   encodeBatchRequest,
   etcdserverpb,
   quorate,
-  type NodeAnswer,
-} from "@quorate/wire";
+  type Permission,
+  OPERATIONS,
+} from "@quorate/protocol";
+import type { NodeAnswer } from "@quorate/wire";
 import { ScriptedFanout } from "../../../../../libs/client/testing/scripted-fanout";
 import type { CallContext } from "../../call/api-method";
 import { natsMethods } from "../../front/nats/api-methods";
 import { acceptAll } from "../../../testing/scripted-node";
 import { testMethods } from "../../../testing/test-methods";
-import { OPERATIONS } from "../../operations/operations";
 import type { StreamSink } from "../../call/stream-method";
 import { testGateway } from "../../../testing/test-gateway";
 import { guardedMethod } from "./guards";
-import type { Permission } from "./permissions";
 
 const key = utf8("a");
 const ROOT: readonly AuthCommand[] = [

@@ -1,11 +1,12 @@
 import { WatchRights, type AccessControl, type AccessErrorCode, type Caller } from "@quorate/auth";
+import type { Permission } from "@quorate/protocol";
 import { callerOfToken, type TokenProvider } from "@quorate/tokens";
 import type { CallContext, WatchableRanges } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { AuthView } from "./auth-view";
 import { userOfHealthToken } from "./health-token";
-import { freshnessOf, type Freshness, type LoggedIn, type Permission } from "./permissions";
+import { freshnessOf, type Freshness, type LoggedIn } from "./permissions";
 
 /** Finds out who sent a request. */
 export class Login {

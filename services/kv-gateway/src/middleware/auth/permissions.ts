@@ -1,5 +1,5 @@
 import { ROOT, type AccessControl, type AuthError, type Caller } from "@quorate/auth";
-import { decodeAlarmQuery, decodeMessage, etcdserverpb } from "@quorate/wire";
+import { decodeAlarmQuery, decodeMessage, etcdserverpb, type Permission } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
 /** A caller, and the users and roles by which it was found. */
@@ -8,35 +8,6 @@ export interface LoggedIn {
   /** `undefined` while authentication is off. */
   readonly caller: Caller | undefined;
 }
-
-/**
- * The users who may call an operation while authentication is on, as in etcd. The role root may call all of them.
- *
- * - `anyone`: callers without a token too
- * - `user`: every user
- * - `health`: the same, and also a caller with a token for health, which needs no leader
- * - `user-at-member`: the same for a write, which members check
- * - `keys`: a user who may read or write the keys that the request names. Members check this
- * - `recipe`: the same for locks and elections, whose errors have no gRPC code of their own
- * - `watch`: every caller may open the stream, and each watch in it is checked by itself
- * - `lease-keys`: a user who may read or write the keys that are attached to the lease. Members check the keys
- * - `own-user`, `own-role`: a user who asks about himself, or about a role that he has
- * - `root-to-change`: every user may read, only root may change
- * - `root`: nobody else
- */
-export type Permission =
-  | "anyone"
-  | "user"
-  | "health"
-  | "user-at-member"
-  | "keys"
-  | "recipe"
-  | "watch"
-  | "lease-keys"
-  | "own-user"
-  | "own-role"
-  | "root-to-change"
-  | "root";
 
 /** How fresh the users and roles are by which a gateway checks a caller. These are methods of `AuthView`. */
 export type Freshness = "known" | "recent" | "current";

@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import { ENDED, type StreamSink } from "../../call/stream-method";
 import { checkedFirst, streamCheckedFirst } from "./first-checks";

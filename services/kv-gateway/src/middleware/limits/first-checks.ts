@@ -1,4 +1,4 @@
-import { hasMoreEntries, type Lists, REQUEST_LISTS } from "@quorate/wire";
+import { hasMoreEntries, REQUEST_LISTS, type Lists } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import { definite, unknownOutcome, type RequestFailure } from "../../call/request-failure";
 import { ENDED, type StreamCall, type StreamMethod } from "../../call/stream-method";

@@ -1,8 +1,9 @@
 import type { AccessControl } from "@quorate/auth";
 import { copyOf, EMPTY_BYTES, type Clock } from "@quorate/base";
+import { decodeMessage, quorate, tryDecode } from "@quorate/protocol";
 import { WatcherQuotas } from "@quorate/tokens";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeMessage, quorate, quotaDefinitionOf, tryDecode, type Subjects } from "@quorate/wire";
+import { quotaDefinitionOf, type Subjects } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaView } from "./quota-view";
 import { RateQuotas } from "./rate-quotas";

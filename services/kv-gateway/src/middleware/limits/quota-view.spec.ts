@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, textOf, utf8, VirtualTime } from "@quorate/base";
+import { quorate } from "@quorate/protocol";
 import { liveDigestOf, type QuotaDefinition } from "@quorate/state-machine";
-import { quorate } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
 import type { ReadCall } from "../../call/routed-call";
 import { QuotaView } from "./quota-view";

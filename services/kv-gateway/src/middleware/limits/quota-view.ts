@@ -1,4 +1,5 @@
 import { copyOf, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
+import { decodeMessage, quorate, tryDecode } from "@quorate/protocol";
 import {
   isLiveQuota,
   liveDigestOf,
@@ -6,7 +7,7 @@ import {
   PrefixTable,
   type QuotaDefinition,
 } from "@quorate/state-machine";
-import { decodeMessage, encodeQuotaQuery, quorate, quotaDefinitionOf, tryDecode } from "@quorate/wire";
+import { encodeQuotaQuery, quotaDefinitionOf } from "@quorate/wire";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
 /** After reading many quotas the gateway pauses. Otherwise it would read all of them again and again while thousands are being set. */

@@ -1,8 +1,8 @@
 import type { AccessControl } from "@quorate/auth";
 import { EMPTY_BYTES, utf8, VirtualTime } from "@quorate/base";
 import type { PutRequest, RequestOp } from "@quorate/mvcc";
+import { quotaRefusalOf } from "@quorate/protocol";
 import type { QuotaLimits } from "@quorate/state-machine";
-import { quotaRefusalOf } from "@quorate/wire";
 import { QuotaView } from "./quota-view";
 import { RateQuotas } from "./rate-quotas";
 

@@ -2,8 +2,8 @@ import type { AccessControl, Caller } from "@quorate/auth";
 import { binaryString, type Clock, type Timer } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
 import type { KeptValue, RequestOp } from "@quorate/mvcc";
+import { quotaRefusalText } from "@quorate/protocol";
 import type { QuotaDefinition, QuotaSubject } from "@quorate/state-machine";
-import { quotaRefusalText } from "@quorate/wire";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { QuotaView } from "./quota-view";
 

@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { etcdserverpb } from "@quorate/wire";
+import { etcdserverpb } from "@quorate/protocol";
 import { definite } from "../../call/request-failure";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";

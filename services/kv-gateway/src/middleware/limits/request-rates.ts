@@ -1,7 +1,8 @@
 import type { Clock } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
 import { isSingleKey, type TxnRequest } from "@quorate/mvcc";
-import { decodeTxnRequest, tryDecode } from "@quorate/wire";
+import { tryDecode, operationNamed } from "@quorate/protocol";
+import { decodeTxnRequest } from "@quorate/wire";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { tooManyRequests, type RequestFailure } from "../../call/request-failure";
 import { type StreamMethod, ENDED } from "../../call/stream-method";
@@ -21,17 +22,7 @@ export interface RequestRatesDependencies {
   readonly activity: Pick<ActivityMeter, "refused">;
 }
 
-/** Without an answer to these, clients would lose their leases or take the gateway for dead. */
-const UNLIMITED = new Set(["etcdserverpb.Lease/LeaseKeepAlive", "grpc.health.v1.Health/Check"]);
-/** No quota refuses these: they free room, or change the quota. */
-const OUTSIDE_QUOTAS = new Set([
-  ...["etcdserverpb.KV/DeleteRange", "etcdserverpb.KV/Compact", "etcdserverpb.Lease/LeaseRevoke"],
-  ...["v3lockpb.Lock/Unlock", "v3electionpb.Election/Resign"],
-  ...["quorate.api.v1.Quotas/QuotaSet", "quorate.api.v1.Quotas/QuotaRemove"],
-]);
 const TXN = "etcdserverpb.KV/Txn";
-/** The only stream that is one large request. Others go on for long, and clients give up a watch that is refused. */
-const LIMITED_STREAM = "etcdserverpb.KV/RangeStream";
 
 /** Refuses the requests of users and connections that send too many, by flags or by quotas. As many as in one second may come at once. */
 export class RequestRates {
@@ -50,8 +41,9 @@ export class RequestRates {
 
   /** @param name `etcdserverpb.KV/Range` */
   method(name: string, method: ApiMethod): ApiMethod {
-    const hasQuotas = !OUTSIDE_QUOTAS.has(name);
-    if (UNLIMITED.has(name) || (!this.isOn && !hasQuotas)) return method;
+    const rate = operationNamed(name)?.rate;
+    const hasQuotas = rate !== "outside-quotas";
+    if (rate === "unlimited" || (!this.isOn && !hasQuotas)) return method;
     return (request, context, done) => {
       const failure =
         this.#refusalOf(context) ??
@@ -63,7 +55,7 @@ export class RequestRates {
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
-    if (name !== LIMITED_STREAM) return method;
+    if (operationNamed(name)?.rate === "unlimited") return method;
     return (context, sink) => {
       const failure = this.#refusalOf(context) ?? this.#overQuota(context);
       if (failure === undefined) return method(context, sink);

@@ -1,13 +1,13 @@
 import type { MemoryPressure } from "@quorate/service";
 import type { Clock, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
+import { operationNamed } from "@quorate/protocol";
 import { shareOf } from "../../call/shares";
 import type { StreamMethod, StreamSink, StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 
 const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
 
-const PACED = new Set([RANGE_STREAM, "etcdserverpb.Watch/Watch", "etcdserverpb.Maintenance/Snapshot"]);
 /** What these streams send together while memory is short. */
 const PACE = { bytes: 512 * 1024, ms: 10 };
 /** Each `RangeStream` holds a slice of up to 2 MiB. This many run while memory is short, and the others wait. */
@@ -33,7 +33,7 @@ export class StreamPacer {
 
   /** @param name `etcdserverpb.KV/RangeStream` */
   stream(name: string, method: StreamMethod): StreamMethod {
-    if (!PACED.has(name)) return method;
+    if (operationNamed(name)?.large !== "stream") return method;
     return (context, sink) => {
       let ticket: Ticket<() => void> | undefined;
       const goOn = (): void => call.drained();

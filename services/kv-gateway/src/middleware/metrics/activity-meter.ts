@@ -18,7 +18,8 @@ import {
   type Second,
   type SlowRequest,
 } from "@quorate/inspection";
-import { memberWaitsOf, hostOf } from "@quorate/wire";
+import { hostOf } from "@quorate/protocol";
+import { memberWaitsOf } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import type { RequestFailure } from "../../call/request-failure";
 import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-call";

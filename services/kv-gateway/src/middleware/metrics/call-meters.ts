@@ -5,9 +5,9 @@ import {
   type Histogram,
   type MetricRegistry,
 } from "@quorate/service";
-import { rpcSchemaOf, type RpcSchema } from "@quorate/wire";
 import type { Clock, Instant } from "@quorate/base";
 import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
+import { rpcSchemaOf, type RpcSchema } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";
 import { statusOf } from "../../call/request-failure";
 import { MessageMeter, type MessageCounters } from "./message-meter";

@@ -1,8 +1,9 @@
 import { seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { AuditMessage } from "@quorate/kv-gateway";
+import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
-import { parseClusterName, Subjects } from "@quorate/wire";
+import { Subjects } from "@quorate/wire";
 import type { FoundEntries } from "./sources";
 import { gatewaySource } from "./gateway-source";
 

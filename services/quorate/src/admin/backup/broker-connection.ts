@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
 import type { AgentStatus, BackupNotice } from "@quorate/backup-agent";
+import { parseClusterName } from "@quorate/protocol";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry, type TransportNotice } from "@quorate/transport-nats";
-import { brokerUserOptions, parseClusterName, Subjects, type BrokerRole } from "@quorate/wire";
+import { brokerUserOptions, Subjects, type BrokerRole } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import type { ConnectionFlags } from "../../connection/cluster-address";

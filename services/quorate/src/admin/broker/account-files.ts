@@ -6,8 +6,8 @@ import {
   type BrokerLogin,
   type ImportingAccount,
 } from "@quorate/broker";
+import type { ClusterName } from "@quorate/protocol";
 import { loginOf, loginOfUser } from "@quorate/transport-nats";
-import type { ClusterName } from "@quorate/wire";
 import { usageError } from "../../terminal/command-error";
 
 export interface AccountFlags {

@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textOf } from "@quorate/base";
-import { parseClusterName } from "@quorate/wire";
 import { permissionsFileText, plannedLogins, writeBrokerConfig } from "./broker-config-command";
 import { applicationLogins, brokerUsersText } from "@quorate/broker";
+import { parseClusterName } from "@quorate/protocol";
 
 const CLUSTER = parseClusterName("prod");
 const EXAMPLE = join(__dirname, "../../../../../infra/nats/permissions.example.conf");

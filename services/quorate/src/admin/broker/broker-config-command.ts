@@ -2,15 +2,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { BrokerAccessError, identityIn, type BrokerIdentity } from "@quorate/transport-nats";
-import {
-  EVENT_PREFIX_FORM,
-  eventPrefixBytes,
-  isBelowAny,
-  isEventPrefix,
-  parseClusterName,
-  Subjects,
-  type BrokerRole,
-} from "@quorate/wire";
+import { Subjects, type BrokerRole } from "@quorate/wire";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import {
@@ -23,6 +15,13 @@ import {
   secretPathOf,
   writeNewCredentials,
 } from "@quorate/broker";
+import {
+  EVENT_PREFIX_FORM,
+  eventPrefixBytes,
+  isBelowAny,
+  isEventPrefix,
+  parseClusterName,
+} from "@quorate/protocol";
 import { accountFiles, importingAccounts, type AccountFlags } from "./account-files";
 import { heardIn, widenings, writtenRights, type Rights } from "./written-rights";
 

@@ -7,7 +7,8 @@ import {
   etcdLeases,
   quotasIn,
 } from "@quorate/etcd-data";
-import { decodeEtcdAuth, signedId } from "@quorate/wire";
+import { signedId } from "@quorate/protocol";
+import { decodeEtcdAuth } from "@quorate/wire";
 import type { ExportedQuota, ExportedUsers } from "../export/export-format";
 import type { CurrentKey, ImportSource } from "./import-source";
 

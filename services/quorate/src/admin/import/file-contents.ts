@@ -8,7 +8,7 @@ import {
   hasSnapshotDigest,
   SNAPSHOT_DIGEST_BYTES,
 } from "@quorate/etcd-data";
-import { DecodeError } from "@quorate/wire";
+import { DecodeError } from "@quorate/protocol";
 import { CommandError } from "../../terminal/command-error";
 import { EtcdContents } from "./etcd-contents";
 import { ExportedContents } from "./exported-contents";

@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
 import type { RestoredMember } from "@quorate/raft-node";
-import { parseClusterName } from "@quorate/wire";
 import { usageError } from "../../terminal/command-error";
 import { shellWord, commandName, programRoot, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
@@ -16,6 +15,7 @@ import {
   parseInitialCluster,
   foundersOf,
 } from "@quorate/member";
+import { parseClusterName } from "@quorate/protocol";
 import { countOf, type RestoreFlags } from "./restore-flags";
 import { CLUSTER_DEFAULT } from "../../connection/cluster-file";
 

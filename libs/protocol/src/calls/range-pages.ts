@@ -1,0 +1,127 @@
+import { Reader, Writer } from "protobufjs/minimal";
+import type { RangeRequest } from "@quorate/mvcc";
+import { DecodeError } from "../encoding/errors";
+import { saturatingNumber, type WireInt64 } from "../encoding/int64";
+import { etcdserverpb, BYTES, tag, VARINT } from "../encoding/messages";
+
+/** The parts of an encoded `RangeResponse`. A stream can send its keys on without decoding them. */
+export interface RangePage {
+  /** The encoded `kvs` fields, as a view into the response. */
+  readonly kvs: Uint8Array;
+  readonly keys: number;
+  readonly more: boolean;
+  readonly count: number;
+  /** The store's revision at the time of the response. */
+  readonly revision: number;
+  /** The encoded header, as a view into the response. */
+  readonly header: Uint8Array;
+}
+
+const HEADER = tag(1, BYTES);
+const KVS = tag(2, BYTES);
+const MORE = tag(3, VARINT);
+const COUNT = tag(4, VARINT);
+
+/**
+ * Splits a `RangeResponse`. Works only for responses of our own nodes, which write the fields in the order header,
+ * `kvs`, `more`, `count`.
+ *
+ * @throws {DecodeError} It isn't such a response.
+ */
+export function rangePageOf(response: Uint8Array): RangePage {
+  try {
+    return pageOf(response);
+  } catch (cause) {
+    throw new DecodeError("RangeResponse", undefined, { cause });
+  }
+}
+
+function pageOf(response: Uint8Array): RangePage {
+  const reader = Reader.create(response);
+  let header = response.subarray(0, 0);
+  let [start, end, keys, count] = [0, 0, 0, 0];
+  let more = false;
+  while (reader.pos < reader.len) {
+    const at = reader.pos;
+    const found = reader.uint32();
+    if (found === KVS) {
+      if (keys === 0) start = at;
+      reader.skipType(BYTES);
+      end = reader.pos;
+      keys += 1;
+    } else if (found === HEADER) header = reader.bytes();
+    else if (found === MORE) more = reader.bool();
+    else if (found === COUNT) count = saturatingNumber(reader.int64() as WireInt64);
+    else reader.skipType(found & 7);
+  }
+  return {
+    kvs: response.subarray(start, end),
+    keys,
+    more,
+    count,
+    revision: saturatingNumber(etcdserverpb.ResponseHeader.decode(header).revision),
+    header,
+  };
+}
+
+/** The fields of a range that are known only after its last part. */
+export interface RangeEnd {
+  /** An encoded `ResponseHeader`. */
+  readonly header: Uint8Array;
+  readonly more: boolean;
+  readonly count: number;
+}
+
+/** Encodes a `RangeStreamResponse` with these encoded `kvs` fields. Returns new bytes. */
+export function encodeRangeChunk(kvs: Uint8Array, end?: RangeEnd): Uint8Array {
+  const writer = Writer.create();
+  writer.uint32(tag(1, BYTES)).fork();
+  if (end !== undefined) writer.uint32(HEADER).bytes(end.header);
+  writer.raw(kvs);
+  if (end !== undefined) writer.raw(encodeRangeTail(end));
+  return writer.ldelim().finish();
+}
+
+/** The fields of a `RangeResponse` before its `kvs`. */
+export function encodeRangeHead(header: Uint8Array): Uint8Array {
+  return Writer.create().uint32(HEADER).bytes(header).finish();
+}
+
+/** The fields of a `RangeResponse` after its `kvs`. */
+export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
+  return etcdserverpb.RangeResponse.encode({ more, count }).finish();
+}
+
+/**
+ * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of our own nodes,
+ * which write the header first. Returns 0 if there is none, as in answers that aren't about keys.
+ */
+export function headerRevisionOf(response: Uint8Array): number {
+  if (response[0] !== HEADER) return 0;
+  const reader = Reader.create(response);
+  reader.uint32();
+  return saturatingNumber(etcdserverpb.ResponseHeader.decode(reader.bytes()).revision);
+}
+
+/** Reading fewer keys takes less time than the request itself. */
+const SHORT_KEYS = 100;
+
+type RangeFilter = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";
+type RangeSize = Pick<RangeRequest, "rangeEnd" | "limit" | "countOnly"> &
+  Partial<Pick<RangeRequest, "sortOrder" | "sortTarget" | RangeFilter>>;
+
+/** True if the range may read so many keys that other calls should not wait for it. */
+export function isLongRange(range: RangeSize): boolean {
+  const { rangeEnd, limit, countOnly, sortOrder, sortTarget } = range;
+  if (rangeEnd === undefined) return false;
+  // A sorted or filtered range may read all its keys, whatever the limit.
+  const isSorted = sortOrder === "descend" || (sortTarget ?? "key") !== "key";
+  const bounds = [
+    range.minModRevision,
+    range.maxModRevision,
+    range.minCreateRevision,
+    range.maxCreateRevision,
+  ];
+  const isFiltered = bounds.some((bound) => bound !== undefined && bound !== 0);
+  return countOnly || isSorted || isFiltered || limit <= 0 || limit > SHORT_KEYS;
+}

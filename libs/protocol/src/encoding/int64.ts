@@ -1,0 +1,71 @@
+import Long from "long";
+import type { Revision } from "@quorate/mvcc";
+import { DecodeError } from "./errors";
+
+/** The type of a 64-bit field in protobufjs. */
+export type WireInt64 = number | Long;
+
+const TWO_TO_32 = 0x1_0000_0000;
+
+// One 64-bit cell, seen as an integer and as its two halves. Shifting bigints instead would allocate one per step. The
+// low half comes first, because all platforms of Node are little endian.
+const halves = new Int32Array(2);
+const signedCell = new BigInt64Array(halves.buffer);
+const unsignedCell = new BigUint64Array(halves.buffer);
+
+/**
+ * Converts a signed 64-bit field to a number. Larger values become the nearest safe integer. This keeps their order
+ * relative to all values that can occur, which matters because clients may send any int64.
+ */
+export function saturatingNumber(value: WireInt64): number {
+  if (typeof value === "number") return clamp(value);
+  const { high, low } = value;
+  if (high === 0) return low >>> 0;
+  return clamp(high * TWO_TO_32 + (low >>> 0));
+}
+
+/**
+ * Converts an unsigned 64-bit counter to a number. @throws {DecodeError} It is above 2^53-1, which no correct sender
+ * reaches.
+ */
+export function counterOf(value: WireInt64 | null | undefined, field: string): number {
+  if (value == null) return 0;
+  if (typeof value === "number") return value;
+  const number = (value.high >>> 0) * TWO_TO_32 + (value.low >>> 0);
+  if (number > Number.MAX_SAFE_INTEGER) throw new DecodeError(field, `${value.toString()} is above 2^53-1`);
+  return number;
+}
+
+export function revisionOf(value: WireInt64 | null | undefined): Revision {
+  return counterOf(value, "revision") as Revision;
+}
+
+/** An unsigned 64-bit id (cluster, member), 0 to 2^64-1. */
+export function unsignedId(value: WireInt64): bigint {
+  if (typeof value === "number") return BigInt(value);
+  halves[0] = value.low;
+  halves[1] = value.high;
+  return unsignedCell[0]!;
+}
+
+/** A signed 64-bit id (lease). */
+export function signedId(value: WireInt64): bigint {
+  if (typeof value === "number") return BigInt(value);
+  if (value.low === 0 && value.high === 0) return 0n;
+  halves[0] = value.low;
+  halves[1] = value.high;
+  return signedCell[0]!;
+}
+
+/** Converts a signed or unsigned id for protobufjs, which would write a plain bigint as 0. */
+export function wireId(id: bigint): Long {
+  if (id === 0n) return Long.ZERO;
+  unsignedCell[0] = id; // keeps the low 64 bits, also of negative ids
+  return new Long(halves[0]!, halves[1]!);
+}
+
+function clamp(value: number): number {
+  if (value > Number.MAX_SAFE_INTEGER) return Number.MAX_SAFE_INTEGER;
+  if (value < Number.MIN_SAFE_INTEGER) return Number.MIN_SAFE_INTEGER;
+  return value;
+}

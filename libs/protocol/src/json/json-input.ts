@@ -1,0 +1,213 @@
+import { isUtf8 } from "node:buffer";
+import { Enum, type Field, type Type } from "protobufjs/light";
+import { utf8 } from "@quorate/base";
+import { completeCompare } from "./compare-target";
+import { JsonMappingError } from "../encoding/errors";
+import { goOneofsOf, inputFieldsOf, isOneofMember, type JsonValue } from "./json-schema";
+import { NESTING_MAX } from "../encoding/messages";
+import { wireId } from "../encoding/int64";
+import { nearestName } from "./nearest-name";
+import Long from "long";
+
+type MessageObject = Record<string, unknown>;
+
+export interface JsonInputOptions {
+  /**
+   * True: mistakes that etcd ignores are refused, because they change what a request does. These are unknown fields, plain
+   * text in place of base64 as far as it can be told, and a compare whose value doesn't belong to its target. A compare
+   * without a target gets the one of its value.
+   */
+  readonly strict?: boolean;
+  /** True: bytes are given as text, or as `{"base64":"AAE="}`. */
+  readonly text?: boolean;
+}
+
+interface Place extends JsonInputOptions {
+  /** The field, such as `compare[0].range_end`. */
+  readonly path: string;
+  readonly depth: number;
+}
+
+/** Converts `json` to a message object that reflection can encode. @throws {JsonMappingError} */
+export function messageOfJson(type: Type, json: JsonValue, options: JsonInputOptions = {}): MessageObject {
+  return readMessage(type, json, { ...options, path: "", depth: 0 });
+}
+
+function readMessage(type: Type, json: JsonValue, place: Place): MessageObject {
+  const { path, depth, strict } = place;
+  if (typeof json !== "object" || json === null || Array.isArray(json))
+    throw mismatch(path, "an object", json);
+  if (depth > NESTING_MAX) throw new JsonMappingError(path, `nested more than ${NESTING_MAX} deep`);
+  const fields = inputFieldsOf(type);
+  const message: MessageObject = {};
+  const oneofs = new Set<object>();
+  for (const [name, value] of fieldsIn(type, json)) {
+    const field = fields.get(name);
+    if (field === undefined && strict === true) throw unknownField(type, name, path);
+    if (field === undefined || value === null) continue;
+    const fieldPath = pathOf(path, name);
+    if (Object.hasOwn(message, field.name)) throw new JsonMappingError(fieldPath, "given twice");
+    if (isOneofMember(field)) {
+      if (oneofs.has(field.partOf!)) {
+        throw new JsonMappingError(fieldPath, `another member of ${field.partOf!.name} is given too`);
+      }
+      oneofs.add(field.partOf!);
+    }
+    const inside = { ...place, path: fieldPath };
+    const read = field.repeated ? readList(field, value, inside) : readOne(field, value, inside);
+    // In protobuf an empty `range_end` differs from a missing one. In JSON both mean missing, as in etcd.
+    if (field.partOf?.isProto3Optional && read instanceof Uint8Array && read.length === 0) continue;
+    message[field.name] = read;
+  }
+  if (strict === true && type.name === "Compare") completeCompare(message, path);
+  return message;
+}
+
+/**
+ * Go programs that print etcd's structs, and `etcdctl -w json`, show the chosen member of a oneof one level deeper:
+ * `{"Request":{"request_put":{}}}`.
+ */
+function fieldsIn(type: Type, json: { [name: string]: JsonValue }): [string, JsonValue][] {
+  const oneofs = goOneofsOf(type);
+  if (oneofs.size === 0) return Object.entries(json);
+  return Object.entries(json).flatMap(([name, value]): [string, JsonValue][] => {
+    const isOneof = oneofs.has(name) && typeof value === "object" && value !== null;
+    return isOneof ? Object.entries(value) : [[name, value]];
+  });
+}
+
+function pathOf(path: string, name: string): string {
+  return path === "" ? name : `${path}.${name}`;
+}
+
+/** @param path The message that has the field. */
+function unknownField(type: Type, name: string, path: string): JsonMappingError {
+  const known = type.fieldsArray.map((field) => field.name);
+  const nearest = nearestName(name, known);
+  const hint =
+    nearest === undefined
+      ? `${type.name} has ${known.join(", ") || "no fields"}`
+      : `did you mean ${nearest}?`;
+  return new JsonMappingError(pathOf(path, shortened(name)), `unknown field; ${hint}`);
+}
+
+function readList(field: Field, json: JsonValue, place: Place): unknown[] {
+  const { path } = place;
+  if (!Array.isArray(json)) throw mismatch(path, "an array", json);
+  return json.map((item, at) => readOne(field, item, { ...place, path: `${path}[${at}]` }));
+}
+
+function readOne(field: Field, json: JsonValue, place: Place): unknown {
+  const { path, depth } = place;
+  if (field.resolvedType instanceof Enum) return readEnum(field.resolvedType, json, path);
+  if (field.resolvedType !== null)
+    return readMessage(field.resolvedType, json, { ...place, depth: depth + 1 });
+  switch (field.type) {
+    case "bytes":
+      return place.text === true ? readText(json, path) : readBytes(json, path, place.strict === true);
+    case "string":
+      if (typeof json !== "string") throw mismatch(path, "a string", json);
+      return json;
+    case "bool":
+      if (typeof json !== "boolean") throw mismatch(path, "true or false", json);
+      return json;
+    case "int64":
+      return readInteger(json, path, -(2n ** 63n), 2n ** 63n - 1n);
+    case "uint64":
+    case "fixed64":
+      return readInteger(json, path, 0n, 2n ** 64n - 1n);
+    case "int32":
+      return readInteger(json, path, -(2n ** 31n), 2n ** 31n - 1n).toNumber();
+    case "uint32":
+    case "fixed32":
+      return readInteger(json, path, 0n, 2n ** 32n - 1n).toNumber();
+    default:
+      throw new JsonMappingError(path, `fields of type ${field.type} have no JSON form here`);
+  }
+}
+
+function readEnum(type: Enum, json: JsonValue, path: string): number {
+  if (typeof json === "string") {
+    const number = Object.hasOwn(type.values, json) ? type.values[json] : undefined;
+    if (number === undefined) throw mismatch(path, `one of ${Object.keys(type.values).join(", ")}`, json);
+    return number;
+  }
+  // Unknown enum numbers are passed on. The service refuses them, as it does for gRPC clients.
+  if (typeof json !== "number") throw mismatch(path, `one of ${Object.keys(type.values).join(", ")}`, json);
+  return readInteger(json, path, -(2n ** 31n), 2n ** 31n - 1n).toNumber();
+}
+
+/** Returns a Long with the right 64 bits. Its signedness doesn't matter for encoding. */
+function readInteger(json: JsonValue, path: string, low: bigint, high: bigint): Long {
+  const value = integerOf(json);
+  if (value === undefined) throw mismatch(path, "an integer, as a number or a string", json);
+  if (value < low || value > high) throw mismatch(path, `an integer from ${low} to ${high}`, json);
+  return wireId(value);
+}
+
+function integerOf(json: JsonValue): bigint | undefined {
+  if (typeof json === "bigint") return json;
+  // A larger number has already lost digits.
+  if (typeof json === "number") return Number.isSafeInteger(json) ? BigInt(json) : undefined;
+  if (typeof json !== "string" || !NUMBER.test(json)) return undefined;
+  return /^-?\d{1,20}$/.test(json) ? BigInt(json) : integerOf(Number(json));
+}
+
+/** A number as JSON writes it. */
+const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
+
+function readText(json: JsonValue, path: string): Uint8Array {
+  if (typeof json === "string") {
+    if (/\p{Surrogate}/u.test(json)) throw mismatch(path, "text without single surrogates", json);
+    return utf8(json);
+  }
+  const names = typeof json === "object" && json !== null ? Object.keys(json) : [];
+  if (names.length !== 1 || names[0] !== "base64") throw mismatch(path, 'text or {"base64":"…"}', json);
+  return readBytes((json as { readonly base64: JsonValue }).base64, `${path}.base64`, true);
+}
+
+/** Accepts base64 in both alphabets, with or without padding. Line breaks are ignored, as in etcd 3.4. */
+function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
+  if (typeof json !== "string") throw mismatch(path, "bytes in base64", json);
+  const text = json.includes("\n") ? json.replace(/[\r\n]/g, "") : json;
+  const digits = text.replace(/={1,2}$/, "");
+  const padded = digits.length !== text.length;
+  const shaped = digits.length % 4 !== 1 && (!padded || text.length % 4 === 0);
+  if (!shaped || !(/^[A-Za-z0-9+/]*$/.test(digits) || /^[A-Za-z0-9_-]*$/.test(digits))) {
+    throw notBase64(path, json);
+  }
+  const bytes = Buffer.from(digits, "base64"); // accepts both alphabets
+  if (strict && !padded && digits.length % 4 !== 0 && isPlainText(digits, bytes)) throw notBase64(path, json);
+  return new Uint8Array(bytes);
+}
+
+/**
+ * True if base64 without padding is more likely a word such as `foo` or `jobs/7`. An encoder sets the unused bits of the last
+ * letter to 0. And bytes that are no text hardly ever become lower-case letters only.
+ */
+function isPlainText(digits: string, bytes: Buffer): boolean {
+  const url = bytes.toString("base64url");
+  if (url.at(-1) !== digits.at(-1)!.replace("+", "-").replace("/", "_")) return true;
+  return !/[A-Z0-9]/.test(digits) && !isUtf8(bytes);
+}
+
+function notBase64(path: string, text: string): JsonMappingError {
+  const given = describe(text);
+  const encoded =
+    text.length > 30 ? "" : `: ${JSON.stringify(Buffer.from(text).toString("base64"))} for this text`;
+  return new JsonMappingError(path, `expected bytes in base64, given ${given}. Encode it first${encoded}`);
+}
+
+function mismatch(path: string, expected: string, given: JsonValue): JsonMappingError {
+  return new JsonMappingError(path, `expected ${expected}, given ${describe(given)}`);
+}
+
+function describe(json: JsonValue): string {
+  if (Array.isArray(json)) return "an array";
+  if (typeof json === "object") return json === null ? "null" : "an object";
+  return shortened(typeof json === "string" ? JSON.stringify(json) : String(json));
+}
+
+function shortened(text: string): string {
+  return text.length > 40 ? `${text.slice(0, 40)}…` : text;
+}

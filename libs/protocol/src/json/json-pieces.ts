@@ -1,0 +1,104 @@
+import { Reader, type Field, type Type } from "protobufjs/light";
+import { DecodeError } from "../encoding/errors";
+import { findMessageType } from "./json-schema";
+import { jsonOfMessage, type JsonOutputOptions } from "./json-output";
+import { decodeMessage } from "../encoding/messages";
+
+/**
+ * The amount of encoded bytes that are converted at once, which takes a fraction of a millisecond. A single larger
+ * value can't be divided.
+ */
+const PIECE_BYTES = 64 * 1024;
+
+const LENGTH_DELIMITED = 2;
+
+/**
+ * Converts an encoded message to JSON in pieces, so that a text of any length can be created and sent step by step.
+ * Joined together, the pieces are the JSON of `messageToJson`.
+ *
+ * @param type Full name: `etcdserverpb.RangeResponse`.
+ * @param bytes Encoded by our own nodes: all occurrences of a field are adjacent.
+ * @throws {DecodeError} While iterating, if `bytes` is malformed.
+ */
+export function* jsonPieces(
+  type: string,
+  bytes: Uint8Array,
+  options: JsonOutputOptions = {},
+): Generator<Uint8Array, void> {
+  try {
+    yield* piecesOf(findMessageType(type), bytes, options);
+  } catch (cause) {
+    throw cause instanceof DecodeError ? cause : new DecodeError(type, undefined, { cause });
+  }
+}
+
+/** Adjacent occurrences of one field. */
+interface Run {
+  readonly field: Field | undefined;
+  readonly start: number;
+  readonly end: number;
+  /** The position of the last occurrence's content, if it has a length. */
+  readonly content: number;
+  readonly isWhole: boolean;
+}
+
+function* piecesOf(type: Type, bytes: Uint8Array, options: JsonOutputOptions): Generator<Uint8Array, void> {
+  if (bytes.length <= PIECE_BYTES) {
+    yield Buffer.from(JSON.stringify(jsonOf(type, bytes, options)));
+    return;
+  }
+  let separator = "{";
+  let open: Field | undefined;
+  for (const run of runsOf(type, bytes)) {
+    const { field } = run;
+    if (field === undefined) continue; // a field of a newer version
+    if (open !== undefined && open !== field) {
+      yield Buffer.from("]");
+      open = undefined;
+    }
+    const isLarge = run.end - run.content > PIECE_BYTES && run.isWhole;
+    if (isLarge && field.resolvedType !== null) {
+      const name =
+        open === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
+      yield Buffer.from(name);
+      yield* piecesOf(field.resolvedType as Type, bytes.subarray(run.content, run.end), options);
+    } else {
+      // Converts a message that has only this field, and then removes the surrounding braces, or brackets for a list.
+      const text = JSON.stringify(jsonOf(type, bytes.subarray(run.start, run.end), options));
+      if (text === "{}") continue;
+      const between = field.repeated ? text.slice(1, -2) : text.slice(1, -1);
+      yield Buffer.from(
+        open === field ? `,${between.slice(JSON.stringify(field.name).length + 2)}` : separator + between,
+      );
+    }
+    if (field.repeated) open = field;
+    separator = ",";
+  }
+  yield Buffer.from(`${open === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
+}
+
+function jsonOf(type: Type, bytes: Uint8Array, options: JsonOutputOptions): ReturnType<typeof jsonOfMessage> {
+  return jsonOfMessage(type, decodeMessage(type.name, type, bytes), options);
+}
+
+/** Groups small occurrences of a field. A large occurrence is a run of its own. */
+function* runsOf(type: Type, bytes: Uint8Array): Generator<Run, void> {
+  const reader = Reader.create(bytes);
+  let run: Run | undefined;
+  while (reader.pos < reader.len) {
+    const start = reader.pos;
+    const tag = reader.uint32();
+    const field = type.fieldsById[tag >>> 3];
+    let content = start;
+    if ((tag & 7) === LENGTH_DELIMITED) {
+      const length = reader.uint32();
+      content = reader.pos;
+      reader.skip(length);
+    } else reader.skipType(tag & 7);
+    const end = reader.pos;
+    const joins = run !== undefined && run.field === field && end - run.start <= PIECE_BYTES;
+    if (run !== undefined && !joins) yield run;
+    run = joins ? { ...run!, end, isWhole: false } : { field, start, end, content, isWhole: true };
+  }
+  if (run !== undefined) yield run;
+}

@@ -1,0 +1,76 @@
+import { Root, Type, type Field, type INamespace } from "protobufjs/light";
+import "../encoding/messages"; // sets the nesting limit, which reflection obeys too
+
+// `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
+// eslint-disable-next-line @typescript-eslint/no-require-imports
+const description = require("../../gen/protocol.json") as INamespace;
+
+let loaded: Root | undefined;
+const fieldsByType = new WeakMap<Type, ReadonlyMap<string, Field>>();
+const oneofsByType = new WeakMap<Type, ReadonlySet<string>>();
+
+/** Returns the reflected message type. `name` must come from a route, not from a client. */
+export function findMessageType(name: string): Type {
+  return root().lookupType(name);
+}
+
+/**
+ * Returns the fields of a message by each name that JSON input may use: the proto's name and lowerCamelCase. Members of a
+ * oneof also have their name in Go.
+ */
+export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
+  let fields = fieldsByType.get(type);
+  if (fields === undefined) {
+    fields = new Map(
+      type.fieldsArray.flatMap((field) => [
+        [lowerCamelCase(field.name), field] as const,
+        [field.name, field] as const,
+        ...(isOneofMember(field) ? [[goName(field.name), field] as const] : []),
+      ]),
+    );
+    fieldsByType.set(type, fields);
+  }
+  return fields;
+}
+
+/** Returns the names that the oneofs of a message have in Go, such as `Request` in a transaction's operation. */
+export function goOneofsOf(type: Type): ReadonlySet<string> {
+  let names = oneofsByType.get(type);
+  if (names === undefined) {
+    const declared = type.oneofsArray.filter(({ isProto3Optional }) => !isProto3Optional);
+    names = new Set(declared.map(({ name }) => goName(name)));
+    oneofsByType.set(type, names);
+  }
+  return names;
+}
+
+/**
+ * True if the proto declares this field in a oneof. protobufjs also creates a oneof for each `optional` field; those
+ * don't count.
+ */
+export function isOneofMember(field: Field): boolean {
+  return field.partOf !== null && !field.partOf.isProto3Optional;
+}
+
+/** Loaded on first use, because most processes never need JSON. */
+function root(): Root {
+  if (loaded === undefined) {
+    loaded = Root.fromJSON(description);
+    loaded.resolveAll();
+  }
+  return loaded;
+}
+
+/** Derives a JSON name as protoc does: removes underscores and capitalizes the letter after each. */
+function lowerCamelCase(name: string): string {
+  return name.replace(/_+([a-zA-Z0-9])/g, (_, letter: string) => letter.toUpperCase());
+}
+
+/** Derives the name of a field in Go's generated structs. */
+function goName(name: string): string {
+  return lowerCamelCase(`_${name}`);
+}
+
+/** A value of JSON as `parseJson` returns it: integers beyond 2^53 are bigints. */
+export type JsonValue =
+  null | boolean | number | bigint | string | JsonValue[] | { [name: string]: JsonValue };

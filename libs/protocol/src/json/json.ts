@@ -1,0 +1,120 @@
+import { LIST_ENTRIES_MAX } from "./list-entries";
+import { decodeMessage } from "../encoding/messages";
+import { findMessageType, type JsonValue } from "./json-schema";
+import { jsonOfMessage, type JsonOutputOptions } from "./json-output";
+import { messageOfJson, type JsonInputOptions } from "./json-input";
+
+// The JSON mapping of proto3 as in etcd's HTTP gateway: names as in the protos, 64-bit integers as strings, bytes in
+// base64, enums by name. It is slower than protobuf, because it uses reflection instead of generated code.
+
+/**
+ * The maximum nesting of objects and lists. A transaction at {@link NESTING_MAX} needs 768 levels. Code that walks
+ * over JSON recurses once per level, and a few thousand levels would overflow the stack.
+ */
+export const JSON_NESTING_MAX = 1024;
+
+/** A JSON text has more entries than its reader allows. */
+export class TooManyEntriesError extends SyntaxError {}
+
+/**
+ * `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without quotes.
+ *
+ * @param entriesMax The most entries in all lists. All objects may have {@link FIELDS_PER_ENTRY} times as many fields.
+ * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many entries.
+ */
+export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
+  const { hasLongNumber } = scan(text, entriesMax);
+  try {
+    // A reviver makes the parser ten times slower.
+    return JSON.parse(text, hasLongNumber ? keepExact : undefined) as JsonValue;
+  } catch (error) {
+    // V8 quotes the text around the fault, which may be a password.
+    throw new SyntaxError(
+      (error as Error).message.replace(/, (?:\.\.\.)?".*"(?:\.\.\.)? is not valid JSON$/s, ""),
+    );
+  }
+}
+
+export type { JsonInputOptions, JsonOutputOptions };
+
+/**
+ * Encodes the message that `json` describes. `null` means a missing field. Names may also be in lowerCamelCase. Unknown
+ * fields are ignored unless `options` say otherwise.
+ *
+ * @param type Full name: `etcdserverpb.RangeRequest`.
+ * @param json From {@link parseJson}.
+ * @throws {JsonMappingError} `json` does not fit the message.
+ */
+export function messageFromJson(type: string, json: JsonValue, options?: JsonInputOptions): Uint8Array {
+  const schema = findMessageType(type);
+  return schema.encode(messageOfJson(schema, json, options)).finish();
+}
+
+/**
+ * Converts an encoded message to JSON. Zero and empty fields are omitted, except the chosen member of a oneof.
+ *
+ * @param type Full name: `etcdserverpb.RangeResponse`.
+ * @throws {DecodeError} `bytes` is malformed.
+ */
+export function messageToJson(
+  type: string,
+  bytes: Uint8Array,
+  options?: JsonOutputOptions,
+): { [name: string]: JsonValue } {
+  const schema = findMessageType(type);
+  return jsonOfMessage(schema, decodeMessage(type, schema, bytes), options);
+}
+
+/** An operation of a transaction usually has three or four. */
+const FIELDS_PER_ENTRY = 5;
+/** The digits of 2^53. */
+const LONG_NUMBER_DIGITS = 16;
+
+/** Checks the limits before anything is built. It doesn't check that the text is JSON. @throws {SyntaxError} */
+function scan(text: string, entriesMax: number): { readonly hasLongNumber: boolean } {
+  const fieldsMax = FIELDS_PER_ENTRY * entriesMax;
+  const open: number[] = [];
+  let [entries, fields, digits] = [0, 0, 0];
+  let [inString, hasLongNumber] = [false, false];
+  for (let at = 0; at < text.length; at += 1) {
+    const code = text.charCodeAt(at);
+    if (code === QUOTE) inString = !inString;
+    else if (inString) at += code === BACKSLASH ? 1 : 0;
+    else if (code === CLOSE_OBJECT || code === CLOSE_LIST) open.pop();
+    else if (code === OPEN_OBJECT || code === OPEN_LIST || code === COMMA) {
+      if (code !== COMMA && open.push(code) > JSON_NESTING_MAX)
+        throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
+      if (open.at(-1) === OPEN_LIST) entries += 1;
+      else fields += 1;
+      if (entries > entriesMax || fields > fieldsMax)
+        throw new TooManyEntriesError(
+          `more than ${entriesMax} entries in lists, or ${fieldsMax} fields in objects`,
+        );
+    }
+    digits = !inString && code >= ZERO && code <= NINE ? digits + 1 : 0;
+    hasLongNumber ||= digits === LONG_NUMBER_DIGITS;
+  }
+  return { hasLongNumber };
+}
+
+const COMMA = 0x2c;
+const ZERO = 0x30;
+const NINE = 0x39;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
+const OPEN_LIST = 0x5b;
+const CLOSE_LIST = 0x5d;
+
+/**
+ * Node passes the original digits in `context` since version 21 (ECMAScript's "JSON.parse source text access").
+ * Numbers with more digits fit into no field and are not converted: a bigint of a million digits takes seconds.
+ */
+function keepExact(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
+  if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
+  return context?.source !== undefined && INTEGER_64.test(context.source) ? BigInt(context.source) : value;
+}
+
+/** The maximum number of digits of a 64-bit integer. */
+const INTEGER_64 = /^-?\d{1,20}$/;

@@ -1,0 +1,76 @@
+import { Reader } from "protobufjs/minimal";
+import { BYTES, NESTING_MAX } from "../encoding/messages";
+
+// An entry of a list may take two bytes in a request, and a hundred times as much once it is decoded. So entries are counted first.
+
+/** The most entries in all lists of one request. Transactions within the default of `--max-txn-ops` have far fewer. */
+export const LIST_ENTRIES_MAX = 65_536;
+/** A message with many requests may have so many times as many: a batch of calls, or the commands of a watch stream. */
+export const BATCH_SIZE = 4;
+
+/** Returns the limit for one request, with room for a transaction whose three lists are full. */
+export function listEntriesMax(txnOpsMax: number): number {
+  return Math.max(LIST_ENTRIES_MAX, 3 * txnOpsMax);
+}
+
+/** The fields of a message that are lists or contain lists, by their numbers. */
+export interface Lists {
+  [field: number]: {
+    /** What each occurrence of the field counts; 0 if it is no list. `packed`: it may hold many numbers. */
+    readonly entries: number | "packed";
+    readonly inner?: Lists;
+  };
+}
+
+const LIST = { entries: 1 };
+const PACKED = { entries: "packed" } as const;
+const TXN: Lists = { 1: LIST };
+TXN[2] = TXN[3] = { entries: 1, inner: { 4: { entries: 0, inner: TXN } } };
+
+/** The requests that have lists, by their full names. A spec compares this table with the proto files. */
+export const REQUEST_LISTS: Readonly<Record<string, Lists>> = {
+  "etcdserverpb.TxnRequest": TXN,
+  "etcdserverpb.WatchRequest": { 1: { entries: 0, inner: { 5: PACKED } } },
+  "etcdserverpb.MemberAddRequest": { 1: LIST },
+  "etcdserverpb.MemberUpdateRequest": { 2: LIST },
+  "quorate.api.v1.RevisionTimesRequest": { 1: PACKED },
+};
+
+/** A call takes much more memory than an entry of a transaction. */
+export const BATCH_LISTS: Lists = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN } } } };
+
+/** For both WatchOpen and WatchControl. */
+export const WATCH_COMMAND_LISTS: Lists = {
+  4: { entries: 1, inner: { 3: { entries: 0, inner: { 1: PACKED } } } },
+};
+
+/** True if the lists of an encoded message have more than `max` entries. A malformed message is counted as far as it can be read. */
+export function hasMoreEntries(message: Uint8Array, lists: Lists, max: number): boolean {
+  // No entry counts more than this for each of its bytes.
+  if (message.length * 6 <= max) return false;
+  const reader = Reader.create(message);
+  let entries = 0;
+  const count = (fields: Lists, end: number, depth: number): void => {
+    while (reader.pos < end && entries <= max) {
+      const tag = reader.uint32();
+      const field = fields[tag >>> 3];
+      if (field === undefined || (tag & 7) !== BYTES) {
+        if (field?.entries === "packed") entries += 1;
+        reader.skipType(tag & 7);
+        continue;
+      }
+      const length = reader.uint32();
+      const next = reader.pos + length;
+      if (field.entries !== "packed") entries += field.entries;
+      else for (const byte of message.subarray(reader.pos, next)) if (byte < 0x80) entries += 1;
+      if (field.inner !== undefined && depth < NESTING_MAX) count(field.inner, next, depth + 1);
+      reader.pos = next;
+    }
+  };
+  try {
+    count(lists, message.length, 0);
+  } catch {
+    // The decoder stops at the same place, and says why.
+  }
+  return entries > max;
+}

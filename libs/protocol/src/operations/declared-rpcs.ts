@@ -1,0 +1,125 @@
+import type { AnyNestedObject, IMethod, INamespace, IService, IType } from "protobufjs/light";
+import { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb } from "../encoding/messages";
+
+// Every gateway asks these questions at its start. They read the plain description, because reflection would take a megabyte.
+
+// `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
+// eslint-disable-next-line @typescript-eslint/no-require-imports
+const description = require("../../gen/protocol.json") as INamespace;
+
+/** A method of a service in the protos. Messages are given by their full names. */
+export interface RpcSchema {
+  readonly request: string;
+  readonly response: string;
+  readonly requestStream: boolean;
+  readonly responseStream: boolean;
+}
+
+/**
+ * @param name For example `etcdserverpb.KV/Range`, as in the path of a gRPC call. Must come from a route, not from a
+ *   client.
+ * @throws {Error} There is no such service or method.
+ */
+export function rpcSchemaOf(name: string): RpcSchema {
+  const [service = "", method = ""] = name.split("/");
+  const declared = declaredAt(service);
+  const rpc = declared !== undefined && isService(declared) ? declared.methods[method] : undefined;
+  if (rpc === undefined) throw new Error(`no such method: ${name}`);
+  return {
+    request: fullNameOf(rpc.requestType, service)!,
+    response: fullNameOf(rpc.responseType, service)!,
+    requestStream: rpc.requestStream === true,
+    responseStream: rpc.responseStream === true,
+  };
+}
+
+/**
+ * Returns the names of the fields of these messages and of all messages in them, by the message's name without its package.
+ *
+ * @param types Full names: `etcdserverpb.RangeRequest`.
+ */
+export function fieldsByMessage(types: readonly string[]): Readonly<Record<string, readonly string[]>> {
+  const found: Record<string, readonly string[]> = {};
+  const add = (fullName: string | undefined): void => {
+    if (fullName === undefined) return;
+    const name = fullName.slice(fullName.lastIndexOf(".") + 1);
+    const { fields } = declaredAt(fullName) as Partial<IType>;
+    if (fields === undefined || found[name] !== undefined) return;
+    found[name] = Object.keys(fields);
+    for (const { type } of Object.values(fields)) add(fullNameOf(type, fullName));
+  };
+  types.forEach(add);
+  return found;
+}
+
+/** A generated class of messages. */
+export interface MessageClass {
+  decode(bytes: Uint8Array): Readonly<Record<string, unknown>>;
+}
+
+/** @param fullName `etcdserverpb.RangeRequest`, from {@link rpcSchemaOf}. */
+export function messageClassOf(fullName: string): MessageClass {
+  const packages = { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb };
+  const inner = (outer: unknown, name: string): unknown => (outer as Record<string, unknown>)[name];
+  return fullName.split(".").reduce(inner, packages) as MessageClass;
+}
+
+function declaredAt(fullName: string): AnyNestedObject | undefined {
+  return fullName
+    .split(".")
+    .reduce<INamespace | undefined>((outer, name) => outer?.nested?.[name], description);
+}
+
+/** Looks for a type from the innermost scope outwards, as protoc does. Returns `undefined` for a scalar. */
+function fullNameOf(type: string, scope: string): string | undefined {
+  if (type.startsWith(".")) return type.slice(1);
+  const name = scope === "" ? type : `${scope}.${type}`;
+  if (declaredAt(name) !== undefined) return name;
+  return scope === "" ? undefined : fullNameOf(type, scope.slice(0, Math.max(0, scope.lastIndexOf("."))));
+}
+
+/** An operation of a service in the proto files. */
+export interface DeclaredRpc extends RpcSchema {
+  /** `etcdserverpb.KV/Range`, as in the path of a gRPC call. */
+  readonly name: string;
+  /** Paths for `POST` with JSON, from the option `google.api.http`. Empty if the operation is not served over HTTP. */
+  readonly httpPaths: readonly string[];
+}
+
+/** The option `google.api.http`, as far as the proto files use it. */
+interface HttpRule {
+  readonly post?: string;
+  /** protobufjs gives one binding as it is, and several as a list. */
+  readonly additional_bindings?: HttpRule | readonly HttpRule[];
+}
+
+/** Returns all operations in the order of the proto files. It walks the whole description: call it at start only. */
+export function declaredRpcs(): readonly DeclaredRpc[] {
+  return servicesIn(description, []).flatMap(([service, { methods }]) =>
+    Object.entries(methods).map(([method, declared]) => {
+      const name = `${service}/${method}`;
+      return { name, ...rpcSchemaOf(name), httpPaths: httpPathsOf(declared) };
+    }),
+  );
+}
+
+function servicesIn(namespace: INamespace, path: readonly string[]): (readonly [string, IService])[] {
+  return Object.entries(namespace.nested ?? {}).flatMap(([name, nested]) => {
+    const inner = [...path, name];
+    if (isService(nested)) return [[inner.join("."), nested] as const];
+    return "nested" in nested ? servicesIn(nested, inner) : [];
+  });
+}
+
+function isService(nested: AnyNestedObject): nested is IService {
+  return "methods" in nested;
+}
+
+function httpPathsOf({ parsedOptions = [] }: IMethod): string[] {
+  const options = parsedOptions as readonly { readonly "(google.api.http)"?: HttpRule }[];
+  return options.flatMap(({ "(google.api.http)": rule }) => (rule === undefined ? [] : pathsOf(rule)));
+}
+
+function pathsOf({ post, additional_bindings: others = [] }: HttpRule): string[] {
+  return [...(post === undefined ? [] : [post]), ...[others].flat().flatMap(pathsOf)];
+}

@@ -1,0 +1,130 @@
+import { hexId, type Brand } from "@quorate/base";
+import { ClusterNameError } from "../encoding/errors";
+
+/** A cluster's name, checked to be valid as one token of a subject. */
+export type ClusterName = Brand<string, "ClusterName">;
+
+/** The services of the public API. Each has its own group of subjects. */
+export type ApiService =
+  "kv" | "lease" | "watch" | "cluster" | "maintenance" | "auth" | "lock" | "election" | "backup";
+
+/** The queue groups. All processes of a service share the requests to its group. */
+export const SERVICE_QUEUE = {
+  gateway: "kv-gateway",
+  fanout: "watch-fanout",
+  backup: "backup-agent",
+} as const;
+
+/** The names of those services in the NATS service API. */
+export const SERVICE_NAME = {
+  gateway: "quorate-kv-gateway",
+  fanout: "quorate-watch",
+  backup: "quorate-backup",
+} as const;
+
+/** A login sends this in place of a token if a token that only tells the members' health will do while there is no leader. */
+export const HEALTH_IS_ENOUGH = "health";
+
+/** The default inbox prefix of clients without credentials. */
+export const ANONYMOUS_INBOX = "_INBOX";
+
+/**
+ * The broker's user for clients without credentials. Only a broker that keeps them apart lets them use the {@link Subjects.inbox} of this
+ * user, so no other broker of the cluster hears what goes there.
+ */
+export const ANONYMOUS_USER = "anonymous";
+
+/** The end of a broker's `server_name` that says: no client here hears what is meant for another, or all are trusted. */
+export const PRIVATE_BROKER_SUFFIX = "-private";
+
+/**
+ * The longest event subject, in characters. By default the broker limits a whole protocol line to 4096 bytes, and
+ * closes the connection after a longer one.
+ */
+export const EVENT_SUBJECT_CHARACTERS_MAX = 2048;
+
+/** @throws {ClusterNameError} `name` is not 1 to 64 characters of A-Z, a-z, 0-9, `_`, `-`. */
+export function parseClusterName(name: string): ClusterName {
+  if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) throw new ClusterNameError(name);
+  return name as ClusterName;
+}
+
+/** Builds the subjects of a cluster that applications use. They begin with `quorate.CLUSTER`. */
+export class PublicSubjects {
+  /** Gateways publish the entries of their audit logs here. */
+  readonly auditEntry: string;
+  /** Every gateway with an audit log searches it for the requests that come here. */
+  readonly auditSearch: string;
+  readonly #public: string;
+
+  constructor(cluster: ClusterName) {
+    this.#public = `quorate.${cluster}`;
+    this.auditEntry = `${this.#public}.audit.entry`;
+    this.auditSearch = `${this.#public}.audit.search`;
+  }
+
+  /** Applications send the fan-out `source` messages about the streams that it serves. */
+  watchStream(source: bigint): string {
+    return this.api("watch", `stream.${hexId(source)}`);
+  }
+
+  /** A method of the public API, for example `kv` and `range`. */
+  api(service: ApiService, method: string): string {
+    return `${this.#public}.${service}.${method}`;
+  }
+
+  /**
+   * The subject for changes of `key`, for plain subscribers. The parts of the key between slashes become tokens:
+   * `/jobs/7` becomes `….put.%.jobs.7`, and `….put.%.jobs.>` matches all jobs. Letters, digits, `_` and `-` stay.
+   * Other bytes become `%` and two hex digits, and an empty part becomes a lone `%`. So two keys never share a
+   * subject.
+   *
+   * @returns `undefined` if the subject would be longer than {@link EVENT_SUBJECT_CHARACTERS_MAX}.
+   */
+  event(kind: "put" | "delete", key: Uint8Array): string | undefined {
+    if (key.length > EVENT_SUBJECT_CHARACTERS_MAX) return undefined; // avoids work for a very long key
+    const subject = `${this.#public}.event.${kind}.${keyTokens(key)}`;
+    return subject.length > EVENT_SUBJECT_CHARACTERS_MAX ? undefined : subject;
+  }
+
+  /** Matches the changes of all keys. */
+  get anyEvent(): string {
+    return `${this.#public}.event.>`;
+  }
+
+  /** A backup agent publishes the results of backups here. */
+  backupEvent(event: string): string {
+    return `${this.#public}.backup.event.${event}`;
+  }
+
+  /** The prefix of the inboxes of a gateway, fan-out or application that logs in as `user`. */
+  inbox(user: string): string {
+    return `${this.#public}.inbox.${user}`;
+  }
+}
+
+const SLASH = 0x2f;
+
+function keyTokens(key: Uint8Array): string {
+  let tokens = "";
+  let partStart = 0;
+  for (let at = 0; at <= key.length; at += 1) {
+    if (at < key.length && key[at] !== SLASH) {
+      tokens += encodedByte(key[at]!);
+      continue;
+    }
+    if (at === partStart) tokens += "%";
+    if (at < key.length) tokens += ".";
+    partStart = at + 1;
+  }
+  return tokens;
+}
+
+const ENCODED_BYTES = Array.from({ length: 256 }, (_, byte) => {
+  const character = String.fromCharCode(byte);
+  return /[A-Za-z0-9_-]/.test(character) ? character : `%${byte.toString(16).padStart(2, "0")}`;
+});
+
+function encodedByte(byte: number): string {
+  return ENCODED_BYTES[byte]!;
+}

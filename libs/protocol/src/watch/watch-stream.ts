@@ -1,0 +1,323 @@
+import { assertNever } from "@quorate/base";
+import type { Revision } from "@quorate/mvcc";
+import type {
+  SourceId,
+  StreamId,
+  WatchCommand,
+  WatchDelivery,
+  WatcherNumber,
+  WatchItem,
+} from "@quorate/watch";
+import { DecodeError } from "../encoding/errors";
+import { authStampOf, type AuthStamp } from "./auth-stamp";
+import { counterOf, saturatingNumber, unsignedId, wireId, revisionOf } from "../encoding/int64";
+import {
+  FIXED_ID_SIZE,
+  fieldSize,
+  numberSize,
+  packedSize,
+  PartWriter,
+  repeatedSize,
+} from "../encoding/part-writer";
+import { decodeMessage, quorate } from "../encoding/messages";
+import { encodeRevisionTraces, revisionTracesOf, type RevisionTraces } from "./traces";
+
+const wire = quorate.api.v1;
+
+/** Asks a fan-out to serve a stream. */
+export interface WatchOpen {
+  readonly stream: StreamId;
+  /** The subject for deliveries. */
+  readonly deliver: string;
+  readonly windowBytes: number;
+  readonly commands: readonly WatchCommand[];
+  /** True if the subscriber accepts a large revision in parts. Client libraries of the first release don't. */
+  readonly parts: boolean;
+  /** Set by a gateway: the client that the stream is for, and its connection. */
+  readonly share?: readonly [client: string, connection: string] | undefined;
+}
+
+/** A message of a subscriber to the fan-out that serves its stream. */
+export interface WatchControl {
+  readonly stream: StreamId;
+  readonly ack: number;
+  readonly firstCommand: number;
+  readonly commands: readonly WatchCommand[];
+  readonly close: boolean;
+}
+
+/** The store and term that events come from, for response headers. */
+export interface WatchOrigin extends AuthStamp {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly term: number;
+}
+
+export type WatchDeliveryMessage =
+  | {
+      readonly kind: "delivery";
+      readonly source: SourceId;
+      readonly origin: WatchOrigin;
+      readonly delivery: WatchDelivery;
+      /** For applications: set if some of the events come from sampled writes. */
+      readonly traces?: RevisionTraces | undefined;
+    }
+  /** The fan-out doesn't serve this stream (any more). */
+  | { readonly kind: "unknown"; readonly source: SourceId; readonly stream: StreamId };
+
+export function encodeWatchOpen(open: WatchOpen): Uint8Array {
+  const { stream, deliver, windowBytes, commands, parts, share } = open;
+  return wire.WatchOpen.encode({
+    stream: wireId(stream),
+    deliver,
+    windowBytes,
+    commands: commands.map(wireCommand),
+    parts,
+    client: share?.[0] ?? null,
+    connection: share?.[1] ?? null,
+  }).finish();
+}
+
+/** Keys are views into `bytes`. @throws {DecodeError} */
+export function decodeWatchOpen(bytes: Uint8Array): WatchOpen {
+  const message = decodeMessage("WatchOpen", wire.WatchOpen, bytes);
+  return {
+    stream: unsignedId(message.stream) as StreamId,
+    deliver: message.deliver,
+    windowBytes: message.windowBytes,
+    commands: message.commands.map(commandOf),
+    parts: message.parts,
+    ...(message.client !== "" && { share: [message.client, message.connection] as const }),
+  };
+}
+
+export function encodeWatchOpened(source: SourceId): Uint8Array {
+  return wire.WatchOpened.encode({ source: wireId(source) }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeWatchOpened(bytes: Uint8Array): SourceId {
+  return unsignedId(decodeMessage("WatchOpened", wire.WatchOpened, bytes).source) as SourceId;
+}
+
+export function encodeWatchControl(control: WatchControl): Uint8Array {
+  const { stream, ack, firstCommand, commands, close } = control;
+  return wire.WatchControl.encode({
+    stream: wireId(stream),
+    ack,
+    firstCommand,
+    commands: commands.map(wireCommand),
+    close,
+  }).finish();
+}
+
+/** Keys are views into `bytes`. @throws {DecodeError} */
+export function decodeWatchControl(bytes: Uint8Array): WatchControl {
+  const message = decodeMessage("WatchControl", wire.WatchControl, bytes);
+  return {
+    stream: unsignedId(message.stream) as StreamId,
+    ack: counterOf(message.ack, "ack"),
+    firstCommand: counterOf(message.firstCommand, "first_command"),
+    commands: message.commands.map(commandOf),
+    close: message.close,
+  };
+}
+
+/** Copies each event once. */
+export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
+  if (message.kind === "unknown") {
+    const { source, stream } = message;
+    return wire.WatchDelivery.encode({
+      source: wireId(source),
+      stream: wireId(stream),
+      unknown: true,
+    }).finish();
+  }
+  const { source, origin, delivery } = message;
+  const { stream, sequence, commands, revision, behind } = delivery;
+  const { term, authVersion = 0 } = origin;
+  const items = delivery.items.map((item) =>
+    item.kind === "events" ? item : wire.WatchItem.encode(wireItem(item)).finish(),
+  );
+  const traces = encodeRevisionTraces(message.traces);
+  let size = 4 * FIXED_ID_SIZE + packedSize(behind) + repeatedSize(traces);
+  for (const number of [sequence, commands, revision, term, authVersion]) size += numberSize(number);
+  for (const item of items) size += fieldSize("kind" in item ? fieldSize(eventsSize(item)) : item.length);
+  const writer = new PartWriter(size, Buffer.allocUnsafe);
+  writer.fixedId(1, source);
+  writer.fixedId(2, stream);
+  writer.number(3, sequence);
+  writer.number(4, commands);
+  for (const item of items) {
+    if ("kind" in item) writeEventsItem(writer, item);
+    else writer.bytes(5, item);
+  }
+  writer.number(6, revision);
+  writer.packed(7, behind);
+  writer.fixedId(9, origin.clusterId);
+  writer.fixedId(10, origin.memberId);
+  writer.number(11, term);
+  writer.number(12, authVersion);
+  for (const trace of traces) writer.bytes(13, trace);
+  return writer.takeWhole();
+}
+
+type EventsItem = Extract<WatchItem, { kind: "events" }>;
+
+function writeEventsItem(writer: PartWriter, item: EventsItem): void {
+  const size = eventsSize(item);
+  writer.begin(5, fieldSize(size));
+  writer.begin(2, size);
+  writer.packed(1, item.watchers);
+  writer.number(2, item.revision);
+  writer.number(3, item.next);
+  for (const event of item.events) writer.bytes(4, event);
+  writer.number(5, item.nextSub ?? 0);
+}
+
+function eventsSize({ watchers, revision, next, nextSub = 0, events }: EventsItem): number {
+  return (
+    packedSize(watchers) +
+    numberSize(revision) +
+    numberSize(next) +
+    repeatedSize(events) +
+    numberSize(nextSub)
+  );
+}
+
+/** Events are views into `bytes`. @throws {DecodeError} */
+export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
+  const message = decodeMessage("WatchDelivery", wire.WatchDelivery, bytes);
+  const source = unsignedId(message.source) as SourceId;
+  const stream = unsignedId(message.stream) as StreamId;
+  if (message.unknown) return { kind: "unknown", source, stream };
+  return {
+    kind: "delivery",
+    source,
+    origin: {
+      clusterId: unsignedId(message.clusterId),
+      memberId: unsignedId(message.memberId),
+      term: counterOf(message.term, "term"),
+      ...authStampOf(message),
+    },
+    delivery: {
+      stream,
+      sequence: counterOf(message.sequence, "sequence"),
+      commands: counterOf(message.commands, "commands"),
+      items: message.items.map(itemOf),
+      revision: revisionOf(message.revision),
+      behind: message.behind as WatcherNumber[],
+    },
+    ...(message.traces.length > 0 && { traces: revisionTracesOf(message.traces) }),
+  };
+}
+
+function wireCommand(command: WatchCommand): quorate.api.v1.WatchCommand.$Properties {
+  switch (command.kind) {
+    case "create": {
+      const { watcher, next, nextSub = 0, seen, spec } = command;
+      const { range, prevKv, noPut, noDelete } = spec;
+      return {
+        create: {
+          watcher,
+          key: range.key,
+          ...(range.rangeEnd === undefined ? {} : { rangeEnd: range.rangeEnd }),
+          next,
+          nextSub,
+          seen,
+          prevKv,
+          noPut,
+          noDelete,
+        },
+      };
+    }
+    case "cancel":
+      return { cancel: { watcher: command.watcher } };
+    case "progress":
+      return { progress: { watchers: [...command.watchers] } };
+    default:
+      return assertNever(command);
+  }
+}
+
+function commandOf(message: quorate.api.v1.WatchCommand.$Properties): WatchCommand {
+  const { create, cancel, progress } = message;
+  if (create) {
+    return {
+      kind: "create",
+      watcher: watcherOf(create.watcher),
+      spec: {
+        // The keys are copied, because a view would keep the whole message alive for as long as the watcher.
+        range: {
+          key: new Uint8Array(create.key ?? []),
+          rangeEnd: create.rangeEnd ? new Uint8Array(create.rangeEnd) : undefined,
+        },
+        prevKv: create.prevKv ?? false,
+        noPut: create.noPut ?? false,
+        noDelete: create.noDelete ?? false,
+      },
+      next: revisionOf(create.next),
+      ...subOf(create),
+      seen: revisionOf(create.seen),
+    };
+  }
+  if (cancel) return { kind: "cancel", watcher: watcherOf(cancel.watcher) };
+  if (progress) return { kind: "progress", watchers: (progress.watchers ?? []) as WatcherNumber[] };
+  throw new DecodeError("WatchCommand", "its kind is not known");
+}
+
+function wireItem(item: Exclude<WatchItem, EventsItem>): quorate.api.v1.WatchItem.$Properties {
+  switch (item.kind) {
+    case "created": {
+      const { watcher, next, nextSub = 0, revision } = item;
+      return { created: { watcher, next, nextSub, revision } };
+    }
+    case "compacted":
+      return { compacted: { watcher: item.watcher, compactRevision: item.compactRevision } };
+    case "progress":
+      return { progress: { revision: item.revision, watchers: [...item.watchers] } };
+    default:
+      return assertNever(item);
+  }
+}
+
+function itemOf(message: quorate.api.v1.WatchItem.$Properties): WatchItem {
+  const { created, events, compacted, progress } = message;
+  if (created) {
+    const watcher = watcherOf(created.watcher);
+    return {
+      kind: "created",
+      watcher,
+      next: revisionOf(created.next),
+      ...subOf(created),
+      revision: revisionOf(created.revision),
+    };
+  }
+  if (events) {
+    return {
+      kind: "events",
+      watchers: (events.watchers ?? []) as WatcherNumber[],
+      revision: revisionOf(events.revision),
+      next: revisionOf(events.next),
+      ...subOf(events),
+      events: events.events ?? [],
+    };
+  }
+  if (compacted) {
+    const compactRevision = saturatingNumber(compacted.compactRevision ?? 0) as Revision;
+    return { kind: "compacted", watcher: watcherOf(compacted.watcher), compactRevision };
+  }
+  if (progress) {
+    const watchers = (progress.watchers ?? []) as WatcherNumber[];
+    return { kind: "progress", revision: revisionOf(progress.revision), watchers };
+  }
+  throw new DecodeError("WatchItem", "its kind is not known");
+}
+
+function subOf({ nextSub }: { readonly nextSub?: number | null | undefined }): { readonly nextSub?: number } {
+  return nextSub ? { nextSub } : {};
+}
+
+function watcherOf(value: number | null | undefined): WatcherNumber {
+  return (value ?? 0) as WatcherNumber;
+}

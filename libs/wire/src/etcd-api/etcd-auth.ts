@@ -1,0 +1,90 @@
+import { authOf, type AuthState, type Role, type User } from "@quorate/auth";
+import { compareBytes, readUint64, textOf, utf8, writeUint64 } from "@quorate/base";
+import { authpb, decodeMessage } from "@quorate/protocol";
+import { permissionOf, wirePermission } from "./auth";
+
+interface EtcdRow {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/** The users and roles as etcd stores them: the rows of three buckets, ordered by key. */
+export interface EtcdAuthRows {
+  readonly auth: readonly EtcdRow[];
+  readonly users: readonly EtcdRow[];
+  readonly roles: readonly EtcdRow[];
+}
+
+const ENABLED = utf8("authEnabled");
+const REVISION = utf8("authRevision");
+/** That of an etcd without users. The oldest databases have no revision. */
+const FIRST_REVISION = 1;
+
+export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState): EtcdAuthRows {
+  const revisionRow = new Uint8Array(8);
+  writeUint64(revisionRow, 0, revision);
+  return {
+    auth: [
+      { key: ENABLED, value: Uint8Array.of(Number(isEnabled)) },
+      { key: REVISION, value: revisionRow },
+    ],
+    users: ordered([...users.values()].map(rowOfUser)),
+    roles: ordered([...roles.values()].map(rowOfRole)),
+  };
+}
+
+/**
+ * @param tokenKey For tokens of the new cluster. Those of etcd end.
+ * @throws {DecodeError}
+ */
+export function decodeEtcdAuth(rows: EtcdAuthRows, tokenKey: string): AuthState {
+  const auth = new Map(rows.auth.map(({ key, value }) => [textOf(key), value]));
+  const isEnabled = auth.get(textOf(ENABLED))?.[0] === 1;
+  const revisionRow = auth.get(textOf(REVISION));
+  const revision = Math.max(
+    FIRST_REVISION,
+    revisionRow?.length === 8 ? readUint64(revisionRow, 0) : FIRST_REVISION,
+  );
+  return authOf(
+    { isEnabled, revision, tokenKey: isEnabled ? tokenKey : "" },
+    rows.users.map(({ value }) => userOf(value, revision)),
+    rows.roles.map(({ value }) => roleOf(value)),
+  );
+}
+
+function rowOfUser({ name, passwordHash, roles, noPassword }: User): EtcdRow {
+  const key = utf8(name);
+  const value = authpb.User.encode({
+    name: key,
+    password: utf8(passwordHash),
+    roles: [...roles],
+    options: { noPassword },
+  }).finish();
+  return { key, value };
+}
+
+function rowOfRole({ name, permissions }: Role): EtcdRow {
+  const key = utf8(name);
+  const keyPermission = permissions.map(wirePermission);
+  return { key, value: authpb.Role.encode({ name: key, keyPermission }).finish() };
+}
+
+function userOf(bytes: Uint8Array, since: number): User {
+  const { name, password, roles, options } = decodeMessage("User", authpb.User, bytes);
+  return {
+    name: textOf(name),
+    passwordHash: textOf(password),
+    noPassword: options?.noPassword ?? false,
+    roles: [...roles],
+    since,
+  };
+}
+
+function roleOf(bytes: Uint8Array): Role {
+  const { name, keyPermission } = decodeMessage("Role", authpb.Role, bytes);
+  return { name: textOf(name), permissions: keyPermission.map(permissionOf) };
+}
+
+function ordered(rows: readonly EtcdRow[]): readonly EtcdRow[] {
+  return [...rows].sort((one, other) => compareBytes(one.key, other.key));
+}

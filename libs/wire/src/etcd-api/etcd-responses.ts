@@ -1,0 +1,296 @@
+import { assertNever } from "@quorate/base";
+import {
+  NO_LEASE,
+  type DeleteRangeResponse,
+  type KeyValue,
+  type LeaseId,
+  type PutResponse,
+  type RangeResponse,
+  type ResponseOp,
+  type Revision,
+  type TxnResponse,
+} from "@quorate/mvcc";
+import type {
+  AlarmsResponse,
+  AuthResponse,
+  QuotaPage,
+  QuotaResponse,
+  LeaseGrantResponse,
+  LeasesResponse,
+} from "@quorate/state-machine";
+import { Writer } from "protobufjs/minimal";
+import {
+  BYTES,
+  etcdserverpb,
+  fieldSize,
+  numberSize,
+  PartWriter,
+  quorate,
+  tag,
+  VARINT,
+  wireAlarm,
+  wireId,
+} from "@quorate/protocol";
+
+/** The answering member. This part of the response header is always the same. */
+export interface ResponseOrigin {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+}
+
+/** The time to live of one lease, without its keys. */
+export interface LeaseTimeToLiveResponse {
+  readonly revision: Revision;
+  readonly id: LeaseId;
+  /** Whole seconds; -1 if the lease doesn't exist. */
+  readonly remainingSeconds: number;
+  /** 0 if the lease doesn't exist. */
+  readonly grantedSeconds: number;
+}
+
+/** A hash of the key-values up to a revision. */
+export interface HashKvResponse {
+  readonly revision: Revision;
+  readonly hash: number;
+  readonly compactRevision: Revision;
+  /** The last revision that the hash covers. */
+  readonly upTo: Revision;
+}
+
+/** The maximum number of cached encoders for other members. A cluster has fewer members. */
+const OTHERS_MAX = 64;
+
+/**
+ * Encodes responses of the core as etcdserverpb messages for clients.
+ *
+ * It writes the fields directly instead of building message objects first, because a node does this for every key that
+ * it returns. Each method returns new bytes. `raftTerm` is the member's current term.
+ */
+export class ResponseEncoder {
+  /** The encoded `cluster_id` and `member_id`, which are equal in all headers. */
+  readonly #encodedOrigin: Uint8Array;
+  readonly #others = new Map<bigint, ResponseEncoder>();
+
+  constructor(private readonly origin: ResponseOrigin) {
+    this.#encodedOrigin = new Writer()
+      .uint32(tag(1, VARINT))
+      .uint64(wireId(origin.clusterId))
+      .uint32(tag(2, VARINT))
+      .uint64(wireId(origin.memberId))
+      .finish();
+  }
+
+  /** Returns the encoder for answers in the name of another member, or this one if `memberId` is `undefined`. */
+  as(memberId: bigint | undefined): ResponseEncoder {
+    if (memberId === undefined || memberId === this.origin.memberId) return this;
+    const known = this.#others.get(memberId);
+    if (known !== undefined) return known;
+    if (this.#others.size >= OTHERS_MAX) this.#others.clear();
+    const encoder = new ResponseEncoder({ ...this.origin, memberId });
+    this.#others.set(memberId, encoder);
+    return encoder;
+  }
+
+  range(response: RangeResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(response.revision, raftTerm);
+    writeRange(writer, response);
+    return writer.finish(true);
+  }
+
+  put(response: PutResponse, raftTerm: number): Uint8Array {
+    if (response.prevKv === undefined) return this.compact(response, raftTerm);
+    const writer = this.#begin(response.revision, raftTerm);
+    writePut(writer, response);
+    return writer.finish(true);
+  }
+
+  deleteRange(response: DeleteRangeResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(response.revision, raftTerm);
+    writeDeleteRange(writer, response);
+    return writer.finish(true);
+  }
+
+  txn(response: TxnResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(response.revision, raftTerm);
+    writeTxn(writer, response);
+    return writer.finish(true);
+  }
+  /** Also for all other responses that have only a header. */
+  compact(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
+    const size = this.#encodedOrigin.length + numberSize(response.revision) + numberSize(raftTerm);
+    const writer = new PartWriter(fieldSize(size), Buffer.allocUnsafe);
+    writer.begin(1, size);
+    writer.raw(this.#encodedOrigin);
+    writer.number(3, response.revision);
+    writer.number(4, raftTerm);
+    return writer.takeWhole();
+  }
+
+  hash(response: { readonly revision: Revision; readonly hash: number }, raftTerm: number): Uint8Array {
+    return etcdserverpb.HashResponse.encode(response, this.#begin(response.revision, raftTerm)).finish(true);
+  }
+
+  hashKv(response: HashKvResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(response.revision, raftTerm);
+    return etcdserverpb.HashKVResponse.encode({ ...response, hashRevision: response.upTo }, writer).finish(
+      true,
+    );
+  }
+
+  leaseGrant(response: LeaseGrantResponse, raftTerm: number): Uint8Array {
+    return this.#leaseTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
+  }
+
+  /** @param response.ttlSeconds 0 means that the lease is gone. */
+  leaseKeepAlive(response: LeaseGrantResponse, raftTerm: number): Uint8Array {
+    return this.#leaseTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
+  }
+
+  /** The response has no keys. Encoded `keys` fields may be appended to it. */
+  leaseTimeToLive(response: LeaseTimeToLiveResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(response.revision, raftTerm);
+    writeLeaseId(writer, 2, response.id);
+    writeNumber(writer, 3, response.remainingSeconds);
+    writeNumber(writer, 4, response.grantedSeconds);
+    return writer.finish(true);
+  }
+
+  leases(response: LeasesResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(response.revision, raftTerm);
+    for (const id of response.ids) {
+      writer.uint32(tag(2, BYTES)).fork();
+      writeLeaseId(writer, 1, id);
+      writer.ldelim();
+    }
+    return writer.finish(true);
+  }
+
+  alarms(response: AlarmsResponse, raftTerm: number): Uint8Array {
+    const alarms = response.alarms.map(wireAlarm);
+    return etcdserverpb.AlarmResponse.encode({ alarms }, this.#begin(response.revision, raftTerm)).finish(
+      true,
+    );
+  }
+
+  /** An AuthState message. */
+  auth({ revision, quotaDigest }: AuthResponse, state: Uint8Array, raftTerm: number): Uint8Array {
+    const writer = this.#begin(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state);
+    if (quotaDigest !== undefined) writer.uint32(tag(3, VARINT)).uint64(quotaDigest);
+    return writer.finish(true);
+  }
+
+  /** Without a quota it has only a header, like a QuotaRemoveResponse. */
+  quota({ revision, quota }: QuotaResponse, raftTerm: number): Uint8Array {
+    const writer = this.#begin(revision, raftTerm);
+    return quorate.api.v1.QuotaSetResponse.encode({ quota: quota ?? null }, writer).finish(true);
+  }
+
+  quotas({ revision, quotas, next }: QuotaPage, raftTerm: number): Uint8Array {
+    const writer = this.#begin(revision, raftTerm);
+    return quorate.api.v1.QuotaListResponse.encode({ quotas: [...quotas], next }, writer).finish(true);
+  }
+
+  #leaseTtl(revision: Revision, id: LeaseId, ttlSeconds: number, raftTerm: number): Uint8Array {
+    const writer = this.#begin(revision, raftTerm);
+    writeLeaseId(writer, 2, id);
+    writeNumber(writer, 3, ttlSeconds);
+    return writer.finish(true);
+  }
+
+  /** Starts a response with its header, which is always field 1. */
+  #begin(revision: Revision, raftTerm: number): Writer {
+    const writer = Writer.create().uint32(tag(1, BYTES)).fork().raw(this.#encodedOrigin);
+    writeNumber(writer, 3, revision);
+    writeNumber(writer, 4, raftTerm);
+    return writer.ldelim();
+  }
+}
+
+function writeRange(writer: Writer, response: RangeResponse): void {
+  for (const kv of response.kvs) writeKeyValue(writer, 2, kv);
+  writeBool(writer, 3, response.more);
+  writeNumber(writer, 4, response.count);
+}
+
+function writePut(writer: Writer, response: PutResponse): void {
+  if (response.prevKv !== undefined) writeKeyValue(writer, 2, response.prevKv);
+}
+
+function writeDeleteRange(writer: Writer, response: DeleteRangeResponse): void {
+  writeNumber(writer, 2, response.deleted);
+  for (const kv of response.prevKvs) writeKeyValue(writer, 3, kv);
+}
+
+function writeTxn(writer: Writer, response: TxnResponse): void {
+  writeBool(writer, 2, response.succeeded);
+  for (const inner of response.responses) {
+    writer.uint32(tag(3, BYTES)).fork();
+    writeResponseOp(writer, inner);
+    writer.ldelim();
+  }
+}
+
+/**
+ * The header of a response inside a transaction contains only the revision at that point. The header of a nested
+ * transaction is empty.
+ */
+function writeResponseOp(writer: Writer, op: ResponseOp): void {
+  switch (op.kind) {
+    case "range":
+      beginNested(writer, 1, op.response.revision);
+      writeRange(writer, op.response);
+      break;
+    case "put":
+      beginNested(writer, 2, op.response.revision);
+      writePut(writer, op.response);
+      break;
+    case "delete-range":
+      beginNested(writer, 3, op.response.revision);
+      writeDeleteRange(writer, op.response);
+      break;
+    case "txn":
+      beginNested(writer, 4, 0);
+      writeTxn(writer, op.response);
+      break;
+    default:
+      assertNever(op);
+  }
+  writer.ldelim();
+}
+
+function beginNested(writer: Writer, field: number, revision: number): void {
+  writer.uint32(tag(field, BYTES)).fork();
+  writer.uint32(tag(1, BYTES)).fork();
+  writeNumber(writer, 3, revision);
+  writer.ldelim();
+}
+
+/** Writes an mvccpb.KeyValue as field number `field` of the current message. */
+function writeKeyValue(writer: Writer, field: number, kv: KeyValue): void {
+  writer.uint32(tag(field, BYTES)).fork();
+  if (kv.key.length > 0) writer.uint32(tag(1, BYTES)).bytes(kv.key);
+  writeNumber(writer, 2, kv.createRevision);
+  writeNumber(writer, 3, kv.modRevision);
+  writeNumber(writer, 4, kv.version);
+  if (kv.value.length > 0) writer.uint32(tag(5, BYTES)).bytes(kv.value);
+  writeLeaseId(writer, 6, kv.lease);
+  writer.ldelim();
+}
+
+function writeLeaseId(writer: Writer, field: number, id: LeaseId): void {
+  if (id !== NO_LEASE) writer.uint32(tag(field, VARINT)).int64(wireId(id));
+}
+
+const TWO_TO_32 = 0x1_0000_0000;
+
+function writeNumber(writer: Writer, field: number, value: number): void {
+  if (value === 0) return; // proto3 omits zero
+  writer.uint32(tag(field, VARINT));
+  // For values below 2^32 the encoding is the same, and `uint32` allocates no object.
+  if (value > 0 && value < TWO_TO_32) writer.uint32(value);
+  else writer.int64(value);
+}
+
+function writeBool(writer: Writer, field: number, value: boolean): void {
+  if (value) writer.uint32(tag(field, VARINT)).bool(true);
+}

@@ -1,0 +1,63 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import { DecodeError, decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
+import {
+  QUOTA_LIMIT_NAMES,
+  type QuotaCommand,
+  type QuotaDefinition,
+  type QuotaLimitName,
+  type QuotaQuery,
+} from "@quorate/state-machine";
+
+export function encodeQuotaCommand(command: QuotaCommand): Uint8Array {
+  const message =
+    command.action === "count"
+      ? { count: true }
+      : command.action === "set"
+        ? { set: command }
+        : { remove: command };
+  return quorate.internal.v1.QuotaCommand.encode(message).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeQuotaCommand(bytes: Uint8Array): QuotaCommand {
+  const { set, remove, count } = decodeMessage("QuotaCommand", quorate.internal.v1.QuotaCommand, bytes);
+  if (set) return { action: "set", ...quotaDefinitionOf(set) };
+  if (remove) return { action: "remove", ...quotaDefinitionOf(remove) };
+  if (count === true) return { action: "count" };
+  throw new DecodeError("QuotaCommand", "its kind is not known", { unknownKind: true });
+}
+
+/** Reads a Quota, or a request that changes one. The prefix is a view into the message. */
+export function quotaDefinitionOf(message: quorate.api.v1.QuotaSetRequest.$Properties): QuotaDefinition {
+  const limits: { [name in QuotaLimitName]?: number } = {};
+  for (const name of QUOTA_LIMIT_NAMES) {
+    const limit = message.limits?.[name];
+    if (limit != null) limits[name] = saturatingNumber(limit);
+  }
+  return { prefix: bytesOf(message.prefix), user: message.user ?? "", limits };
+}
+
+/** @param liveOnly See `QuotaQuery`. */
+export function encodeQuotaQuery(
+  list: quorate.api.v1.QuotaListRequest.$Properties,
+  liveOnly = false,
+): Uint8Array {
+  return quorate.internal.v1.QuotaQuery.encode({ list, liveOnly }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeQuotaQuery(bytes: Uint8Array): QuotaQuery {
+  const { list, liveOnly } = decodeMessage("QuotaQuery", quorate.internal.v1.QuotaQuery, bytes);
+  return {
+    prefix: bytesOf(list?.prefix),
+    user: list?.user ?? "",
+    from: bytesOf(list?.from),
+    limit: saturatingNumber(list?.limit ?? 0),
+    isLiveOnly: liveOnly,
+  };
+}
+
+/** protobufjs has an empty array for absent bytes. */
+function bytesOf(field: Uint8Array | null | undefined): Uint8Array {
+  return field == null || field.length === 0 ? EMPTY_BYTES : field;
+}

@@ -1,0 +1,340 @@
+import { binaryString } from "@quorate/base";
+import type { Event, KeyValue, Revision } from "@quorate/mvcc";
+import {
+  authStampOf,
+  DecodeError,
+  decodeMessage,
+  encodeRevisionTraces,
+  fieldSize,
+  mvccpb,
+  numberSize,
+  PartWriter,
+  quorate,
+  repeatedSize,
+  revisionOf,
+  revisionTracesOf,
+  saturatingNumber,
+  unsignedId,
+  wireId,
+  type AuthStamp,
+  type RevisionTraces,
+} from "@quorate/protocol";
+import type { MemberId, Term } from "@quorate/raft";
+import type { EventPosition, WatchEvent } from "@quorate/watch";
+import { knownMember, termOf } from "../raft-numbers";
+import { keyValueSize, writeKeyValue } from "../etcd-api/response-parts";
+
+const wire = quorate.internal.v1;
+
+/** An event, with the previous version of the key if it must be sent. */
+export interface FedEvent {
+  readonly event: Event;
+  readonly prevKv: KeyValue | undefined;
+}
+
+/** The part of the history that a batch stands for. */
+export interface FeedSpan extends AuthStamp {
+  readonly prevRevision: Revision;
+  readonly revision: Revision;
+  /** -1 before the first compaction. */
+  readonly compactRevision: Revision;
+  readonly term: Term;
+}
+
+export interface FeedBatchHead extends FeedSpan {
+  /**
+   * True if the events are left out, because nobody watches or because they are too large for one message. The fan-out
+   * then reads them as history.
+   */
+  readonly bare: boolean;
+  /** Set if the events are too large: each changed key starts with one of these. Earlier builds leave it out. */
+  readonly changedPrefixes?: readonly Uint8Array[];
+  /** The events lack their previous key-values, because no fan-out has asked for them. */
+  readonly withoutPrevious?: boolean;
+  /** Set if some writes of the batch are sampled. */
+  readonly traces?: RevisionTraces | undefined;
+}
+
+/** All changes of one applied batch. The events are already encoded for watchers. */
+export interface FeedBatchMessage extends FeedBatchHead {
+  readonly events: readonly WatchEvent[];
+}
+
+/** The current position of a node's feed. */
+export interface FeedPosition extends AuthStamp {
+  readonly clusterId: bigint;
+  readonly memberId: MemberId;
+  readonly term: Term;
+  readonly leader: MemberId | undefined;
+  readonly revision: Revision;
+  readonly compactRevision: Revision;
+  /** Users must log in. */
+  readonly isAuthEnabled: boolean;
+  /** The feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all fan-outs. */
+  readonly atOwnSubject: boolean;
+}
+
+export interface FeedRequest {
+  /** False: batches without events are enough. */
+  readonly events: boolean;
+  /** No watcher needs previous key-values. */
+  readonly withoutPrev?: boolean;
+  /** A subject that only this fan-out receives. "": it has named none. */
+  readonly ownSubject: string;
+  /** What the fan-out tells about itself for overviews. */
+  readonly note?: { readonly sender: string; readonly json: string } | undefined;
+}
+
+export interface HistoryRequest {
+  readonly from: EventPosition;
+  readonly bytesMax: number;
+
+  readonly withPrevious: boolean;
+  /** Set if the answer must have the users and roles. */
+  readonly withUsers?: true;
+  /** Set if the answer should include everything that the cluster has acknowledged. */
+  readonly linearizable?: true;
+  /** Set if the watchers may read what the node has kept beyond a compaction. */
+  readonly wasSynced?: true;
+}
+
+export type HistoryResponse =
+  | { readonly kind: "compacted"; readonly revision: Revision; readonly compactRevision: Revision }
+  | {
+      readonly kind: "events";
+      readonly revision: Revision;
+      readonly compactRevision: Revision;
+      /** The position of the first event within its revision. */
+      readonly fromSub: number;
+      /**
+       * All events before this position are included. If it lies within a revision, all events belong to that
+       * revision.
+       */
+      readonly next: EventPosition;
+      readonly events: readonly WatchEvent[];
+      /** The users and roles, if they were requested and the node knows of them. */
+      readonly users?: Uint8Array;
+      readonly authVersion?: number;
+      /** Set if no majority has confirmed a linearizable read. */
+      readonly isUnconfirmed?: true;
+    };
+
+/** Copies each value once, into memory that can move to another thread. */
+export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]): Uint8Array {
+  const { prevRevision, revision, compactRevision, term, authVersion = 0, changedPrefixes = [] } = head;
+  const bare = Number(head.bare);
+  const withoutPrevious = Number(head.withoutPrevious === true);
+  const numbers = [prevRevision, revision, compactRevision, term, bare, authVersion, withoutPrevious];
+  const traces = encodeRevisionTraces(head.traces);
+  let size = feedEventsSize(events) + repeatedSize(changedPrefixes) + repeatedSize(traces);
+  for (const number of numbers) size += numberSize(number);
+  const writer = new PartWriter(size);
+  writer.number(1, prevRevision);
+  writer.number(2, revision);
+  writer.number(3, compactRevision);
+  writer.number(4, term);
+  for (const event of events) writeFeedEvent(writer, event);
+  writer.number(6, bare);
+  writer.number(7, authVersion);
+  for (const prefix of changedPrefixes) writer.bytes(8, prefix);
+  writer.number(9, withoutPrevious);
+  for (const trace of traces) writer.bytes(10, trace);
+  return writer.takeWhole();
+}
+
+/** Encodes a batch without its events. */
+export function encodeBareBatch(span: FeedSpan, traces?: RevisionTraces): Uint8Array {
+  return encodeFeedBatch({ ...span, bare: true, traces }, []);
+}
+
+/** The events are views into `bytes`. @throws {DecodeError} */
+export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
+  const message = decodeMessage("FeedBatch", wire.FeedBatch, bytes);
+  return {
+    prevRevision: revisionOf(message.prevRevision),
+    revision: revisionOf(message.revision),
+    compactRevision: saturatingNumber(message.compactRevision) as Revision,
+    term: termOf(message.term),
+    events: message.events.map(watchEvent),
+    bare: message.bare,
+    ...(message.changedPrefixes.length > 0 && { changedPrefixes: message.changedPrefixes }),
+    ...(message.withoutPrev && { withoutPrevious: true }),
+    ...(message.traces.length > 0 && { traces: revisionTracesOf(message.traces) }),
+    ...authStampOf(message),
+  };
+}
+
+/** @param events True if there are watchers. Otherwise the node sends batches without events. */
+export function encodeFeedRequest({ note, ...request }: FeedRequest): Uint8Array {
+  return wire.FeedRequest.encode({
+    ...request,
+    ...(note && { noteSender: note.sender, noteJson: note.json }),
+  }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeFeedRequest(bytes: Uint8Array): FeedRequest {
+  const {
+    events,
+    withoutPrev,
+    ownSubject,
+    noteSender: sender,
+    noteJson: json,
+  } = decodeMessage("FeedRequest", wire.FeedRequest, bytes);
+  return { events, withoutPrev, ownSubject, ...(json !== "" && { note: { sender, json } }) };
+}
+
+export function encodeFeedPosition(position: FeedPosition): Uint8Array {
+  const { clusterId, memberId, leader, isAuthEnabled, atOwnSubject } = position;
+  return wire.FeedPosition.encode({
+    ...position,
+    clusterId: wireId(clusterId),
+    memberId: wireId(memberId),
+    leader: wireId(leader ?? 0n),
+    authEnabled: isAuthEnabled,
+    ownSubject: atOwnSubject,
+  }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
+  const message = decodeMessage("FeedPosition", wire.FeedPosition, bytes);
+  return {
+    clusterId: unsignedId(message.clusterId),
+    memberId: unsignedId(message.memberId) as MemberId,
+    term: termOf(message.term),
+    leader: knownMember(message.leader),
+    revision: revisionOf(message.revision),
+    compactRevision: saturatingNumber(message.compactRevision) as Revision,
+    isAuthEnabled: message.authEnabled,
+    atOwnSubject: message.ownSubject,
+    ...authStampOf(message),
+  };
+}
+
+export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
+  const { from, bytesMax, withPrevious, withUsers = false, linearizable = false } = request;
+  return wire.HistoryRequest.encode({
+    from: from.main,
+    fromSub: from.sub,
+    bytesMax,
+    parts: true,
+    withoutPrev: !withPrevious,
+    withUsers,
+    linearizable,
+    wasSynced: request.wasSynced ?? false,
+  }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
+  const message = decodeMessage("HistoryRequest", wire.HistoryRequest, bytes);
+  const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable, wasSynced } = message;
+  // Such a fan-out would take a part of a revision for all of it.
+  if (!parts) throw new DecodeError("HistoryRequest", "the build of its sender is too old");
+  return {
+    from: { main: revisionOf(message.from), sub: fromSub },
+    bytesMax,
+    withPrevious: !withoutPrev,
+    ...(withUsers ? { withUsers } : {}),
+    ...(linearizable ? { linearizable } : {}),
+    ...(wasSynced ? { wasSynced } : {}),
+  };
+}
+
+export function encodeHistoryCompacted(revision: Revision, compactRevision: Revision): Uint8Array {
+  return wire.HistoryResponse.encode({ compacted: true, revision, compactRevision }).finish();
+}
+
+/** Marks an encoded HistoryResponse as not linearizable. */
+export function unconfirmedHistory(response: Uint8Array): Uint8Array {
+  return Buffer.concat([response, wire.HistoryResponse.encode({ unconfirmed: true }).finish()]);
+}
+
+export interface HistoryHead extends AuthStamp {
+  readonly revision: Revision;
+  readonly compactRevision: Revision;
+  readonly fromSub: number;
+  readonly next: EventPosition;
+  readonly users?: Uint8Array | undefined;
+}
+
+export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent[]): Uint8Array {
+  const { next, users = null } = head;
+  const start = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users }).finish();
+  const writer = new PartWriter(start.length + feedEventsSize(events));
+  writer.raw(start);
+  for (const event of events) writeFeedEvent(writer, event);
+  return writer.takeWhole();
+}
+
+/** The events are views into `bytes`. @throws {DecodeError} */
+export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
+  const message = decodeMessage("HistoryResponse", wire.HistoryResponse, bytes);
+  const revision = revisionOf(message.revision);
+  const compactRevision = saturatingNumber(message.compactRevision) as Revision;
+  if (message.compacted) return { kind: "compacted", revision, compactRevision };
+  const { fromSub, nextSub, users } = message;
+  const next = { main: revisionOf(message.next), sub: nextSub };
+  return {
+    kind: "events",
+    revision,
+    compactRevision,
+    fromSub,
+    next,
+    events: message.events.map(watchEvent),
+    ...(users.length > 0 ? { users } : {}),
+    ...authStampOf(message),
+    ...(message.unconfirmed ? { isUnconfirmed: true } : {}),
+  };
+}
+
+/** The field of the events in FeedBatch and in HistoryResponse. */
+const EVENTS_FIELD = 5;
+
+function writeFeedEvent(writer: PartWriter, { event, prevKv }: FedEvent): void {
+  const headBytes = headSize(event);
+  const eventBytes = headBytes + previousSize(prevKv);
+  writer.begin(EVENTS_FIELD, fieldSize(eventBytes) + numberSize(headBytes));
+  writer.begin(1, eventBytes);
+  writer.number(1, typeOf(event));
+  writeKeyValue(writer, 2, event.kv);
+  if (prevKv !== undefined) writeKeyValue(writer, 3, prevKv);
+  writer.number(2, headBytes);
+}
+
+function feedEventsSize(events: readonly FedEvent[]): number {
+  let size = 0;
+  for (const { event, prevKv } of events) {
+    const headBytes = headSize(event);
+    size += fieldSize(fieldSize(headBytes + previousSize(prevKv)) + numberSize(headBytes));
+  }
+  return size;
+}
+
+/** The size of an mvccpb.Event without its previous key-value. */
+function headSize(event: Event): number {
+  return numberSize(typeOf(event)) + fieldSize(keyValueSize(event.kv));
+}
+
+function previousSize(prevKv: KeyValue | undefined): number {
+  return prevKv === undefined ? 0 : fieldSize(keyValueSize(prevKv));
+}
+
+function typeOf({ kind }: Event): number {
+  return kind === "delete" ? mvccpb.Event.EventType.DELETE : mvccpb.Event.EventType.PUT;
+}
+
+function watchEvent(message: quorate.internal.v1.FeedEvent.$Properties): WatchEvent {
+  const { event, headBytes } = message;
+  if (event == null || headBytes == null || headBytes > event.length)
+    throw new DecodeError("FeedEvent", "its event is missing or incomplete");
+  const { type, kv } = decodeMessage("Event", mvccpb.Event, event.subarray(0, headBytes));
+  return {
+    kind: type === mvccpb.Event.EventType.DELETE ? "delete" : "put",
+    main: revisionOf(kv?.modRevision ?? 0),
+    key: kv?.key == null ? "" : binaryString(kv.key),
+    bytes: event,
+    headBytes,
+  };
+}

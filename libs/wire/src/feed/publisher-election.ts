@@ -1,0 +1,54 @@
+import type { Revision } from "@quorate/mvcc";
+import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+import type { SourceId } from "@quorate/watch";
+
+const wire = quorate.internal.v1;
+
+/** A candidate: a fan-out that publishes event subjects, or is ready to. */
+export interface PublisherElectionRequest {
+  readonly source: SourceId;
+  /** The newest published revision that it knows; 0 if it knows none. */
+  readonly published: Revision;
+  /** True if it is publishing now, because an earlier leader chose it. */
+  readonly holds: boolean;
+}
+
+export interface PublisherElectionAnswer {
+  /** The fan-out that must publish. `undefined`: the asked node isn't the leader and can't tell. */
+  readonly holder: SourceId | undefined;
+  /** The newest published revision that any publisher has reported; 0 if there is none. */
+  readonly published: Revision;
+}
+
+export function encodePublisherElectionRequest({
+  source,
+  published,
+  holds,
+}: PublisherElectionRequest): Uint8Array {
+  return wire.PublisherElectionRequest.encode({ source: wireId(source), published, holds }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodePublisherElectionRequest(bytes: Uint8Array): PublisherElectionRequest {
+  const { source, published, holds } = decodeMessage(
+    "PublisherElectionRequest",
+    wire.PublisherElectionRequest,
+    bytes,
+  );
+  return {
+    holds,
+    source: unsignedId(source) as SourceId,
+    published: counterOf(published, "published") as Revision,
+  };
+}
+
+export function encodePublisherElectionAnswer({ holder, published }: PublisherElectionAnswer): Uint8Array {
+  return wire.PublisherElectionAnswer.encode({ holder: wireId(holder ?? 0n), published }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodePublisherElectionAnswer(bytes: Uint8Array): PublisherElectionAnswer {
+  const { holder, published } = decodeMessage("PublisherElectionAnswer", wire.PublisherElectionAnswer, bytes);
+  const id = unsignedId(holder) as SourceId;
+  return { holder: id === 0n ? undefined : id, published: counterOf(published, "published") as Revision };
+}

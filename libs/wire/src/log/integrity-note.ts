@@ -1,0 +1,90 @@
+import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+import type { ApplyReport } from "@quorate/state-machine";
+
+/** A hash of the applied state. If two members have different hashes at the same index, their data have diverged. */
+export interface EffectDigest {
+  readonly index: number;
+  readonly hash: number;
+}
+
+export interface Damage {
+  /** The incarnation of the damaged member in which the damage was found. A later one may be undamaged. */
+  readonly incarnation: number;
+  /** An explanation for people. */
+  readonly why: string;
+}
+
+/**
+ * Messages between members about damaged data. They travel together with Raft messages, but the Raft core doesn't see
+ * them.
+ */
+export interface IntegrityNote {
+  readonly effects?: EffectDigest;
+  /** Asks for the digest at this index. */
+  readonly effectsWanted?: number;
+  /** The leader has found damage in the receiver's data. The receiver must stop serving requests. */
+  readonly receiverDamaged?: Damage;
+  /** The sender has found damage in its own data and is about to stop. */
+  readonly senderDamaged?: Damage;
+  /** The sender can't apply an entry. The leader writes this report into the log. */
+  readonly applyReport?: ApplyReport;
+}
+
+type Wire = Pick<
+  quorate.raft.v1.PeerEnvelope.$Properties,
+  "effects" | "effectsWanted" | "receiverDamaged" | "senderDamaged" | "applyReport"
+>;
+
+export function encodeIntegrityNote(note: IntegrityNote): Wire {
+  const { effects, effectsWanted, receiverDamaged, senderDamaged, applyReport } = note;
+  return {
+    effects: effects ?? null,
+    effectsWanted: effectsWanted ?? 0,
+    receiverDamaged: receiverDamaged ?? null,
+    senderDamaged: senderDamaged ?? null,
+    applyReport: applyReport === undefined ? null : wireApplyReport(applyReport),
+  };
+}
+
+/** @returns `undefined` if the envelope has no such note. */
+export function decodeIntegrityNote(wire: Wire): IntegrityNote | undefined {
+  const { effects, receiverDamaged, senderDamaged, applyReport } = wire;
+  const effectsWanted = counterOf(wire.effectsWanted, "index");
+  if (!effects && effectsWanted === 0 && !receiverDamaged && !senderDamaged && !applyReport) return undefined;
+  return {
+    ...(effects ? { effects: { index: counterOf(effects.index, "index"), hash: effects.hash ?? 0 } } : {}),
+    ...(effectsWanted > 0 ? { effectsWanted } : {}),
+    ...(receiverDamaged ? { receiverDamaged: damageOf(receiverDamaged) } : {}),
+    ...(senderDamaged ? { senderDamaged: damageOf(senderDamaged) } : {}),
+    ...(applyReport ? { applyReport: applyReportOf(applyReport) } : {}),
+  };
+}
+
+function damageOf({ incarnation, why }: quorate.raft.v1.Damage.$Properties): Damage {
+  return { incarnation: incarnation ?? 0, why: why ?? "" };
+}
+
+type WireReport = quorate.raft.v1.ApplyReport.$Properties;
+
+export function encodeApplyReport(report: ApplyReport): Uint8Array {
+  return quorate.raft.v1.ApplyReport.encode(wireApplyReport(report)).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeApplyReport(bytes: Uint8Array): ApplyReport {
+  return applyReportOf(decodeMessage("ApplyReport", quorate.raft.v1.ApplyReport, bytes));
+}
+
+function wireApplyReport({ memberId, failing, ...rest }: ApplyReport): WireReport {
+  return { ...rest, memberId: wireId(memberId), failing: [...failing] };
+}
+
+function applyReportOf(report: WireReport): ApplyReport {
+  return {
+    index: counterOf(report.index, "index"),
+    memberId: unsignedId(report.memberId ?? 0),
+    attempt: report.attempt ?? 0,
+    failing: report.failing ?? [],
+    mayHaveApplied: report.mayHaveApplied ?? false,
+  };
+}

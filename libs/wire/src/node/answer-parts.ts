@@ -1,0 +1,49 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+
+const { ReadResponse } = quorate.internal.v1;
+
+/** Asks a member for one part of a large answer that it keeps. */
+export interface AnswerPartRequest {
+  /** The id of the answer: `Result.large`. */
+  readonly answer: bigint;
+  /** The number of the part, from 0. */
+  readonly index: number;
+  /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole answer. */
+  readonly neededFrom: number;
+}
+
+export interface AnswerPart {
+  /** The size of all parts together. 0: the member doesn't have this answer any more. */
+  readonly totalBytes: number;
+  /** All parts have the same size, except the last one. */
+  readonly content: Uint8Array;
+}
+
+export const ALL_PARTS = 0xffff_ffff;
+
+export function wireAnswerPartRequest({
+  answer,
+  index,
+  neededFrom,
+}: AnswerPartRequest): quorate.internal.v1.AnswerPartRequest.$Properties {
+  return { answer: wireId(answer), index, neededFrom };
+}
+
+export function answerPartRequestOf(
+  message: quorate.internal.v1.AnswerPartRequest.$Properties,
+): AnswerPartRequest {
+  const { answer, index, neededFrom } = message;
+  return { answer: unsignedId(answer ?? 0), index: index ?? 0, neededFrom: neededFrom ?? 0 };
+}
+
+export function encodeAnswerPart({ totalBytes, content }: AnswerPart): Uint8Array {
+  return ReadResponse.encode({ part: { totalBytes, content } }).finish();
+}
+
+/** `content` is a view into `bytes`. Returns `undefined` for any other read response. @throws {DecodeError} */
+export function decodeAnswerPart(bytes: Uint8Array): AnswerPart | undefined {
+  const { part } = decodeMessage("ReadResponse", ReadResponse, bytes);
+  if (!part) return undefined;
+  return { totalBytes: counterOf(part.totalBytes, "total_bytes"), content: part.content ?? EMPTY_BYTES };
+}

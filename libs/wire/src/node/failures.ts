@@ -1,0 +1,121 @@
+import type { RangeTooLargeError } from "@quorate/mvcc";
+import type { StateError } from "@quorate/state-machine";
+import type { AccessErrorCode } from "@quorate/auth";
+import { quorate } from "@quorate/protocol";
+import { quotaErrorText } from "../etcd-api/quota-texts";
+
+const { Code } = quorate.internal.v1.Failure;
+
+/** The error of a command or read, with the details that a gateway needs. */
+export interface Failure {
+  /** "internal": the node had an unexpected problem. `detail` explains it to people. */
+  readonly code:
+    Exclude<StateError["code"], "voided"> | RangeTooLargeError["code"] | LeaderRefusal | "internal";
+  readonly detail: string;
+}
+
+/** Reasons of a leader to refuse a membership change or a leadership transfer. */
+export type LeaderRefusal =
+  /** After the change, too few voters would be members that have ever answered. */
+  | "not-enough-started"
+  /** After the change, too few voters would be members that answer now. */
+  | "unhealthy-cluster"
+  /** The learner's log is too far behind, or the learner doesn't answer. */
+  | "learner-not-ready"
+  /** The transfer target isn't a voter. */
+  | "bad-transferee"
+  /** The transfer target did not become leader in time. */
+  | "transfer-failed";
+
+/** Converts an error of the state machine. The revisions in `detail` are for logs; clients don't see them. */
+export function failureOf(error: StateError | RangeTooLargeError): Failure {
+  switch (error.code) {
+    case "voided":
+      return { code: "internal", detail: voidedText(error.index) };
+    case "quota-exceeded":
+    case "quota-not-found":
+    case "quota-invalid":
+    case "too-many-quotas":
+      return { code: error.code, detail: quotaErrorText(error) };
+    default:
+      return { code: error.code, detail: "" };
+  }
+}
+
+function voidedText(index: number): string {
+  return `no member could apply this request, so it changed nothing; the members' logs tell why, at entry ${index}`;
+}
+
+export function wireFailure(failure: Failure): quorate.internal.v1.Failure.$Properties {
+  return { code: WIRE_CODES[failure.code], detail: failure.detail };
+}
+
+/** Codes that this gateway doesn't know become "internal". */
+export function failureFromWire(wire: quorate.internal.v1.Failure.$Properties): Failure {
+  const code = CODES.get(wire.code ?? Code.UNSPECIFIED);
+  if (code === undefined)
+    return { code: "internal", detail: `unknown failure code ${wire.code}: ${wire.detail ?? ""}` };
+  return { code, detail: wire.detail ?? "" };
+}
+
+const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.Code>> = {
+  compacted: Code.COMPACTED,
+  "future-revision": Code.FUTURE_REVISION,
+  "key-not-found": Code.KEY_NOT_FOUND,
+  "lease-not-found": Code.LEASE_NOT_FOUND,
+  "lease-exists": Code.LEASE_EXISTS,
+  "lease-ttl-too-large": Code.LEASE_TTL_TOO_LARGE,
+  "member-exists": Code.MEMBER_EXISTS,
+  "peer-urls-exist": Code.PEER_URLS_EXIST,
+  "member-not-found": Code.MEMBER_NOT_FOUND,
+  "member-not-learner": Code.MEMBER_NOT_LEARNER,
+  "too-many-learners": Code.TOO_MANY_LEARNERS,
+  "no-voters-left": Code.NO_VOTERS_LEFT,
+  "membership-unsettled": Code.MEMBERSHIP_UNSETTLED,
+  "not-enough-started": Code.NOT_ENOUGH_STARTED,
+  "unhealthy-cluster": Code.UNHEALTHY_CLUSTER,
+  "learner-not-ready": Code.LEARNER_NOT_READY,
+  "bad-transferee": Code.BAD_TRANSFEREE,
+  "transfer-failed": Code.TRANSFER_FAILED,
+  "no-space": Code.NO_SPACE,
+  "corrupt-cluster": Code.CORRUPT_CLUSTER,
+  "no-revision-left": Code.NO_REVISION_LEFT,
+  "quota-exceeded": Code.QUOTA_EXCEEDED,
+  "quota-not-found": Code.QUOTA_NOT_FOUND,
+  "quota-invalid": Code.QUOTA_INVALID,
+  "too-many-quotas": Code.TOO_MANY_QUOTAS,
+  "root-user-missing": Code.ROOT_USER_MISSING,
+  "root-role-missing": Code.ROOT_ROLE_MISSING,
+  "user-name-empty": Code.USER_NAME_EMPTY,
+  "user-exists": Code.USER_EXISTS,
+  "user-not-found": Code.USER_NOT_FOUND,
+  "role-name-empty": Code.ROLE_NAME_EMPTY,
+  "role-exists": Code.ROLE_EXISTS,
+  "role-not-found": Code.ROLE_NOT_FOUND,
+  "role-not-granted": Code.ROLE_NOT_GRANTED,
+  "permission-not-given": Code.PERMISSION_NOT_GIVEN,
+  "permission-not-granted": Code.PERMISSION_NOT_GRANTED,
+  "invalid-auth-management": Code.INVALID_AUTH_MANAGEMENT,
+  "permission-denied": Code.PERMISSION_DENIED,
+  "auth-revision-old": Code.AUTH_REVISION_OLD,
+  "invalid-auth-token": Code.INVALID_AUTH_TOKEN,
+  "range-too-large": Code.RANGE_TOO_LARGE,
+  "answer-too-large": Code.ANSWER_TOO_LARGE,
+  internal: Code.INTERNAL,
+};
+
+const CODES: ReadonlyMap<number, Failure["code"]> = new Map(
+  Object.entries(WIRE_CODES).map(([code, wire]) => [wire, code as Failure["code"]]),
+);
+
+/**
+ * The gRPC status and the text with which a caller without permission is refused. Gateways and fan-outs send the same, and etcd's clients
+ * recognise errors by their text.
+ */
+export const ACCESS_STATUS: Readonly<Record<AccessErrorCode, readonly [code: number, text: string]>> = {
+  "user-name-empty": [3, "etcdserver: user name is empty"],
+  "user-not-found": [9, "etcdserver: user name not found"],
+  "permission-denied": [7, "etcdserver: permission denied"],
+  "auth-revision-old": [3, "etcdserver: revision of auth store is old"],
+  "invalid-auth-token": [16, "etcdserver: invalid auth token"],
+};

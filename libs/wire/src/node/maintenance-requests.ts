@@ -1,0 +1,118 @@
+import type { Revision } from "@quorate/mvcc";
+import { DecodeError, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "@quorate/protocol";
+import { decodeHashKvRequest } from "../etcd-api/etcd-requests";
+import { decodeNodeAnswer } from "./node-requests";
+
+const wire = quorate.internal.v1;
+
+/** A request to a single member that may take long. */
+export type MaintenanceQuery =
+  /** Returns a hash of the key-values up to `revision`; 0 means the current one. */
+  | { readonly kind: "hash-kv"; readonly revision: Revision }
+  /** Returns a hash of all key-values that a read at `revision` sees. */
+  | { readonly kind: "hash-state"; readonly revision: Revision }
+  /** Returns a hash of all stored rows. */
+  | { readonly kind: "hash" }
+  /** Returns the sizes of a prefix and its parts. */
+  | { readonly kind: "usage"; readonly prefix: Uint8Array; readonly from: Uint8Array }
+  /** Returns the numbers of jobs in the work queues. */
+  | { readonly kind: "queues" }
+  /** Answered after the member has deleted the data that a compaction at `revision` made unreachable. */
+  | { readonly kind: "compacted"; readonly revision: Revision };
+
+/** Like {@link MaintenanceQuery}, with the clients' requests still encoded. */
+export type RawMaintenanceQuery =
+  | { readonly kind: "hash-kv" | "hash" | "usage"; readonly bytes: Uint8Array }
+  | { readonly kind: "queues" }
+  | { readonly kind: "compacted" | "hash-state"; readonly revision: Revision };
+
+export interface MaintenanceRequest {
+  readonly query: MaintenanceQuery;
+  /** The sender waits no longer than this. */
+  readonly timeoutMs: number;
+}
+
+/** @param timeoutMs At most 2^32-1. */
+export function encodeMaintenanceRequest(query: RawMaintenanceQuery, timeoutMs: number): Uint8Array {
+  const timeout = { timeoutMs: Math.ceil(timeoutMs) };
+  switch (query.kind) {
+    case "hash-kv":
+      return wire.MaintenanceRequest.encode({ hashKv: query.bytes, ...timeout }).finish();
+    case "hash":
+      return wire.MaintenanceRequest.encode({ hash: query.bytes, ...timeout }).finish();
+    case "usage":
+      return wire.MaintenanceRequest.encode({ usage: query.bytes, ...timeout }).finish();
+    case "queues":
+      return wire.MaintenanceRequest.encode({ queues: true, ...timeout }).finish();
+    case "hash-state":
+      return wire.MaintenanceRequest.encode({ hashState: query.revision, ...timeout }).finish();
+    case "compacted":
+      return wire.MaintenanceRequest.encode({ compacted: query.revision, ...timeout }).finish();
+  }
+}
+
+/** @throws {DecodeError} */
+export function decodeMaintenanceRequest(bytes: Uint8Array): MaintenanceRequest {
+  const message = decodeMessage("MaintenanceRequest", wire.MaintenanceRequest, bytes);
+  return { query: queryOf(message), timeoutMs: message.timeoutMs };
+}
+
+/** @param json A query of the timeline. */
+export function encodeTimelineRequest(json: string): Uint8Array {
+  return wire.MaintenanceRequest.encode({ timeline: json }).finish();
+}
+
+/** Returns `undefined` for another kind of maintenance request. @throws {DecodeError} */
+export function decodeTimelineRequest(bytes: Uint8Array): string | undefined {
+  return decodeMessage("MaintenanceRequest", wire.MaintenanceRequest, bytes).timeline ?? undefined;
+}
+
+/** Returns copies, because the answer takes many turns. @throws {DecodeError} */
+export function decodeUsageRequest(bytes: Uint8Array): { prefix: Uint8Array; from: Uint8Array } {
+  const { prefix, from } = decodeMessage("UsageRequest", quorate.api.v1.UsageRequest, bytes);
+  return { prefix: new Uint8Array(prefix), from: new Uint8Array(from) };
+}
+
+function queryOf(message: quorate.internal.v1.MaintenanceRequest.$Properties): MaintenanceQuery {
+  if (message.hashKv) return { kind: "hash-kv", revision: decodeHashKvRequest(message.hashKv) };
+  if (message.hash) return { kind: "hash" };
+  if (message.usage) return { kind: "usage", ...decodeUsageRequest(message.usage) };
+  if (message.queues === true) return { kind: "queues" };
+  if (message.hashState != null) {
+    return { kind: "hash-state", revision: saturatingNumber(message.hashState) as Revision };
+  }
+  if (message.compacted != null) {
+    return { kind: "compacted", revision: saturatingNumber(message.compacted) as Revision };
+  }
+  throw new DecodeError("MaintenanceRequest", "its kind is not known");
+}
+
+/** Decodes a member's answer to "hash-kv" or "hash-state". `undefined`: it has no hash. @throws {DecodeError} */
+export function decodeHashAnswer(
+  bytes: Uint8Array,
+): { hash: number; revision: number; compactRevision: number } | undefined {
+  const answer = decodeNodeAnswer(bytes);
+  const result = answer.kind === "results" ? answer.results[0] : undefined;
+  if (result?.ok !== true) return undefined;
+  const { hash, hashRevision, compactRevision } = decodeMessage(
+    "HashKVResponse",
+    etcdserverpb.HashKVResponse,
+    result.bytes,
+  );
+  return {
+    hash,
+    revision: saturatingNumber(hashRevision),
+    compactRevision: saturatingNumber(compactRevision),
+  };
+}
+
+/** Returns the time from which events are wanted. @throws {DecodeError} */
+export function decodeEventsRequest(bytes: Uint8Array): number {
+  return saturatingNumber(decodeMessage("EventsRequest", quorate.api.v1.EventsRequest, bytes).since);
+}
+
+/** Returns the revisions. @throws {DecodeError} */
+export function decodeRevisionTimesRequest(bytes: Uint8Array): number[] {
+  const { revisions } = decodeMessage("RevisionTimesRequest", quorate.api.v1.RevisionTimesRequest, bytes);
+  return revisions.map((revision) => saturatingNumber(revision));
+}

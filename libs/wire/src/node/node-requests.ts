@@ -1,0 +1,374 @@
+import type { Caller } from "@quorate/auth";
+import { EMPTY_BYTES } from "@quorate/base";
+import type { LeaseId } from "@quorate/lease";
+import {
+  commandTracesOf,
+  counterOf,
+  DecodeError,
+  decodeMessage,
+  quorate,
+  saturatingNumber,
+  unsignedId,
+  wireId,
+  type CommandTrace,
+} from "@quorate/protocol";
+import type { MemberId, Term } from "@quorate/raft";
+import type { CommandCost } from "@quorate/state-machine";
+import { answerPartRequestOf, wireAnswerPartRequest, type AnswerPartRequest } from "./answer-parts";
+import { callerOf, wireCaller } from "../etcd-api/auth";
+import { encodeCommandBatch, type RawCommand, type RawRead } from "../log/commands";
+import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "../etcd-api/etcd-requests";
+import { failureFromWire, wireFailure, type Failure } from "./failures";
+import { knownMember, termOf } from "../raft-numbers";
+
+const wire = quorate.internal.v1;
+type WireResult = quorate.internal.v1.Result.$Properties;
+type WireRefused = quorate.internal.v1.Refused.$Properties;
+
+export interface ProposeRequest {
+  /** Only the leader of this term accepts the request. */
+  readonly expectedTerm: Term;
+  /** An encoded command batch, which becomes the payload of the log entry. */
+  readonly batch: Uint8Array;
+  /** A random 64-bit id, new at each start of the gateway. Together with `sequence` it identifies the proposal. */
+  readonly gateway: bigint;
+  readonly sequence: number;
+  readonly answerAs?: AnswerAs;
+  /** Set if some commands are sampled. */
+  readonly traces?: readonly CommandTrace[] | undefined;
+}
+
+/** Every gateway fetches large answers in parts. Members of the last release still want to be told so. */
+const TAKES_PARTS = true;
+
+/**
+ * The member to name in response headers, whichever member answers. So clients of a gateway always see the same
+ * member, as with an etcd endpoint. `undefined`: the answering member.
+ */
+export type AnswerAs = MemberId | undefined;
+
+export interface ReadRequest {
+  readonly reads: readonly RawRead[];
+  /** True: answer from the current applied state, without asking a quorum. */
+  readonly serializable: boolean;
+  /** A member whose state has a lower revision asks a quorum nevertheless. Default: 0. */
+  readonly minRevision?: number;
+  readonly answerAs?: AnswerAs;
+  /** True if a large answer is better than several slices. */
+  readonly takesLarge?: boolean;
+  /** "long": the reads take turns with other work, and one that needs steps is put off. "steps": it is such a read. Default: short. */
+  readonly length?: "long" | "steps" | undefined;
+  /** The request has one slice, whose whole range is wanted as a large answer. */
+  readonly inParts?: boolean;
+  /** Asks for a part of an earlier answer. The request then contains nothing else. */
+  readonly part?: AnswerPartRequest;
+}
+
+/** Questions about leases. */
+export interface LeaseRequest<Query = RawLeaseQuery> {
+  readonly queries: readonly Query[];
+  readonly answerAs?: AnswerAs;
+}
+
+/** An undecoded lease query of a client. */
+export interface RawLeaseQuery {
+  readonly kind: LeaseQuery["kind"];
+  readonly bytes: Uint8Array;
+  /** Set while authentication is on. */
+  readonly caller?: Caller | undefined;
+}
+
+/** A decoded lease query. */
+export type LeaseQuery = (
+  | { readonly kind: "keep-alive"; readonly id: LeaseId }
+  | { readonly kind: "time-to-live"; readonly id: LeaseId; readonly keys: boolean }
+) & {
+  /** Set if the gateway has checked no user. */
+  readonly isUnchecked?: true;
+};
+
+/** The answer to one command or read: an encoded etcdserverpb response, or the reason why there is none. */
+export type Result = { readonly cost?: CommandCost } & (
+  | {
+      readonly ok: true;
+      readonly bytes: Uint8Array;
+      /** For an answer with only a part of a range: where the rest starts. */
+      readonly next?: Uint8Array;
+      /**
+       * The id of a large answer. `bytes` then contains only its header, and the rest must be fetched in parts from
+       * the same member.
+       */
+      readonly large?: bigint;
+    }
+  | { readonly ok: false; readonly failure: Failure }
+);
+
+/** A refused request. Nothing of it was applied or will be, except with the reason "restarted". */
+export interface Refusal {
+  readonly reason: RefusalReason;
+  /** The leader and its term, as far as the refusing node knows. */
+  readonly term: Term;
+  readonly leader: MemberId | undefined;
+}
+
+export type RefusalReason =
+  | "not-leader"
+  | "wrong-term"
+  | "overloaded"
+  /** No quorum has confirmed the read. */
+  | "not-confirmed"
+  | "stopping"
+  | "malformed"
+  /** Another leader's entry has replaced this one before it was committed. */
+  | "superseded"
+  /**
+   * The outcome is unknown: the node has restarted since the requested term. It may have accepted this request before
+   * that, because the broker can deliver a request twice.
+   */
+  | "restarted"
+  /** Another membership change is in progress, or this leader may not change the membership yet. */
+  | "configuration-pending"
+  /** The node is newer and has a reason that this version doesn't know. */
+  | "unspecified";
+
+/** One result for each command or read, in the same order. */
+export type NodeAnswer =
+  | { readonly kind: "results"; readonly results: readonly Result[] }
+  | { readonly kind: "refused"; readonly refusal: Refusal };
+
+export function encodeProposeRequest(request: ProposeRequest): Uint8Array {
+  const { expectedTerm, batch, gateway, sequence } = request;
+  return wire.ProposeRequest.encode({
+    expectedTerm,
+    batch,
+    gateway: wireId(gateway),
+    sequence,
+    answerAs: wireId(request.answerAs ?? 0n),
+    takesParts: TAKES_PARTS,
+    traces: request.traces === undefined ? null : [...request.traces],
+  }).finish();
+}
+
+/** The field number of ProposeRequest.batch. */
+const BATCH_FIELD = 2;
+
+/** Encodes a ProposeRequest with these commands as its batch, and copies each of them only once. */
+export function encodeProposal(
+  { expectedTerm, gateway, sequence, answerAs, traces }: Omit<ProposeRequest, "batch">,
+  commands: readonly RawCommand[],
+): Uint8Array {
+  const others = encodeProposeRequest({
+    expectedTerm,
+    batch: EMPTY_BYTES,
+    gateway,
+    sequence,
+    answerAs,
+    traces,
+  });
+  return encodeCommandBatch(commands, { others, field: BATCH_FIELD });
+}
+
+/** `batch` is a view into `bytes`. @throws {DecodeError} */
+export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
+  const message = decodeMessage("ProposeRequest", wire.ProposeRequest, bytes);
+  return {
+    expectedTerm: termOf(message.expectedTerm),
+    batch: message.batch,
+    gateway: unsignedId(message.gateway),
+    sequence: counterOf(message.sequence, "sequence"),
+    answerAs: knownMember(message.answerAs),
+    ...(message.traces.length > 0 && { traces: commandTracesOf(message.traces) }),
+  };
+}
+
+export function encodeReadRequest({
+  reads,
+  serializable,
+  minRevision = 0,
+  answerAs,
+  takesLarge = false,
+  length,
+  inParts,
+  part,
+}: ReadRequest): Uint8Array {
+  return wire.ReadRequest.encode({
+    reads: reads.map(wireRead),
+    serializable,
+    minRevision: minRevision > 0 ? minRevision : null,
+    answerAs: wireId(answerAs ?? 0n),
+    takesParts: TAKES_PARTS,
+    takesLarge,
+    isLong: length === "long",
+    needsSteps: length === "steps",
+    inParts: inParts === true ? true : null,
+    part: part === undefined ? null : wireAnswerPartRequest(part),
+  }).finish();
+}
+
+/** Sent as a read request, because broker permissions are given by subject. */
+export function encodeAnswerPartRequest(part: AnswerPartRequest): Uint8Array {
+  return encodeReadRequest({ reads: [], serializable: false, part });
+}
+
+/** The reads are views into `bytes`. @throws {DecodeError} */
+export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
+  const message = decodeMessage("ReadRequest", wire.ReadRequest, bytes);
+  const { serializable, answerAs, takesLarge } = message;
+  const reads = message.reads.map(rawRead);
+  const minRevision = saturatingNumber(message.minRevision);
+  const short = {
+    reads,
+    serializable,
+    ...(minRevision > 0 && { minRevision }),
+    answerAs: knownMember(answerAs),
+    takesLarge,
+  };
+  const length = message.needsSteps ? "steps" : message.isLong ? "long" : undefined;
+  const request: ReadRequest = length === undefined ? short : { ...short, length };
+  if (message.inParts) return { ...request, inParts: true };
+  return message.part ? { ...request, part: answerPartRequestOf(message.part) } : request;
+}
+
+/** ProposeResponse and LeaseResponse have the same bytes as a ReadResponse, so one codec serves all three. */
+export function encodeNodeAnswer(answer: NodeAnswer): Uint8Array {
+  return wire.ReadResponse.encode(
+    answer.kind === "results"
+      ? { results: { results: answer.results.map(wireResult) } }
+      : { refused: wireRefusal(answer.refusal) },
+  ).finish();
+}
+
+/** Encodes one element of a ReadResponse. */
+export function encodeResult(result: Result): Uint8Array {
+  return wire.Result.encode(wireResult(result)).finish();
+}
+
+/** The results are views into `bytes`. @throws {DecodeError} */
+export function decodeNodeAnswer(bytes: Uint8Array): NodeAnswer {
+  const { results, refused } = decodeMessage("ReadResponse", wire.ReadResponse, bytes);
+  if (results) return { kind: "results", results: (results.results ?? []).map(resultOf) };
+  if (refused) return { kind: "refused", refusal: refusalOf(refused) };
+  throw new DecodeError("ReadResponse", "it has no outcome");
+}
+
+export function encodeLeaseRequest({ queries, answerAs }: LeaseRequest): Uint8Array {
+  const wireQuery = ({
+    kind,
+    bytes,
+    caller,
+  }: RawLeaseQuery): quorate.internal.v1.RawLeaseQuery.$Properties => {
+    const unchecked = caller === undefined;
+    return kind === "keep-alive" ? { keepAlive: bytes, unchecked } : { timeToLive: bytes, unchecked };
+  };
+  return wire.LeaseRequest.encode({
+    queries: queries.map(wireQuery),
+    answerAs: wireId(answerAs ?? 0n),
+    takesParts: TAKES_PARTS,
+  }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> {
+  const message = decodeMessage("LeaseRequest", wire.LeaseRequest, bytes);
+  const queries = message.queries.map((query): LeaseQuery => {
+    const check = query.unchecked === true ? ({ isUnchecked: true } as const) : undefined;
+    if (query.keepAlive)
+      return { kind: "keep-alive", id: decodeLeaseKeepAliveRequest(query.keepAlive), ...check };
+    if (query.timeToLive)
+      return { kind: "time-to-live", ...decodeLeaseTimeToLiveRequest(query.timeToLive), ...check };
+    throw new DecodeError("RawLeaseQuery", "its kind is not known");
+  });
+  return { queries, answerAs: knownMember(message.answerAs) };
+}
+
+function wireRead({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
+  const known = caller === undefined ? null : wireCaller(caller);
+  // The usual kind gets an object of a fixed shape.
+  if (kind === "slice") return { slice: bytes, caller: known };
+  return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: known };
+}
+
+function rawRead(message: quorate.internal.v1.RawRead.$Properties): RawRead {
+  const read = uncalledRead(message);
+  return message.caller ? { ...read, caller: callerOf(message.caller) } : read;
+}
+
+function uncalledRead(message: quorate.internal.v1.RawRead.$Properties): RawRead {
+  if (message.range) return { kind: "range", bytes: message.range };
+  if (message.txn) return { kind: "txn", bytes: message.txn };
+  if (message.page) return { kind: "page", bytes: message.page };
+  if (message.slice) return { kind: "slice", bytes: message.slice };
+  if (message.leases) return { kind: "leases", bytes: message.leases };
+  if (message.alarms) return { kind: "alarms", bytes: message.alarms };
+  if (message.leaseAccess) return { kind: "lease-access", bytes: message.leaseAccess };
+  if (message.auth) return { kind: "auth", bytes: message.auth };
+  if (message.quotas) return { kind: "quotas", bytes: message.quotas };
+  throw new DecodeError("RawRead", "its kind is not known");
+}
+
+function wireResult(result: Result): WireResult {
+  const { cost } = result;
+  if (cost === undefined) return wireOutcome(result);
+  return { ...wireOutcome(result), cost: { bytes: cost.bytes, keptValues: [...cost.keptValues] } };
+}
+
+function resultOf(message: WireResult): Result {
+  if (!message.cost) return outcomeOf(message);
+  const keptValues = (message.cost.keptValues ?? []).map(({ key, bytes }) => ({
+    key: key ?? EMPTY_BYTES,
+    bytes: bytes ?? 0,
+  }));
+  return { ...outcomeOf(message), cost: { bytes: counterOf(message.cost.bytes ?? 0, "cost"), keptValues } };
+}
+
+function wireOutcome(result: Result): WireResult {
+  if (!result.ok) return { failure: wireFailure(result.failure) };
+  const { bytes, next, large } = result;
+  if (large !== undefined) return { large: { header: bytes, id: wireId(large) } };
+  return next === undefined ? { ok: bytes } : { partial: { response: bytes, next } };
+}
+
+function outcomeOf(message: WireResult): Result {
+  if (message.ok) return { ok: true, bytes: message.ok };
+  if (message.partial) {
+    const { response, next } = message.partial;
+    return { ok: true, bytes: response ?? EMPTY_BYTES, next: next ?? EMPTY_BYTES };
+  }
+  if (message.large) {
+    const { header, id } = message.large;
+    return { ok: true, bytes: header ?? EMPTY_BYTES, large: unsignedId(id ?? 0) };
+  }
+  if (message.failure) return { ok: false, failure: failureFromWire(message.failure) };
+  throw new DecodeError("Result", "it is neither a response nor a failure");
+}
+
+function wireRefusal(refusal: Refusal): WireRefused {
+  return { reason: WIRE_REASONS[refusal.reason], term: refusal.term, leader: wireId(refusal.leader ?? 0n) };
+}
+
+function refusalOf(message: WireRefused): Refusal {
+  return {
+    reason: REASONS.get(message.reason ?? 0) ?? "unspecified",
+    term: termOf(message.term ?? 0),
+    leader: knownMember(message.leader ?? 0),
+  };
+}
+
+const { Reason } = wire.Refused;
+
+const WIRE_REASONS: Readonly<Record<RefusalReason, quorate.internal.v1.Refused.Reason>> = {
+  unspecified: Reason.UNSPECIFIED,
+  "not-leader": Reason.NOT_LEADER,
+  "wrong-term": Reason.WRONG_TERM,
+  overloaded: Reason.OVERLOADED,
+  "not-confirmed": Reason.NOT_CONFIRMED,
+  stopping: Reason.STOPPING,
+  malformed: Reason.MALFORMED,
+  superseded: Reason.SUPERSEDED,
+  restarted: Reason.RESTARTED,
+  "configuration-pending": Reason.CONFIGURATION_PENDING,
+};
+
+const REASONS: ReadonlyMap<number, RefusalReason> = new Map(
+  Object.entries(WIRE_REASONS).map(([reason, number]) => [number, reason as RefusalReason]),
+);

@@ -1,0 +1,356 @@
+import { assertNever, ByteArena, EMPTY_BYTES } from "@quorate/base";
+import {
+  counterOf,
+  DecodeError,
+  decodeMessage,
+  quorate,
+  RecycledWriter,
+  unsignedId,
+  wireId,
+  type WireInt64,
+} from "@quorate/protocol";
+import type {
+  AppendMessage,
+  AppendResponse,
+  CommittedHint,
+  Configuration,
+  Entry,
+  EntryId,
+  InstallSnapshotMessage,
+  LogIndex,
+  MemberId,
+  Message,
+} from "@quorate/raft";
+import { decodeIntegrityNote, encodeIntegrityNote, type IntegrityNote } from "../log/integrity-note";
+import { termOf } from "../raft-numbers";
+
+type Wire = quorate.raft.v1.PeerMessage.$Properties;
+
+/**
+ * The format of the envelopes that this build sends, and the highest that it reads. The messages of format 1 are the same.
+ */
+export const PEER_FORMAT_MAX = 2;
+
+/** All messages from one turn of the sender to one peer, in order. */
+export interface PeerEnvelope {
+  readonly clusterId: bigint;
+  /** See `History`. */
+  readonly mark?: number | undefined;
+  readonly from: MemberId;
+  readonly to: MemberId;
+  /** The number of the sender's starts. */
+  readonly incarnation: number;
+  /** A random 32-bit number, new at each start. */
+  readonly bootNonce: number;
+  /** The Raft group. Currently always 0. */
+  readonly group: number;
+  readonly messages: readonly Message[];
+  /** True if the sender has applied an entry that removed the receiver from the cluster. */
+  readonly receiverRemoved?: boolean | undefined;
+  /** The cluster version that the sender has applied. `undefined`: the first. */
+  readonly clusterVersion?: number | undefined;
+  /** The highest cluster version that the sender supports. `undefined`: the first. */
+  readonly clusterVersionMax?: number | undefined;
+  /** True if the envelope's format is unknown here. Its messages can't be read. */
+  readonly unreadable?: boolean | undefined;
+  readonly integrity?: IntegrityNote | undefined;
+  /** The sender has dropped an envelope of the receiver, because it knows this other start of the receiver. */
+  readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
+}
+
+/** Only entries lie here, so that those in Raft's cache keep no other data in memory. */
+const entryMemory = new ByteArena();
+
+/** Returns new bytes. */
+export function encodePeerEnvelope(envelope: PeerEnvelope): Uint8Array {
+  return writePeerEnvelope(envelope).finish();
+}
+
+/** Returns bytes that are valid until the next message is encoded. */
+export function lendPeerEnvelope(envelope: PeerEnvelope): Uint8Array {
+  return writePeerEnvelope(envelope).lend();
+}
+
+function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
+  const { PeerEnvelope: type } = quorate.raft.v1;
+  const writer = new RecycledWriter();
+  type.encode(
+    {
+      clusterId: wireId(envelope.clusterId),
+      from: wireId(envelope.from),
+      to: wireId(envelope.to),
+      incarnation: envelope.incarnation,
+      bootNonce: envelope.bootNonce,
+      version: PEER_FORMAT_MAX,
+      group: envelope.group,
+      messages: envelope.messages.map(encodeMessage),
+      receiverRemoved: envelope.receiverRemoved ?? false,
+      clusterVersion: envelope.clusterVersion ?? 0,
+      clusterVersionMax: envelope.clusterVersionMax ?? 0,
+      mark: envelope.mark ?? null,
+      knownStart: envelope.knownStart ?? null,
+    },
+    writer,
+  );
+  // Concatenated protobuf messages merge.
+  if (envelope.integrity !== undefined) type.encode(encodeIntegrityNote(envelope.integrity), writer);
+  return writer;
+}
+
+/**
+ * Decodes an envelope. The entries' data are copied, because they live longer than the receive buffer. For an envelope
+ * with an unknown format, returns everything but the messages.
+ *
+ * @throws {DecodeError} `bytes` is malformed or contains a message of an unknown kind.
+ */
+export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
+  const wire = decodeMessage("PeerEnvelope", quorate.raft.v1.PeerEnvelope, bytes);
+  const isReadable = wire.version > 0 && wire.version <= PEER_FORMAT_MAX;
+  return {
+    clusterId: unsignedId(wire.clusterId),
+    from: unsignedId(wire.from) as MemberId,
+    to: unsignedId(wire.to) as MemberId,
+    incarnation: wire.incarnation,
+    bootNonce: wire.bootNonce,
+    group: wire.group,
+    messages: isReadable ? wire.messages.map(decodePeerMessage) : [],
+    receiverRemoved: wire.receiverRemoved || undefined,
+    clusterVersion: wire.clusterVersion || undefined,
+    clusterVersionMax: wire.clusterVersionMax || undefined,
+    unreadable: !isReadable || undefined,
+    integrity: decodeIntegrityNote(wire),
+    mark: wire.mark || undefined,
+    knownStart: wire.knownStart
+      ? { incarnation: wire.knownStart.incarnation ?? 0, bootNonce: wire.knownStart.bootNonce ?? 0 }
+      : undefined,
+  };
+}
+
+function encodeMessage(message: Message): Wire {
+  switch (message.kind) {
+    case "pre-vote":
+      return { preVote: { term: message.term, last: message.last, committed: message.committed ?? null } };
+    case "pre-vote-response":
+      return {
+        preVoteResponse: {
+          term: message.term,
+          granted: message.granted,
+          committed: message.committed ?? null,
+        },
+      };
+    case "vote":
+      return { vote: { term: message.term, last: message.last, transfer: message.transfer } };
+    case "vote-response":
+      return { voteResponse: { term: message.term, granted: message.granted } };
+    case "append":
+      return { append: encodeAppend(message) };
+    case "append-response":
+      return { appendResponse: encodeAppendResponse(message) };
+    case "heartbeat":
+      return { heartbeat: { term: message.term, round: message.round, commit: message.commit } };
+    case "heartbeat-response":
+      return {
+        heartbeatResponse: {
+          term: message.term,
+          round: message.round,
+          needsSnapshot: message.needsSnapshot,
+        },
+      };
+    case "timeout-now":
+      return { timeoutNow: { term: message.term } };
+    case "install-snapshot":
+      return { installSnapshot: encodeInstallSnapshot(message) };
+    case "read-index":
+      return { readIndex: { term: message.term, id: message.id } };
+    case "read-index-response":
+      return { readIndexResponse: { term: message.term, id: message.id, index: message.index ?? null } };
+    default:
+      return assertNever(message);
+  }
+}
+
+/** Entry indexes are not sent, because the entries directly follow `previous`. */
+function encodeAppend(message: AppendMessage): quorate.raft.v1.Append.$Properties {
+  return {
+    term: message.term,
+    round: message.round,
+    previous: message.previous,
+    previousChain: message.previousChain,
+    entries: message.entries.map((entry) => ({
+      term: entry.term,
+      type: WIRE_ENTRY_TYPES[entry.type],
+      data: entry.data,
+      chain: entry.chain,
+    })),
+    commit: message.commit,
+  };
+}
+
+function encodeAppendResponse(message: AppendResponse): quorate.raft.v1.AppendResponse.$Properties {
+  const { term, round, outcome } = message;
+  return outcome.kind === "accepted"
+    ? { term, round, accepted: { match: outcome.match } }
+    : { term, round, rejected: { previous: outcome.previous, hint: outcome.hint } };
+}
+
+function decodePeerMessage(wire: Wire): Message {
+  if (wire.append) return decodeAppend(wire.append);
+  if (wire.appendResponse) return decodeAppendResponse(wire.appendResponse);
+  if (wire.heartbeat) {
+    const { term, round, commit } = wire.heartbeat;
+    return {
+      kind: "heartbeat",
+      term: termOf(term),
+      round: counterOf(round, "round"),
+      commit: indexOf(commit),
+    };
+  }
+  if (wire.heartbeatResponse) {
+    const { term, round, needsSnapshot } = wire.heartbeatResponse;
+    return {
+      kind: "heartbeat-response",
+      term: termOf(term),
+      round: counterOf(round, "round"),
+      needsSnapshot: needsSnapshot ?? false,
+    };
+  }
+  if (wire.installSnapshot) return decodeInstallSnapshot(wire.installSnapshot);
+  if (wire.readIndex) {
+    return { kind: "read-index", term: termOf(wire.readIndex.term), id: counterOf(wire.readIndex.id, "id") };
+  }
+  if (wire.readIndexResponse) {
+    const { term, id, index } = wire.readIndexResponse;
+    return {
+      kind: "read-index-response",
+      term: termOf(term),
+      id: counterOf(id, "id"),
+      index: index == null ? undefined : indexOf(index),
+    };
+  }
+  if (wire.preVote) {
+    const { term, last, committed } = wire.preVote;
+    return { kind: "pre-vote", term: termOf(term), last: entryId(last), committed: hint(committed) };
+  }
+  if (wire.vote) {
+    const { term, last, transfer } = wire.vote;
+    return { kind: "vote", term: termOf(term), last: entryId(last), transfer: transfer ?? false };
+  }
+  if (wire.timeoutNow) return { kind: "timeout-now", term: termOf(wire.timeoutNow.term) };
+  if (wire.preVoteResponse) {
+    const { term, granted, committed } = wire.preVoteResponse;
+    return {
+      kind: "pre-vote-response",
+      term: termOf(term),
+      granted: granted ?? false,
+      committed: hint(committed),
+    };
+  }
+  if (wire.voteResponse) {
+    const { term, granted } = wire.voteResponse;
+    return { kind: "vote-response", term: termOf(term), granted: granted ?? false };
+  }
+  throw new DecodeError("PeerMessage", "its kind is not known");
+}
+
+function decodeAppend(wire: quorate.raft.v1.Append.$Properties): AppendMessage {
+  const previous = entryId(wire.previous);
+  return {
+    kind: "append",
+    term: termOf(wire.term),
+    round: counterOf(wire.round, "round"),
+    previous,
+    previousChain: wire.previousChain ?? 0,
+    entries: (wire.entries ?? []).map((entry, place) =>
+      decodeEntry(entry, (previous.index + 1 + place) as LogIndex),
+    ),
+    commit: indexOf(wire.commit),
+  };
+}
+
+function encodeInstallSnapshot(message: InstallSnapshotMessage): quorate.raft.v1.InstallSnapshot.$Properties {
+  const { term, round, transfer, snapshot } = message;
+  const { incoming, outgoing, learners } = snapshot.configuration;
+  return {
+    term,
+    round,
+    transfer,
+    last: { term: snapshot.term, index: snapshot.index },
+    chain: snapshot.chain,
+    configuration: {
+      incoming: incoming.map(wireId),
+      outgoing: outgoing.map(wireId),
+      learners: learners.map(wireId),
+    },
+  };
+}
+
+function decodeInstallSnapshot(wire: quorate.raft.v1.InstallSnapshot.$Properties): InstallSnapshotMessage {
+  return {
+    kind: "install-snapshot",
+    term: termOf(wire.term),
+    round: counterOf(wire.round, "round"),
+    transfer: counterOf(wire.transfer, "transfer"),
+    snapshot: {
+      ...entryId(wire.last),
+      chain: wire.chain ?? 0,
+      configuration: decodeConfiguration(wire.configuration ?? {}),
+    },
+  };
+}
+
+function decodeConfiguration(wire: quorate.raft.v1.Configuration.$Properties): Configuration {
+  const members = (ids: readonly WireInt64[] | null | undefined): MemberId[] =>
+    (ids ?? []).map((id) => unsignedId(id) as MemberId);
+  return {
+    incoming: members(wire.incoming),
+    outgoing: members(wire.outgoing),
+    learners: members(wire.learners),
+  };
+}
+
+function decodeEntry(wire: quorate.raft.v1.Entry.$Properties, index: LogIndex): Entry {
+  const type = ENTRY_TYPES[wire.type ?? 0];
+  if (type === undefined) throw new DecodeError("Entry", `type ${wire.type} is not known`);
+  return {
+    term: termOf(wire.term),
+    index,
+    type,
+    data: entryMemory.copy(wire.data ?? EMPTY_BYTES),
+    chain: wire.chain ?? 0,
+  };
+}
+
+function decodeAppendResponse(wire: quorate.raft.v1.AppendResponse.$Properties): AppendResponse {
+  const term = termOf(wire.term);
+  return { kind: "append-response", term, round: counterOf(wire.round, "round"), outcome: outcomeOf(wire) };
+}
+
+function outcomeOf({
+  accepted,
+  rejected,
+}: quorate.raft.v1.AppendResponse.$Properties): AppendResponse["outcome"] {
+  if (accepted) return { kind: "accepted", match: indexOf(accepted.match) };
+  if (rejected)
+    return { kind: "rejected", previous: indexOf(rejected.previous), hint: entryId(rejected.hint) };
+  throw new DecodeError("AppendResponse", "it has no outcome");
+}
+
+const ENTRY_TYPES: readonly Entry["type"][] = ["empty", "command", "configuration"];
+
+const WIRE_ENTRY_TYPES: Readonly<Record<Entry["type"], quorate.raft.v1.EntryType>> = {
+  empty: quorate.raft.v1.EntryType.EMPTY,
+  command: quorate.raft.v1.EntryType.COMMAND,
+  configuration: quorate.raft.v1.EntryType.CONFIGURATION,
+};
+
+function entryId(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): EntryId {
+  return { term: termOf(wire?.term), index: indexOf(wire?.index) };
+}
+
+function hint(wire: quorate.raft.v1.EntryId.$Properties | null | undefined): CommittedHint {
+  return wire == null ? undefined : entryId(wire);
+}
+
+function indexOf(value: WireInt64 | null | undefined): LogIndex {
+  return counterOf(value, "index") as LogIndex;
+}

@@ -1,0 +1,159 @@
+import { createHash } from "node:crypto";
+import { counterOf, DecodeError, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+
+const wire = quorate.raft.v1;
+
+export interface SnapshotChunkRequest {
+  readonly clusterId: bigint;
+  readonly transfer: number;
+  /** The number of the chunk, from 0. */
+  readonly sequence: number;
+}
+
+/** Rows of one column, ordered by key, with one value per key. */
+export interface ColumnRows {
+  readonly column: string;
+  readonly keys: readonly Uint8Array[];
+  readonly values: readonly Uint8Array[];
+}
+
+/** The format of a snapshot's rows and chunks. A snapshot without a format number has format 1. */
+export const SNAPSHOT_FORMAT = 1;
+
+/** The expected result of all chunks of a snapshot. */
+export interface SnapshotSummary {
+  readonly rows: number;
+  /** The total size of keys and values. */
+  readonly bytes: number;
+  readonly index: number;
+  readonly term: number;
+  readonly revision: number;
+  readonly effectHash: number;
+}
+
+export interface SnapshotChunk {
+  readonly transfer: number;
+  readonly sequence: number;
+  /** Encoded rows. `chain` is computed from them. */
+  readonly rows: Uint8Array;
+  /** SHA-256 over the chain value of the previous chunk and `rows`. */
+  readonly chain: Uint8Array;
+  /** Only in the last chunk. */
+  readonly summary: SnapshotSummary | undefined;
+}
+
+export function encodeSnapshotChunkRequest(request: SnapshotChunkRequest): Uint8Array {
+  return wire.SnapshotChunkRequest.encode({ ...request, clusterId: wireId(request.clusterId) }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeSnapshotChunkRequest(bytes: Uint8Array): SnapshotChunkRequest {
+  const { clusterId, transfer, sequence } = decodeMessage(
+    "SnapshotChunkRequest",
+    wire.SnapshotChunkRequest,
+    bytes,
+  );
+  return { clusterId: unsignedId(clusterId), transfer: counterOf(transfer, "transfer"), sequence };
+}
+
+export function encodeSnapshotRows(columns: readonly ColumnRows[]): Uint8Array {
+  return wire.SnapshotRows.encode({
+    columns: columns.map(({ column, keys, values }) => ({ column, keys: [...keys], values: [...values] })),
+  }).finish();
+}
+
+/** Keys and values are views into `bytes`. @throws {DecodeError} */
+export function decodeSnapshotRows(bytes: Uint8Array): ColumnRows[] {
+  return decodeMessage("SnapshotRows", wire.SnapshotRows, bytes).columns.map((rows) => {
+    const { column = "", keys = [], values = [] } = rows;
+    if (keys?.length !== values?.length)
+      throw new DecodeError("SnapshotRows", "there is not one value per key");
+    return { column: column ?? "", keys: keys ?? [], values: values ?? [] };
+  });
+}
+
+export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
+  const { summary, ...rest } = chunk;
+  const versioned = summary && { ...summary, format: SNAPSHOT_FORMAT };
+  return wire.SnapshotChunk.encode(versioned === undefined ? rest : { ...rest, summary: versioned }).finish();
+}
+
+/** The answer to a request for a transfer that isn't open any more. */
+export function encodeSnapshotGone(transfer: number, sequence: number): Uint8Array {
+  return wire.SnapshotChunk.encode({ transfer, sequence }).finish();
+}
+
+/**
+ * Returns "gone" if the sender has closed the transfer. Byte fields are views into `bytes`. @throws {DecodeError} Also
+ * for a summary with an unknown format.
+ */
+export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | "gone" {
+  const { transfer, sequence, rows, chain, summary } = decodeMessage(
+    "SnapshotChunk",
+    wire.SnapshotChunk,
+    bytes,
+  );
+  if (chain.length === 0) return "gone";
+  return {
+    transfer: counterOf(transfer, "transfer"),
+    sequence,
+    rows,
+    chain,
+    summary: summary == null ? undefined : decodeSummary(summary),
+  };
+}
+
+function decodeSummary(summary: quorate.raft.v1.SnapshotSummary.$Properties): SnapshotSummary {
+  const { format } = summary;
+  if (format != null && format > SNAPSHOT_FORMAT) {
+    throw new DecodeError("SnapshotSummary", `a newer version sends format ${format}`, { unknownKind: true });
+  }
+  return {
+    rows: counterOf(summary.rows, "rows"),
+    bytes: counterOf(summary.bytes, "bytes"),
+    index: counterOf(summary.index, "index"),
+    term: counterOf(summary.term, "term"),
+    revision: counterOf(summary.revision, "revision"),
+    effectHash: summary.effectHash ?? 0,
+  };
+}
+
+/**
+ * Hashes a chunk together with the hash before it. If two sides get the same hash, they saw the same chunks in the
+ * same order.
+ */
+export function chainChunk(before: Uint8Array, rows: Uint8Array): Uint8Array {
+  return createHash("sha256").update(before).update(rows).digest();
+}
+
+/** Asks for chunk `sequence` (from 0) of a member's state, or ends the transfer. */
+export type BackupRequest =
+  | {
+      readonly kind: "read";
+      readonly transfer: number;
+      readonly sequence: number;
+      /** Only changes after this revision; 0: everything. Used only in the request for the first chunk. */
+      readonly since: number;
+    }
+  | { readonly kind: "close"; readonly transfer: number };
+
+/**
+ * Encodes a request to a member. A member that can't serve it answers with {@link encodeSnapshotGone}. For the first
+ * chunk, this means that the member has too many open transfers. For a later one, it means that the transfer was closed.
+ */
+export function encodeBackupRequest(request: BackupRequest): Uint8Array {
+  const { transfer } = request;
+  if (request.kind === "close")
+    return quorate.internal.v1.BackupRequest.encode({ transfer, close: true }).finish();
+  const { sequence, since } = request;
+  return quorate.internal.v1.BackupRequest.encode({ transfer, sequence, sinceRevision: since }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
+  const message = decodeMessage("BackupRequest", quorate.internal.v1.BackupRequest, bytes);
+  const transfer = counterOf(message.transfer, "transfer");
+  if (message.close) return { kind: "close", transfer };
+  const since = counterOf(message.sinceRevision, "since_revision");
+  return { kind: "read", transfer, sequence: message.sequence, since };
+}

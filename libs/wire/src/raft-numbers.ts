@@ -1,0 +1,12 @@
+import { counterOf, unsignedId, type WireInt64 } from "@quorate/protocol";
+import type { MemberId, Term } from "@quorate/raft";
+
+export function termOf(value: WireInt64 | null | undefined): Term {
+  return counterOf(value, "term") as Term;
+}
+
+/** 0 is never a member id and means "unknown". */
+export function knownMember(value: WireInt64): MemberId | undefined {
+  const id = unsignedId(value);
+  return id === 0n ? undefined : (id as MemberId);
+}
