@@ -1,5 +1,6 @@
 // Bundles each program, each thread and each published library into one file. The bundle of a program replaces what tsc has written
 // for its `main.ts`. No name is shortened, so stack traces are readable without source maps.
+import { spawnSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -63,6 +64,14 @@ async function bundlePage() {
 
 let page;
 
+/** The folder may be an unpacked archive, even inside another repository. Then the commit is unknown. */
+function commitOfCheckout() {
+  const describe = ["--git-dir=.git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"];
+  return spawnSync("git", describe, { cwd: root, encoding: "utf8" }).stdout?.trim() || "unknown";
+}
+
+const commit = commitOfCheckout();
+
 /**
  * @param entryPoints Files of the workspace by their path in `outdir`, without the suffix.
  * @param options More options for esbuild.
@@ -83,7 +92,11 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
     // `import()` of a module of Node becomes `require`, which needs no second loader.
     supported: { "dynamic-import": false },
     mainFields: ["module", "main"],
-    define: { PAGE_SCRIPT: JSON.stringify(script), PAGE_STYLE: JSON.stringify(style) },
+    define: {
+      PAGE_SCRIPT: JSON.stringify(script),
+      PAGE_STYLE: JSON.stringify(style),
+      BUILT_COMMIT: JSON.stringify(commit),
+    },
     // The licences have a file of their own.
     legalComments: "none",
     logLevel: "warning",

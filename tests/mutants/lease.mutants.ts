@@ -39,7 +39,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: "unacknowledged-keepalive-late",
     breaks: "a renewal is confirmed within an election timeout of its arrival or not at all",
-    file: "services/raft-node/src/leases/lessor-actor.ts",
+    file: "services/raft-node/src/leases/lease-keeper.ts",
     find: "return this.dependencies.clock.now() - since <= this.options.electionTimeoutMs;",
     replace: "return true;",
     suites: ["unit:raft-node/lessor"],
@@ -81,7 +81,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: "renewal-before-checkpoint-is-taken-back",
     breaks: "a renewal is confirmed only when no checkpoint can shorten it any more",
-    file: "services/raft-node/src/leases/lessor-actor.ts",
+    file: "services/raft-node/src/leases/lease-keeper.ts",
     find: "if (lease.checkpointed) return this.#resetFirst(waiter, lease, now);",
     replace: "",
     suites: ["unit:raft-node/lessor", "simulation"],
@@ -98,7 +98,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: "lease-deadlines-survive-leadership",
     breaks: "a leader that stops leading forgets all deadlines",
-    file: "services/raft-node/src/leases/lessor-actor.ts",
+    file: "services/raft-node/src/leases/lease-keeper.ts",
     find: "    this.#lessor.demote();\n",
     replace: "",
     suites: LEASE,

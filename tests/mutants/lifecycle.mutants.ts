@@ -10,7 +10,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "history-ignores-cluster-id",
     breaks: "no member acts on a message of another cluster",
-    file: "libs/lifecycle/src/history.ts",
+    file: "libs/lifecycle/src/lineage.ts",
     find: "one.clusterId === other.clusterId &&\n",
     replace: "",
     ...LIVES,
@@ -18,7 +18,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "history-ignores-mark",
     breaks: "two restores of one snapshot stay apart",
-    file: "libs/lifecycle/src/history.ts",
+    file: "libs/lifecycle/src/lineage.ts",
     find: " || one.mark === other.mark)",
     replace: " || one.mark !== 0)",
     ...LIVES,
@@ -26,8 +26,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "restored-member-gives-way",
     breaks: "a restored member doesn't give way to an older recovery of the same cluster id",
-    file: "libs/lifecycle/src/history.ts",
-    find: "mark === history.mark || mark === ANY_MARK",
+    file: "libs/lifecycle/src/lineage.ts",
+    find: "mark === clusterIdentity.mark || mark === ANY_MARK",
     replace: "mark !== 0",
     ...LIVES,
   },
@@ -126,7 +126,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "record-needs-its-directory",
     breaks: "a reinstalled machine joins a recovered cluster",
-    file: "services/member/src/recovery/member-record.ts",
+    file: "libs/member-folder/src/member-record.ts",
     find: "mkdirSync(dataDir, { recursive: true, mode: 0o700 });",
     replace: "",
     ...LIVES,
@@ -141,16 +141,16 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "gateway-follows-either-cluster",
-    breaks: "a gateway serves one history",
-    file: "libs/service/src/history/history-link.ts",
-    find: "(other !== undefined && isSameHistory(history, other))",
+    breaks: "a gateway serves one cluster",
+    file: "libs/service/src/one-cluster/cluster-link.ts",
+    find: "(other !== undefined && isSameCluster(clusterIdentity, other))",
     replace: "other !== undefined",
     ...LIVES,
   },
   {
     name: "gateway-changes-to-an-empty-cluster",
     breaks: "a gateway changes only to a successor",
-    file: "libs/service/src/history/history-binding.ts",
+    file: "libs/service/src/one-cluster/cluster-binding.ts",
     find: "(!this.#hasHadLeader || this.options.followsUnrelated === true)",
     replace: "(this.#hasHadLeader || true)",
     ...LIVES,

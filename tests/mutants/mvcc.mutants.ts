@@ -191,7 +191,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "alarm-never-cleared",
     breaks: "NOSPACE ends once there is space",
-    file: "services/raft-node/src/space/quota-actor.ts",
+    file: "services/raft-node/src/space/space-alarm.ts",
     find: "if (alarms.length === 0) return;",
     replace: "if (alarms.length >= 0) return;",
     suites: ["simulation", "unit:raft-node/quota"],

@@ -1,6 +1,6 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
-import type { QuotaOptions } from "../../services/raft-node/src/space/quota-actor";
+import type { QuotaOptions } from "../../services/raft-node/src/space/space-alarm";
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { SimulatedClientOptions } from "./simulated-client";
 import type { SimulatedMemberOptions } from "./simulated-member-options";

@@ -1,6 +1,6 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateMachineOptions } from "@quorate/state-machine";
-import type { QuotaOptions } from "../../services/raft-node/src/space/quota-actor";
+import type { QuotaOptions } from "../../services/raft-node/src/space/space-alarm";
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { LaneSpeed } from "./slow-lane";
 import type { SmallLimits } from "./small-limits";

@@ -280,10 +280,17 @@ export function spaceProblem(
   return { subject: "space", state: "warning", text: text.filter(Boolean).join("; "), remedy };
 }
 
-export function versionProblem(versions: readonly string[]): Problem | undefined {
-  const different = [...new Set(versions)].sort();
-  if (different.length <= 1) return undefined;
-  const text = `members run different versions: ${different.join(", ")}`;
+export function versionProblem(
+  members: readonly Pick<MemberOverview, "name" | "state">[],
+): Problem | undefined {
+  const names = new Map<string, string[]>();
+  for (const { name, state } of members)
+    if (state !== undefined) names.set(state.version, [...(names.get(state.version) ?? []), name]);
+  if (names.size <= 1) return undefined;
+  const versions = [...names.keys()]
+    .sort()
+    .map((version) => `${version} (${names.get(version)!.join(", ")})`);
+  const text = `members run different versions: ${versions.join(", ")}`;
   return { subject: "versions", state: "warning", text, remedy: "Complete the upgrade." };
 }
 

@@ -71,6 +71,7 @@ export type Absence = "unheard" | "stalled" | "snapshot";
 
 /** What a member has answered. */
 export interface MemberState {
+  /** With the commit from 0.2 on: `0.2.0+1a2b3c4d`. */
   readonly version: string;
   readonly clusterVersion: number;
   readonly revision: number;

@@ -118,7 +118,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
       .map((member) => memberProblem(member, situation, overview.time)),
     ...machineProblems(overview),
-    versionProblem(members.flatMap(({ state }) => state?.version ?? [])),
+    versionProblem(members),
     ...fullQuotaProblems(details?.quotas ?? []),
     ...queueProblems(details?.queues ?? []),
     details?.backups && backupProblem(details.backups),

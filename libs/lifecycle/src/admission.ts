@@ -1,8 +1,8 @@
 import { hexId } from "@quorate/base";
 import { hasVote, majorityOf } from "@quorate/quorum";
 import type { Application, Facts, ListedMember, MemberReport, Verdict, RequestedRole } from "./facts";
-import type { Lineage } from "./history";
-import { isOfHistory, leaderAmong } from "./leaders";
+import type { Lineage } from "./lineage";
+import { isOfCluster, leaderAmong } from "./leaders";
 import { lineageOf, type Identity, type MemberRecord } from "./record";
 import { ask, refuse, type Step } from "./step";
 
@@ -126,7 +126,7 @@ export function begin(
     const candidates = "why" in leader || leader.lineage === undefined ? heard.notices : [leader];
     const [told, ...others] = candidates.filter((notice) => notice.lineage?.clusterId === clusterId);
     // The list of members may have come from either of two clusters with this id.
-    if (others.some((other) => !isOfHistory(other, told!.lineage)))
+    if (others.some((other) => !isOfCluster(other, told!.lineage)))
       return {
         kind: "wait",
         text: "waiting: TWO CLUSTERS of this name run",

@@ -1,5 +1,5 @@
 import { compareCopies, type Copy, type Relation } from "./compare-copies";
-import type { Lineage } from "./history";
+import type { Lineage } from "./lineage";
 
 const PARENT: Lineage = { clusterId: 1n, mark: 7, ancestors: [] };
 const FORKED = [{ clusterId: 1n, mark: 7, fork: { term: 2, index: 10, revision: 5 } }];

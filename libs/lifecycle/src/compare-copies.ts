@@ -1,4 +1,4 @@
-import { ancestorIn, isSameHistory, type Ancestor, type Lineage, type LogEnd } from "./history";
+import { ancestorIn, isSameCluster, type Ancestor, type Lineage, type LogEnd } from "./lineage";
 
 /** The data of a member, or a backup. */
 export interface Copy {
@@ -21,7 +21,7 @@ export type Relation = "ahead" | "behind" | "equal" | "diverged" | "unrelated";
 
 /** Returns how `one` relates to `other`. */
 export function compareCopies(one: Copy, other: Copy): Relation {
-  if (isSameHistory(one.lineage, other.lineage)) return compareLogs(one, other);
+  if (isSameCluster(one.lineage, other.lineage)) return compareLogs(one, other);
   const replaced = ancestorIn(other.lineage, one.lineage);
   if (replaced !== undefined) return passesFork(one, replaced) ? "diverged" : "behind";
   const replacing = ancestorIn(one.lineage, other.lineage);

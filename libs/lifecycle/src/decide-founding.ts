@@ -1,9 +1,9 @@
 import { isMajority } from "@quorate/quorum";
-import type { History } from "./history";
+import type { ClusterIdentity } from "./lineage";
 import type { Agreement, MemberRecord } from "./record";
 
 /** How much of the cluster's data a member holds. */
-export interface CopyStatus extends History {
+export interface CopyStatus extends ClusterIdentity {
   readonly revision: number;
   /** The last index of its log. */
   readonly lastIndex: number;

@@ -1,6 +1,6 @@
 import { decide } from "./decide";
 import type { Answers, Facts, Flags, Folder, Greeting, Notice } from "./facts";
-import { ANY_MARK } from "./history";
+import { ANY_MARK } from "./lineage";
 import type { Identity, MemberRecord } from "./record";
 
 const FLAGS: Flags = {

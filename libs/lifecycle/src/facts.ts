@@ -1,7 +1,7 @@
 import type { MemberRole } from "@quorate/quorum";
 import type { Copy } from "./compare-copies";
 import type { AskedFounder } from "./decide-founding";
-import type { Ancestor, History, Lineage, LogEnd } from "./history";
+import type { Ancestor, ClusterIdentity, Lineage, LogEnd } from "./lineage";
 import type { Agreement, Identity, MemberRecord } from "./record";
 
 /** Everything on which the next step of a starting member depends. */
@@ -144,7 +144,7 @@ export type Question =
       readonly about: "past";
       readonly self: bigint;
       readonly asked: readonly bigint[];
-      readonly history: History;
+      readonly clusterIdentity: ClusterIdentity;
     }
   | { readonly about: "copy"; readonly fromIndex: number | undefined }
   | { readonly about: "room"; readonly part: Fence["part"] };

@@ -9,7 +9,7 @@ export {
   type FounderAnswer,
 } from "./decide-founding";
 export type * from "./facts";
-export * from "./history";
+export * from "./lineage";
 export * from "./judge-folder";
 export { leaderAmong } from "./leaders";
 export * from "./record";

@@ -1,5 +1,5 @@
 import { compareLogEnds } from "./compare-copies";
-import type { LogEnd } from "./history";
+import type { LogEnd } from "./lineage";
 import type { Identity } from "./record";
 
 /** The contents of `member`. Marks don't count. */

@@ -1,21 +1,24 @@
 import type { Notice } from "./facts";
-import { isSameHistory, type History } from "./history";
+import { isSameCluster, type ClusterIdentity } from "./lineage";
 
-/** Whether a notice may come from a member of this history. Earlier builds don't name theirs. */
-export function isOfHistory({ lineage }: Pick<Notice, "lineage">, history: History | undefined): boolean {
-  return lineage === undefined || history === undefined || isSameHistory(lineage, history);
+/** Whether a notice may come from a member of this cluster. Earlier builds don't name theirs. */
+export function isOfCluster(
+  { lineage }: Pick<Notice, "lineage">,
+  clusterIdentity: ClusterIdentity | undefined,
+): boolean {
+  return lineage === undefined || clusterIdentity === undefined || isSameCluster(lineage, clusterIdentity);
 }
 
 /**
  * Returns the leader that a request must go to, or why there is none to ask.
  *
- * @param history The asker's own. `undefined`: it takes whatever cluster runs, if only one has a leader.
+ * @param clusterIdentity The asker's own. `undefined`: it takes whatever cluster runs, if only one has a leader.
  */
 export function leaderAmong(
   notices: readonly Notice[],
-  history: History | undefined,
+  clusterIdentity: ClusterIdentity | undefined,
 ): Notice | { readonly why: string; readonly hasTwo: boolean } {
-  const own = notices.filter((notice) => isOfHistory(notice, history));
+  const own = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
   const leaders = own.filter(({ sender, leader }) => sender === leader).sort((a, b) => b.term - a.term);
   const [newest] = leaders;
   if (newest === undefined) {
@@ -25,7 +28,7 @@ export function leaderAmong(
     const why = `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has`;
     return { why, hasTwo: false };
   }
-  const rival = leaders.find((leader) => !isOfHistory(leader, newest.lineage));
+  const rival = leaders.find((leader) => !isOfCluster(leader, newest.lineage));
   if (rival === undefined) return newest;
   return { why: `TWO CLUSTERS of this name run, led by ${newest.name} and by ${rival.name}`, hasTwo: true };
 }

@@ -1,4 +1,4 @@
-import type { Lineage } from "./history";
+import type { Lineage } from "./lineage";
 import type { KeptWrites } from "./remedy";
 
 /** What a data directory says about its member. */
@@ -77,7 +77,7 @@ export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage
   return lineage?.clusterId === clusterId ? lineage : { clusterId, ancestors: [] };
 }
 
-/** Derives a history's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */
+/** Derives a cluster's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */
 export function lineageMarkOf(directories: Agreement["directories"]): number {
   let hash = 0x811c9dc5;
   for (const character of [...directories.values()].sort().join())

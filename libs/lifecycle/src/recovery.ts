@@ -1,6 +1,6 @@
 import { type MemberRole, hasVote, includesMajority, type VoterSets } from "@quorate/quorum";
 import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
-import { ANCESTORS_MAX, isSameHistory, type Ancestor, type Fork, type Lineage } from "./history";
+import { ANCESTORS_MAX, isSameCluster, type Ancestor, type Fork, type Lineage } from "./lineage";
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */
 export interface FoundData extends Copy {
@@ -56,7 +56,7 @@ export const BACKUP = "backup";
  */
 export function fullestFirst(copies: readonly FoundData[]): FoundData[] {
   const own = copies.find(({ madeAt }) => madeAt === undefined)?.lineage;
-  const isOwn = ({ lineage }: FoundData): number => Number(own !== undefined && isSameHistory(lineage, own));
+  const isOwn = ({ lineage }: FoundData): number => Number(own !== undefined && isSameCluster(lineage, own));
   return copies.toSorted(
     (a, b) =>
       isOwn(b) - isOwn(a) ||
@@ -117,10 +117,10 @@ export function lossLines(chosen: FoundData, survey: Survey): string[] {
 }
 
 /**
- * Returns the histories that a recovered cluster replaces, the newest first.
+ * Returns the clusters that a recovered cluster replaces, the newest first.
  *
- * @param source The history of the chosen copy, which ends at `fork`.
- * @param others The histories of the other copies, and of the folder.
+ * @param source The cluster of the chosen copy, which ends at `fork`.
+ * @param others The clusters of the other copies, and of the folder.
  */
 export function ancestorsOf(source: Lineage, fork: Fork, others: readonly Lineage[]): Ancestor[] {
   const named = ({ clusterId, mark }: Lineage): Ancestor => ({ clusterId, mark });

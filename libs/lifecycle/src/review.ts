@@ -1,8 +1,8 @@
 import { isMajority } from "@quorate/quorum";
 import { describeCopies, type AskedFounder, type CopyStatus, type FoundCopy } from "./decide-founding";
 import type { Answers, BrokerName, Flags } from "./facts";
-import { isSameHistory, type Lineage } from "./history";
-import { isOfHistory } from "./leaders";
+import { isSameCluster, type Lineage } from "./lineage";
+import { isOfCluster } from "./leaders";
 import type { OtherCluster } from "./remedy";
 import type { Agreement, MemberRecord } from "./record";
 import { refuse, type Refusal } from "./step";
@@ -67,7 +67,7 @@ export function review(facts: RunningFacts): Review {
 }
 
 function onOwnBrokers({ heard: { notices = [] }, lineage }: RunningFacts): OtherCluster | undefined {
-  const others = notices.filter((notice) => !isOfHistory(notice, lineage));
+  const others = notices.filter((notice) => !isOfCluster(notice, lineage));
   const led = others.find(({ leader }) => leader !== undefined);
   const other = led ?? others[0];
   return other && { url: other.name, isSuccessor: false, isUnrelated: true, mayBeIdle: led === undefined };
@@ -147,8 +147,8 @@ function isOfAnother(
   agreement: Agreement | undefined,
 ): boolean {
   // A founder that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
-  const history = copy ?? (theirs?.clusterId === agreement?.clusterId ? undefined : theirs);
-  if (history !== undefined && !isSameHistory(history, lineage)) return true;
+  const clusterIdentity = copy ?? (theirs?.clusterId === agreement?.clusterId ? undefined : theirs);
+  if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
   // Earlier builds have no marks.
   const [then, now] = [agreement, theirs].map((founding) => founding?.directories.get(id));
   return then !== undefined && now !== undefined && then !== now;

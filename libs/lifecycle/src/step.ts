@@ -1,5 +1,5 @@
 import type { Network, Question, UnfinishedWork } from "./facts";
-import type { Lineage } from "./history";
+import type { Lineage } from "./lineage";
 import type { Identity, MemberRecord } from "./record";
 import { remedyText, type Remedy } from "./remedy";
 

@@ -162,7 +162,7 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
   const { copy } = heard;
   if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
   const { fork } = best.replaced;
-  // The successor's own id and log don't matter, only where it has left this history.
+  // The successor's own id and log don't matter, only where it has left this cluster.
   const successor = { lineage: { clusterId: 0n, ancestors: best.ancestors }, last: { term: 0, index: 0 } };
   const hasMore = copy === "unreadable" || compareCopies({ lineage, ...copy }, successor) === "diverged";
   const kept = hasMore ? keptOf(copy, fork && fork.revision + 1) : undefined;

@@ -3,7 +3,7 @@ import { apply, askForAdmission, begin, isRecovered, mustApply, reportForAwaited
 import { decideFounding, describeCopies, type FoundingDecision } from "./decide-founding";
 import type { Facts, Folder, ListedMember, MemberList } from "./facts";
 import { findNetwork } from "./find-network";
-import { isOfHistory } from "./leaders";
+import { isOfCluster } from "./leaders";
 import { lineageMarkOf, type Agreement, type Identity } from "./record";
 import type { Remedy } from "./remedy";
 import { ask, connectTo, refuse, type Step } from "./step";
@@ -87,7 +87,7 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
   if (folder.record.identity !== undefined) return first();
   if (heard.notices === undefined) return ask({ about: "notices" });
   const members = heard.notices
-    .filter((notice) => isOfHistory(notice, { clusterId }))
+    .filter((notice) => isOfCluster(notice, { clusterId }))
     .map(({ sender }) => sender);
   // Only its members know the cluster's mark. Without that, this member would take messages of any cluster with the same id.
   if (members.length === 0)
@@ -98,7 +98,7 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
       isUsual: true,
     };
   if (heard.past === undefined)
-    return ask({ about: "past", self: memberId, asked: members, history: { clusterId } });
+    return ask({ about: "past", self: memberId, asked: members, clusterIdentity: { clusterId } });
   if (heard.past === "has-run") return applyOrRefuse(facts, { id: memberId });
   // Without a leader, the majority may need this member.
   const isAwaited =

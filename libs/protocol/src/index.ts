@@ -3,6 +3,7 @@ export * from "./calls/batch";
 export * from "./calls/margin-mark";
 export * from "./calls/quota-refusal";
 export * from "./calls/range-pages";
+export * from "./calls/refusals";
 export * from "./encoding/errors";
 export * from "./encoding/int64";
 export * from "./encoding/messages";

@@ -9,7 +9,7 @@ import {
   type PatientOptions,
 } from "@quorate/transport-nats";
 import { brokerUserOptions, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
-import { withinHistory, type HistoryScope } from "./history/history-link";
+import { withinCluster, type ClusterScope } from "./one-cluster/cluster-link";
 import { processMemory } from "./memory/process-memory";
 import { requestRoom } from "./memory/request-room";
 import type { Logger } from "./telemetry/logger";
@@ -37,8 +37,8 @@ export interface ServiceConnection extends Pick<
   readonly member?: string | undefined;
   /** Distinguishes the connections of one process in the broker's monitoring. */
   readonly purpose?: string | undefined;
-  /** The connection carries no messages of another history. Default: it carries those of all. */
-  readonly scope?: HistoryScope | undefined;
+  /** The connection carries no messages of another cluster. Default: it carries those of all. */
+  readonly scope?: ClusterScope | undefined;
 }
 
 export interface ServiceConnectionDependencies {
@@ -78,6 +78,6 @@ export async function connectService(
       name,
     },
     { waitMs: options.brokerWaitMs, logger, ...(failed && { denied: failed }) },
-    { clock: systemClock, shortWay: scope ? withinHistory(scope, role === "node", shortWay) : shortWay },
+    { clock: systemClock, shortWay: scope ? withinCluster(scope, role === "node", shortWay) : shortWay },
   );
 }

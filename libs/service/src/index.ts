@@ -1,8 +1,8 @@
 export { connectService, type ServiceConnection } from "./connect-service";
 export { DIRECT_SETTINGS } from "./direct/direct-settings";
 export { memberDirectWay, type DirectHosts } from "./direct/direct-way";
-export { HistoryBinding } from "./history/history-binding";
-export { serveOneHistory } from "./history/serve-one-history";
+export { ClusterBinding } from "./one-cluster/cluster-binding";
+export { serveOneCluster } from "./one-cluster/serve-one-cluster";
 export { brokerCountAdvice, voterCountAdvice, type Advice } from "./options/cluster-advice";
 export {
   ConfigurationError,
@@ -77,7 +77,14 @@ export { incompleteRequests, keepMemoryLimit, processMemory } from "./memory/pro
 export { residentBytes } from "./memory/resident-bytes";
 export { tuneV8 } from "./memory/tune-v8";
 export { keepHeap } from "./memory/thread-heap";
-export { createLogger, flushLogs, SILENT_LOGGER, type LogFacts, type Logger } from "./telemetry/logger";
+export {
+  createLogger,
+  startLog,
+  flushLogs,
+  SILENT_LOGGER,
+  type LogFacts,
+  type Logger,
+} from "./telemetry/logger";
 export { Histogram, LATENCY_SECONDS } from "@quorate/base";
 export {
   Counter,
@@ -101,7 +108,7 @@ export {
   type TlsSettings,
 } from "./options/tls-settings";
 export { certificatesIn, isForHost, TlsFilesError, type TlsFlags } from "@quorate/tls";
-export { QUORATE_VERSION } from "./telemetry/version";
+export { QUORATE_BUILD, QUORATE_VERSION } from "./telemetry/version";
 export { NO_TRACER, type Span, type Tracer } from "./telemetry/tracer";
 export { explained, systemReason } from "./options/system-reason";
 export { openFilesMax, PROCESS_FILES } from "./metrics/open-files";

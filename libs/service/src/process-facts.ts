@@ -1,13 +1,13 @@
 import { hostname } from "node:os";
 import type { ProcessFacts } from "@quorate/inspection";
 import type { Transport } from "@quorate/transport";
-import { QUORATE_VERSION } from "./telemetry/version";
+import { QUORATE_BUILD } from "./telemetry/version";
 
 /** Returns what this process tells about itself for overviews. */
 export function processFacts(transport: Pick<Transport, "status" | "broker">): ProcessFacts {
   return {
     host: hostname(),
-    version: QUORATE_VERSION,
+    version: QUORATE_BUILD,
     startedAt: Math.round(performance.timeOrigin),
     broker: transport.status === "connected" ? transport.broker?.() : undefined,
   };

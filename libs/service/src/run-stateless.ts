@@ -5,7 +5,7 @@ import { optionsOfProcess, type Environment } from "./options/define-options";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 import { keepMemoryLimit } from "./memory/process-memory";
 import { tuneV8 } from "./memory/tune-v8";
-import { createLogger, type Logger, type LogLevel } from "./telemetry/logger";
+import { startLog, type Logger, type LogLevel } from "./telemetry/logger";
 import { startTracing } from "./telemetry/start-tracing";
 import type { Tracer } from "./telemetry/tracer";
 
@@ -60,7 +60,7 @@ export function runStateless<Options extends StatelessOptions>(
 ): void {
   const options = optionsOfProcess(parse);
   const { name, cluster, logLevel } = options;
-  const logger = createLogger({ service, name, level: logLevel });
+  const logger = startLog({ service, name, level: logLevel });
   keepMemoryLimit(options.memoryLimit, logger);
   tuneV8(options.memoryLimit);
   onUnexpectedError((error) => crash(logger, error));

@@ -1,9 +1,6 @@
 export * from "./anchor";
 export { ANCHOR_FORMAT } from "./anchor-slot";
 export * from "./errors";
-export * from "./fence/aside";
-export { explainFence, fenceOf, putFence, type DamagedPart, type FenceMark } from "./fence/fence-mark";
-export { BOOT_FILE, DAMAGED_STATE_PREFIX, recoverMember, RecoveryRefusedError } from "./fence/recover-member";
 export * from "./json-file";
 export * from "./json-ids";
 export * from "./key-value-log-storage";

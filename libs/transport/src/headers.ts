@@ -50,27 +50,42 @@ export interface ServiceError {
   readonly message: string;
   /** True for a write that may have taken effect despite the error. */
   readonly unknownOutcome?: boolean;
+  /** Names the failure for programs, such as "no-space". */
+  readonly name?: string;
 }
 
 /** The refusal of a request for which there is no memory. It has etcd's words, and gRPC's code RESOURCE_EXHAUSTED. */
-export const NO_ROOM: ServiceError = { code: 8, message: "etcdserver: too many requests" };
+export const NO_ROOM: ServiceError = {
+  code: 8,
+  message: "etcdserver: too many requests",
+  name: "too-many-requests",
+};
 
 /** The first two are those of NATS's framework for services. */
 const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR_TEXT = "Nats-Service-Error";
 const OUTCOME = "Quorate-Outcome";
+const NAME = "Quorate-Error";
 
-export function serviceErrorHeaders({ code, message, unknownOutcome }: ServiceError): Headers {
-  return { [ERROR_CODE]: `${code}`, [ERROR_TEXT]: message, ...(unknownOutcome && { [OUTCOME]: "unknown" }) };
+export function serviceErrorHeaders({ code, message, unknownOutcome, name }: ServiceError): Headers {
+  return {
+    [ERROR_CODE]: `${code}`,
+    [ERROR_TEXT]: message,
+    ...(unknownOutcome && { [OUTCOME]: "unknown" }),
+    ...(name && { [NAME]: name }),
+  };
 }
 
 /** Returns `undefined` for the headers of a success. */
-export function serviceErrorOf(headers: Headers | undefined): Required<ServiceError> | undefined {
+export function serviceErrorOf(
+  headers: Headers | undefined,
+): (ServiceError & { readonly unknownOutcome: boolean }) | undefined {
   const code = headers?.[ERROR_CODE];
   if (code === undefined) return undefined;
   return {
     code: Number(code),
     message: headers![ERROR_TEXT] ?? "",
     unknownOutcome: headers![OUTCOME] === "unknown",
+    ...(headers![NAME] && { name: headers![NAME] }),
   };
 }

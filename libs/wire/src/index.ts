@@ -32,7 +32,15 @@ export * from "./node/member-waits";
 export * from "./node/batch-pace";
 export * from "./node/membership";
 export * from "./node/node-requests";
-export * from "./node/node-status";
+export * from "./node/leader-notice";
+export * from "./node/node-questions";
+export {
+  decodeNodeStatus,
+  encodeNodeStatus,
+  type IntegrityStatus,
+  type NodeMember,
+  type NodeStatus,
+} from "./node/node-status";
 export * from "./peers/peer";
 export * from "./etcd-api/quota-texts";
 export * from "./etcd-api/quotas";

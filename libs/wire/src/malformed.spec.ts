@@ -20,7 +20,7 @@ import {
   decodeProposeRequest,
   decodeReadRequest,
 } from "./node/node-requests";
-import { decodeLeaderNotice, decodeNodeStatus } from "./node/node-status";
+import { decodeNodeStatus } from "./node/node-status";
 import { decodePeerEnvelope } from "./peers/peer";
 import { decodeWatchRequest } from "./etcd-api/watch-responses";
 import fc from "fast-check";
@@ -37,6 +37,7 @@ import {
   messageToJson,
   quorate,
 } from "@quorate/protocol";
+import { decodeLeaderNotice } from "./node/leader-notice";
 
 // All decoders for messages from the broker. Each must return a value or throw DecodeError, because anyone who may
 // publish can send any bytes.

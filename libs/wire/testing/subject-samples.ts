@@ -151,6 +151,27 @@ export const SUBJECT_SAMPLES: { readonly [Method in keyof Subjects]: readonly Su
   backupEvent: [[subjects.backupEvent("late"), { publish: ["backup"], subscribe: { admin: "any" } }]],
   auditEntry: [[subjects.auditEntry, { publish: ["gateway"], subscribe: { admin: "any" } }]],
   auditSearch: [[subjects.auditSearch, { publish: ["admin"], subscribe: { gateway: "none" } }]],
+  peerExtension: [
+    [subjects.peerExtension(OWN, OTHER, "x"), { publish: ["node"] }],
+    [subjects.peerExtension(OTHER, OWN, "x"), { subscribe: { node: "none" } }],
+    [subjects.peerExtension(OTHER, OTHER, "x"), {}],
+  ],
+  nodeExtension: [
+    [
+      subjects.nodeExtension(OWN, "x"),
+      { publish: ["node", "gateway", "fanout", "backup"], subscribe: { node: "none" } },
+    ],
+    [subjects.nodeExtension(OTHER, "x"), { publish: ["node", "gateway", "fanout", "backup"] }],
+  ],
+  serviceExtension: [
+    [
+      subjects.serviceExtension("x"),
+      {
+        publish: ["node", "gateway", "fanout"],
+        subscribe: { node: "none", gateway: "none", fanout: "none" },
+      },
+    ],
+  ],
   inbox: [
     [
       `${subjects.inbox(SAMPLE_LOGIN)}.x.r.0`,

@@ -10,7 +10,7 @@ import {
 import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
-import { decodeNodeStatusRequest } from "@quorate/wire";
+import { decodeNodeQuestion } from "@quorate/wire";
 import { MetricRegistry, SILENT_LOGGER, type Span, type TraceContext, type Tracer } from "@quorate/service";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { manifestOf, storedManifest } from "../../../libs/backup/testing/sample-backups";
@@ -246,7 +246,8 @@ describe("BackupAgent", () => {
     const bed = new TestBed();
     const told: string[] = [];
     bed.client.subscribe(SUBJECTS.node(1n as MemberId, "status"), ({ payload }) => {
-      const query = JSON.parse(decodeNodeStatusRequest(payload).timeline ?? "{}") as TimelineQuery;
+      const question = decodeNodeQuestion(payload);
+      const query = JSON.parse(question.kind === "timeline" ? question.query : "{}") as TimelineQuery;
       for (const { kind, text } of query.told ?? []) told.push(`${kind}: ${text}`);
     });
     jest.spyOn(bed.store, "write").mockRejectedValueOnce(new Error("the disk is full"));

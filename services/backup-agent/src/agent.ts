@@ -9,7 +9,7 @@ import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
 import { processFacts, type Logger, type MetricRegistry, type Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import { encodeNodeStatusRequest, type NodeMember, type Subjects } from "@quorate/wire";
+import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
 import { BackupScheduler } from "./actors/backup-scheduler";
 import { BackupRun } from "./actors/backup-run";
@@ -234,7 +234,7 @@ export class BackupAgent {
     const { transport, subjects } = this.dependencies;
     const facts: NoteContents["backups"] = { ...this.#status(), process: processFacts(transport) };
     const note = { sender: this.#self.id, kind: "backups", json: JSON.stringify(facts) };
-    const request = encodeNodeStatusRequest({ metrics: false, note });
+    const request = encodeNodeQuestion({ kind: "leave-note", note });
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);
   }
 

@@ -7,12 +7,12 @@ import { loadEngine } from "@quorate/restore";
 import {
   brokerCheck,
   connectService,
-  type HistoryBinding,
+  type ClusterBinding,
   instantCheck,
   MetricRegistry,
   PageServer,
   pageServerOptions,
-  serveOneHistory,
+  serveOneCluster,
   StopNotice,
   type ProcessEnvironment,
   type RunningService,
@@ -49,13 +49,13 @@ export async function startAgent(
     environment.logger.warn("backups can be made, but not verified", { error });
   }
   const stopping = new AbortController();
-  // `--force-new-cluster` begins an unrelated history, and nobody restarts the agents for it. `BackupRun` checks the data.
-  const running = await serveOneHistory({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
+  // `--force-new-cluster` begins an unrelated cluster, and nobody restarts the agents for it. `BackupRun` checks the data.
+  const running = await serveOneCluster({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
     startBound(options, environment, binding, isUnrelated, stopping.signal),
   );
   return {
     stop: () => {
-      stopping.abort(); // a start for another history may be waiting for a broker
+      stopping.abort(); // a start for another cluster may be waiting for a broker
       return running.stop();
     },
   };
@@ -64,7 +64,7 @@ export async function startAgent(
 async function startBound(
   options: AgentProcessOptions,
   environment: ProcessEnvironment,
-  binding: HistoryBinding,
+  binding: ClusterBinding,
   isUnrelated: boolean,
   signal: AbortSignal,
 ): Promise<RunningService> {

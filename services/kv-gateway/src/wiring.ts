@@ -5,7 +5,7 @@ import {
   connectService,
   ensureFree,
   type HealthCheck,
-  HistoryBinding,
+  ClusterBinding,
   instantCheck,
   type Logger,
   MetricRegistry,
@@ -20,7 +20,7 @@ import {
 } from "@quorate/service";
 import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
-import { otherClusterText, type History, type OtherCluster } from "@quorate/lifecycle";
+import { otherClusterText, type ClusterIdentity, type OtherCluster } from "@quorate/lifecycle";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
@@ -54,10 +54,10 @@ export interface GatewayEnvironment {
   readonly tracer: Tracer;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
-  /** The history of the member that runs in this process. */
-  readonly history?: History | undefined;
-  /** In place of `history`, for a gateway that runs apart. */
-  readonly binding?: HistoryBinding | undefined;
+  /** The cluster of the member that runs in this process. */
+  readonly clusterIdentity?: ClusterIdentity | undefined;
+  /** In place of `clusterIdentity`, for a gateway that runs apart. */
+  readonly binding?: ClusterBinding | undefined;
   /** Another cluster that the member in this process has met. */
   readonly otherCluster?: (() => OtherCluster | undefined) | undefined;
   /** Further checks for `/readyz`, of the member that runs in this process. */
@@ -146,13 +146,16 @@ async function startAudited(
     ...(options.listenPageUrls ?? []),
     ...(options.listenMetricsUrl ?? []),
   ]);
-  const { history, binding = new HistoryBinding({ history }, { clock: systemClock, logger }) } = environment;
+  const {
+    clusterIdentity,
+    binding = new ClusterBinding({ clusterIdentity }, { clock: systemClock, logger }),
+  } = environment;
   const connection = { ...CONNECTION, scope: binding };
   const transport = await connectService(options, connection, environment);
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
   const watchTransport = await connectService(options, { ...connection, purpose: "watch" }, environment);
   const subjects = new Subjects(parseClusterName(options.cluster));
-  const historyWatch = await binding.watch(transport, subjects);
+  const clusterWatch = await binding.watch(transport, subjects);
   const limits = new LimitCounters();
   const budget = memoryBudget(options.memoryLimit);
   const gateway = new Gateway(
@@ -196,7 +199,7 @@ async function startAudited(
     return await startServers(options, {
       ...environment,
       binding,
-      historyWatch,
+      clusterWatch,
       gateway,
       transport,
       watchTransport,
@@ -205,7 +208,7 @@ async function startAudited(
       audit,
     });
   } catch (error) {
-    historyWatch[Symbol.dispose]();
+    clusterWatch[Symbol.dispose]();
     gateway.close();
     await watchTransport[Symbol.asyncDispose]();
     await transport[Symbol.asyncDispose]();
@@ -226,8 +229,8 @@ function drawId(): bigint {
 }
 
 interface Parts extends GatewayEnvironment {
-  readonly binding: HistoryBinding;
-  readonly historyWatch: Disposable;
+  readonly binding: ClusterBinding;
+  readonly clusterWatch: Disposable;
   readonly gateway: Gateway;
   readonly transport: Transport;
   readonly watchTransport: Transport;
@@ -334,7 +337,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     gateway.health.stop();
     await pause(options.shutdownDelayMs);
     inspection.dispose();
-    parts.historyWatch[Symbol.dispose]();
+    parts.clusterWatch[Symbol.dispose]();
     gateway.keepAliveStreams.stop();
     gateway.recipeCalls.stop();
     gateway.snapshots.close();

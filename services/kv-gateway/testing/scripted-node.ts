@@ -12,7 +12,6 @@ import {
   encodeAnswerPart,
   encodeLeaderNotice,
   encodeNodeAnswer,
-  encodeNodeStatus,
   PART_BYTES,
   type AnswerPartRequest,
   type LeaseQuery,
@@ -26,6 +25,7 @@ import {
   type Subjects,
   decodeRawCommandBatch,
   type AnswerAs,
+  encodeQuestionAnswer,
 } from "@quorate/wire";
 import type { MemberId, Term } from "../src/routing/leader-view";
 
@@ -147,7 +147,7 @@ export class ScriptedNode {
       answer(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "status"), ({ reply }) => {
-      if (this.tellsStatus) answer(reply, encodeNodeStatus(this.status()));
+      if (this.tellsStatus) answer(reply, encodeQuestionAnswer(this.status(), { metrics: this.metrics }));
     });
   }
 
@@ -210,7 +210,6 @@ export class ScriptedNode {
       incarnation: 1,
       unsafeOptions: this.unsafeOptions,
       statusResponse: this.statusResponse,
-      metrics: this.metrics,
     } as unknown as NodeStatus;
   }
 }

@@ -7,22 +7,17 @@ export { ok, warning, type Finding, failure } from "./check/finding";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
 export { fenceOffEtcd } from "./folder/etcd-fence";
-export { readMember, writeMember } from "./folder/member-file";
-export { foundedClusterId, founderId, foundersOf, parseInitialCluster } from "./folder/member-ids";
 export { defaultFolders, localCredentials, memberLogin, type MemberUser } from "./folder/member-login";
 export { checkFounders } from "./options/founder-check";
 export { goBoolean, goDurationMs } from "./options/go-values";
 export { parseMemberOptions } from "./options/member-options";
 export { natsWeaknesses } from "./options/nats-access";
 export { runMember } from "./run-member";
-export { StoredMemberError } from "./folder/member-file";
 export { checkTakeover } from "./check/check-takeover";
 export { becomeUserOfEtcd } from "./takeover/etcd-user";
 export { prepareTakeover } from "./takeover/prepare";
 export { lockHolder } from "./folder/lock-holder";
-export { ownDirectoryIn } from "./folder/member-directory";
 export { becomeOwnerOf } from "./folder/owner";
-export { drawClusterId } from "./joining/broker-names";
 export {
   carryOutOrder,
   readOrder,
@@ -31,5 +26,4 @@ export {
   writeOrder,
   type RecoveryOrder,
 } from "./recovery/recovery-order";
-export { readMemberRecord } from "./recovery/member-record";
 export { freeFormerName } from "./takeover/settle-folder";

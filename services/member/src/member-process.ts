@@ -16,6 +16,7 @@ import {
   type Tracer,
 } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
+import { givenDirectory, writeMember } from "@quorate/member-folder";
 import { PeerKeeper } from "./broker/peer-keeper";
 import {
   directHosts,
@@ -25,8 +26,6 @@ import {
   type MemberSettings,
 } from "./settings/service-options";
 import { fenceOffEtcd } from "./folder/etcd-fence";
-import { givenDirectory } from "./folder/member-directory";
-import { writeMember } from "./folder/member-file";
 import { ScaleIn } from "./joining/scale-in";
 import { podOf, readReplicas } from "./joining/stateful-set";
 import { MemberHost, type MemberHostDependencies } from "./lifecycle/member-host";
@@ -120,7 +119,7 @@ export class MemberProcess {
   }
 
   async #startClientServices(
-    { identity, lineage: history }: Run,
+    { identity, lineage: clusterIdentity }: Run,
     node: RunningNode,
     shared: SharedDependencies,
   ): Promise<StoppableService> {
@@ -157,7 +156,7 @@ export class MemberProcess {
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),
       ...shared,
-      history,
+      clusterIdentity,
     });
     stack.defer(() => fanout.stop());
     const { natsUrl, natsAdmits } = this.options;
@@ -166,7 +165,7 @@ export class MemberProcess {
       logger: gatewayLogger,
       ...shared,
       shortWay: shortWays(this.#host.broker?.gatewayWay, shared.shortWay),
-      history,
+      clusterIdentity,
       otherCluster: () => node.otherCluster(),
       nearFanout: fanout.source,
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],

@@ -1,6 +1,6 @@
 import { asError } from "@quorate/base";
 import {
-  createLogger,
+  startLog,
   onUnexpectedError,
   optionsOfProcess,
   type Environment,
@@ -24,7 +24,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
     logFormat = given.options.logger === "zap" ? "json" : undefined,
   } = given.options;
   const pretty = logFormat === undefined ? undefined : logFormat === "console";
-  const logger = createLogger({ service: "quorate", name, level: logLevel, outputs: logOutputs, pretty });
+  const logger = startLog({ service: "quorate", name, level: logLevel, outputs: logOutputs, pretty });
   keepMemoryLimit(given.options.memoryLimit, logger);
   dieOfStopSignal();
   const stopEarly = (): never => process.exit(0);

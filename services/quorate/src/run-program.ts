@@ -7,7 +7,7 @@ import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { adviceOn, needsLook } from "./connection/error-advice";
 import { reasonForNoAnswer } from "./connection/no-answer";
-import { explained, systemReason } from "@quorate/service";
+import { explained, systemReason, QUORATE_BUILD } from "@quorate/service";
 import { exitCodeOf } from "./terminal/interruption";
 import { givenWords } from "./terminal/word-bytes";
 
@@ -52,12 +52,13 @@ async function parseAndRun(makeProgram: ProgramMaker, arrange: Conventions["arra
   const given = arrange(givenWords());
   // Other users of the machine can see the arguments of every process.
   if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
-  const words = given[0] === "version" ? ["--version"] : given;
+  // `--version` stays the bare version, which scripts compare.
+  if (given[0] === "version") return console.log(QUORATE_BUILD);
   const program = makeProgram();
   program.hook("preAction", (_program, command) => {
     flags = command.opts<ConnectionFlags>();
   });
-  await program.parseAsync(words, { from: "user" });
+  await program.parseAsync(given, { from: "user" });
 }
 
 function mayHoldPassword(word: string): boolean {

@@ -1,7 +1,7 @@
+import { RECOVERY_FORMAT, ADMISSION_FORMAT, FOUNDING_FORMAT, RECORD_FORMAT } from "@quorate/member-folder";
 import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
-import { ADMISSION_FORMAT, FOUNDING_FORMAT, RECORD_FORMAT } from "./log/record-file";
 import { TIMELINE_FORMAT } from "./timeline/timeline-file";
 
 /**
@@ -51,7 +51,7 @@ export const FORMATS = {
    */
   prepared: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
-  recovery: 1,
+  recovery: RECOVERY_FORMAT,
   /** The rules for applying entries. Replicated: see `cluster-version.ts` of the state machine. */
   clusterVersion: CLUSTER_VERSION_MAX,
 } as const;

@@ -1,13 +1,3 @@
-export { anchorOf, LOG_DIRECTORY } from "./log/log-end";
-export {
-  changeRecord,
-  FOUNDING_FILE,
-  RECORD_FILE,
-  directoryIdOf,
-  hasBegun,
-  readRecord,
-  writeRecord,
-} from "./log/record-file";
 export { FORMATS } from "./formats";
 export { EXIT } from "./exit-codes";
 export { NodeProcess, type StoppableService } from "./node-process";
@@ -24,7 +14,6 @@ export {
   type RestoreMembersRequest,
 } from "./startup/restore/restore-members";
 export { continueCluster } from "./startup/restore/log-behind-state";
-export { checkTarget, fillDirectory, isHalfRestored } from "./startup/restore/target-directory";
 export { storedIdentityOf } from "./startup/stored-identity";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
@@ -32,7 +21,6 @@ export { loadEngine } from "@quorate/storage-rocksdb";
 export type { PeerAccess } from "./healing/ask-leader";
 export { BaseHost, type HostOptions } from "./lifecycle/base-host";
 export type { WatchedHost } from "./lifecycle/rival-cluster-monitor";
-export { readNodeFolder } from "./lifecycle/node-folder";
 export { decidedOptions } from "./lifecycle/node-host";
 export { runLifecycle, type LifecycleHost } from "./lifecycle/run-lifecycle";
 export { isLogInUse, openMemberCopy } from "./startup/restore/member-copy";

@@ -1,10 +1,10 @@
-import { createLogger, memberDirectWay, optionsOfProcess, startTracing } from "@quorate/service";
+import { startLog, memberDirectWay, optionsOfProcess, startTracing } from "@quorate/service";
 import { NodeProcess } from "./node-process";
 import { parseNodeOptions } from "./options";
 
 const options = optionsOfProcess(parseNodeOptions);
 const { name, logLevel } = options;
-const logger = createLogger({ service: "raft-node", name, level: logLevel });
+const logger = startLog({ service: "raft-node", name, level: logLevel });
 const tracing = startTracing({ service: "quorate-raft-node", instance: name }, process.env);
 const shortWay = memberDirectWay(options.directConnections, undefined, { logger });
 

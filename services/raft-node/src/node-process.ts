@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { hexId, isDiskFull, asError, pause } from "@quorate/base";
 import { retirementText, type Retirement } from "@quorate/lifecycle";
+import { explainFence, type FenceMark, fenceOf, putFence, changeRecord } from "@quorate/member-folder";
 import { DivergedError } from "@quorate/raft";
-import { explainFence, type FenceMark, fenceOf, putFence } from "@quorate/storage";
 import {
   tuneV8,
   type HealthCheck,
@@ -28,7 +28,6 @@ import { shownPeerUrls, type NodeOptions } from "./options";
 import { startAdvice } from "./startup/start-advice";
 import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
 import { startNode, type NodeEnvironment, type RunningNode } from "./wiring";
-import { changeRecord } from "./log/record-file";
 import { applicantOf } from "./lifecycle/base-host";
 import { decidedOptions, NodeHost } from "./lifecycle/node-host";
 import { restartProcess } from "./lifecycle/restart-process";

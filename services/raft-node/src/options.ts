@@ -22,7 +22,7 @@ import type { Lineage, RequestedRole } from "@quorate/lifecycle";
 import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
-import type { AlarmClearing } from "./space/quota-actor";
+import type { AlarmClearing } from "./space/space-alarm";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
 
 export interface InitialMember {

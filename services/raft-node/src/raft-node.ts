@@ -7,7 +7,7 @@ import { LargeAnswers } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
 import type { AutoCompaction } from "./space/auto-compaction";
 import { autoCompactionTicker } from "./space/auto-compactor";
-import { QuotaActor, type QuotaOptions } from "./space/quota-actor";
+import { SpaceAlarm, type QuotaOptions } from "./space/space-alarm";
 import type { RevisionAge } from "./space/history-samples";
 import { Space } from "./space/space";
 import {
@@ -26,7 +26,7 @@ import { CorruptionMonitor } from "./integrity/corruption-monitor";
 import { HashCheck } from "./integrity/hash-check";
 import { ExpiredLeases } from "./leases/expired-leases";
 import { LeaseLimit, type LeaseLimitOptions } from "./leases/lease-limit";
-import { LessorActor } from "./leases/lessor-actor";
+import { LeaseKeeper } from "./leases/lease-keeper";
 import { AttributePublisher } from "./membership/attribute-publisher";
 import { ClusterVersionRaise } from "./membership/cluster-version-raise";
 import { RemovalHandshake } from "./membership/removal-handshake";
@@ -41,6 +41,7 @@ import type { RelayServer } from "./messages/relay-server";
 import { Healer } from "./healing/healer";
 import type { HealLimits } from "./healing/heal-rules";
 import { RemovalCheck } from "./healing/removal-check";
+import { NodeParts, type NodePart, type NodeReport } from "./node-parts";
 
 export interface RaftNodeOptions extends ConsensusOptions {
   /** How fast a snapshot is fetched. */
@@ -120,20 +121,20 @@ const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 15_000 };
  * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take these
  * paths:
  * - Put: `NodeServer` gives the proposal to `Consensus`, where the log writer and the other members store the entry.
- *   Once it is committed the applier applies it. Its answer comes back through `#report` to `Consensus`, which sends
+ *   Once it is committed the applier applies it. Its answer comes back through `reports` to `Consensus`, which sends
  *   it.
  * - Read: `NodeServer` gives the request to `Consensus`, where a quorum confirms the leadership. The applier reads the
  *   state, and its answer takes the same way back.
  * - Lease: a grant and a revocation are proposals, like a put. `NodeServer` gives renewals and queries to the lessor.
  *   It answers once `Consensus` has confirmed the leadership.
  * - Watch: a fan-out asks `FeedServer` for the feed. The applier then reports the events of each batch through
- *   `#report` to `FeedServer`, which publishes them.
+ *   `reports` to `FeedServer`, which publishes them.
  */
 export class RaftNode {
   readonly #applier: ApplyBatcher;
-  readonly #lessor: LessorActor;
+  readonly #lessor: LeaseKeeper;
   readonly #expiredLeases = new ExpiredLeases();
-  readonly #quota: QuotaActor;
+  readonly #quota: SpaceAlarm;
   readonly #space: Space;
   readonly #consensus: Consensus;
   readonly #removalHandshake: RemovalHandshake;
@@ -155,7 +156,7 @@ export class RaftNode {
   readonly #fetcher: SnapshotFetcher;
   /** For leases, the quota and other work that is less urgent than Raft. */
   readonly #slowTicker: Ticker;
-  readonly #compactionTicker: Ticker | undefined;
+  readonly #parts: NodeParts;
   /** The cluster version of the applied state. */
   #clusterVersion: number;
   #serving = false;
@@ -165,7 +166,9 @@ export class RaftNode {
   #statusOpen = false;
 
   /** The log writer and the applier report here. */
-  readonly reports: ActorRef<LogWriterReport | ApplierReport> = { tell: (report) => this.#report(report) };
+  readonly reports: ActorRef<LogWriterReport | ApplierReport> = {
+    tell: (report) => this.#parts.report(report),
+  };
 
   constructor(
     private readonly options: RaftNodeOptions,
@@ -188,11 +191,11 @@ export class RaftNode {
         logger,
         tell: (isFull) => this.#consensus.leaderNotices.tellLeases(isFull),
       });
-    this.#lessor = new LessorActor(
+    this.#lessor = new LeaseKeeper(
       { clusterId, memberId, electionTimeoutMs, checkpointEveryMs: options.leaseCheckpointMs },
       { raft, applier, clock, tracer, position, limit, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
-    this.#quota = new QuotaActor({ ...options.quota, memberId }, { raft, condition });
+    this.#quota = new SpaceAlarm({ ...options.quota, memberId }, { raft, condition });
     this.#space = this.#createSpace(raft, view);
     const bulk = { transport: feedTransport, subjects, applier };
     const { snapshotWindowChunks: windowChunks, snapshotBytesPerSecondMax: bytesPerSecondMax } = options;
@@ -240,7 +243,7 @@ export class RaftNode {
         // The former members of a recovered cluster come back by themselves.
         admitsNoOthers: !options.autoHeal && !options.lineage?.ancestors.length,
         memberId,
-        history: { clusterId, mark: options.lineage?.mark },
+        clusterIdentity: { clusterId, mark: options.lineage?.mark },
         incarnation: start.incarnation,
         electionTimeoutMs,
         clusterVersionMax: options.clusterVersionMax,
@@ -264,17 +267,13 @@ export class RaftNode {
           transport,
           subjects,
           clock,
-          history: { clusterId, mark: options.lineage?.mark },
+          clusterIdentity: { clusterId, mark: options.lineage?.mark },
           retire,
           receivedBytesOf,
           leader: () => view().raft.leader,
         },
       );
     }
-    const configuration = initialConfiguration(dependencies);
-    this.#hasCluster = configuration.incoming.length > 0;
-    this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
-    if (membership.founded) this.#showMembership(membership);
 
     this.#largeAnswers = new LargeAnswers({ applier, clock });
     this.#server = this.#createServer(this.#space.guarding(raft));
@@ -293,22 +292,18 @@ export class RaftNode {
     this.#backups = backupServer(memberId, bulk);
     this.#slowTicker = new Ticker(
       { intervalMs: LEASE_SCAN_MS },
-      { clock, scheduler, tick: () => this.#slowTick() },
+      { clock, scheduler, tick: () => this.#parts.tick() },
     );
-    const { autoCompaction } = options;
-    if (autoCompaction !== undefined && autoCompaction.mode !== "space")
-      this.#compactionTicker = autoCompactionTicker(autoCompaction, { raft, view, clock, scheduler, logger });
+    this.#parts = new NodeParts(this.#listParts(raft, view));
+
+    const configuration = initialConfiguration(dependencies);
+    this.#hasCluster = configuration.incoming.length > 0;
+    this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
+    if (membership.founded) this.#showMembership(membership);
   }
 
   start(): void {
-    this.dependencies.timeline?.start();
-    this.#consensus.connect();
-    this.#healer.open();
-    this.#snapshots.open();
-    this.#consensus.startTicking();
-    this.#slowTicker.start();
-    this.#space.start();
-    this.#compactionTicker?.start();
+    this.#parts.start();
     const { stateIsWhole, repairUntil } = this.#consensus.view().raft;
     const { start, position, logger, damaged } = this.dependencies;
     if (repairUntil !== undefined) {
@@ -354,26 +349,15 @@ export class RaftNode {
    */
   async leaveDamaged(why: string, withinMs: number): Promise<void> {
     this.#isLeaving = true;
-    this.#closeServers();
+    this.#parts.stopServing();
     this.#snapshots.close();
     this.#corruption.announce(why);
     await this.handOver(withinMs);
     this.#corruption.announce(why); // again, for the new leader
   }
 
-  /** Closes the servers first, then the loop. A request without an answer has an unknown outcome for its sender. */
   stop(): void {
-    this.dependencies.timeline?.stop();
-    this.#closeServers();
-    this.#healer.close();
-    this.#removalCheck?.close();
-    this.#largeAnswers.close();
-    this.#snapshots.close();
-    this.#fetcher.close();
-    this.#slowTicker[Symbol.dispose]();
-    this.#compactionTicker?.[Symbol.dispose]();
-    this.#consensus.stop();
-    this.#applier.stop();
+    this.#parts.stop();
   }
 
   get raftStatus(): RaftStatus {
@@ -427,61 +411,142 @@ export class RaftNode {
     };
   }
 
-  /** Passes a report to the part that waits for it, and to the Raft loop if the loop needs it too. */
-  #report(report: LogWriterReport | ApplierReport): void {
-    switch (report.kind) {
-      case "together":
-        return report.reports.forEach((each) => this.#report(each));
-      case "feed":
-      case "history-answer":
-        return this.#feed.report(report);
-      case "answer-parts":
-        return this.#largeAnswers.report(report);
-      case "maintenance-answer":
-        return this.#maintenance.answer(report.id, report.bytes);
-      case "snapshot-chunk":
-        return this.#snapshots.answer(report.id, report.chunk);
-      case "backup-chunk":
-        return this.#backups.answer(report.id, report.chunk);
-      case "snapshot-written":
-      case "snapshot-staged":
-      case "snapshot-rejected":
-        return this.#fetcher.report(report);
-      case "scrubbed":
-        return this.#scrubbed(report);
-      case "answer-failed":
-      case "apply-failed":
-      case "apply-retried":
-      case "requests-voided":
-        return this.#applyFailures.report(report);
-      case "apply-held":
-      case "apply-resumed":
-        this.#applyFailures.report(report);
-        break;
-      case "applied":
-        this.#corruption.applied(report.position, report.effectHashes);
-        this.#expiredLeases.applied(report.position, report.leases);
-        this.#space.applied(report);
-        this.dependencies.timeline?.applied(report);
-        break;
-      case "store-compacted":
-        this.#space.compacted(report);
-        break;
-      case "snapshot-installed":
-        this.#corruption.opened(report.position);
-        this.#applyFailures.stateReplaced();
-        this.#space.replaced(report);
-        this.dependencies.timeline?.replaced(report);
-        break;
-      case "answers":
-        this.#space.answering();
-        // The next feed report holds the events of these proposals. Their traces end when Raft handles the answers.
-        if (this.dependencies.tracer.enabled)
-          this.#feed.nextTrace = this.#consensus.loop.traceOf(report.answers);
-        break;
-      default:
-    }
-    this.#consensus.tell(report);
+  /** Each part stands here once. The Raft loop hears a report last, so that all others know of it before its answers leave. */
+  #listParts(raft: ActorRef<RaftMessage>, view: () => NodeView): NodePart[] {
+    const { clock, scheduler, logger, tracer, timeline } = this.dependencies;
+    const { autoCompaction } = this.options;
+    const consensus = this.#consensus;
+    const compaction =
+      autoCompaction !== undefined && autoCompaction.mode !== "space"
+        ? autoCompactionTicker(autoCompaction, { raft, view, clock, scheduler, logger })
+        : undefined;
+    const toFeed = this.#feed.report.bind(this.#feed);
+    const toFetcher = this.#fetcher.report.bind(this.#fetcher);
+    const toFailures = this.#applyFailures.report.bind(this.#applyFailures);
+    const toLoop = (report: NodeReport & RaftMessage): void => consensus.tell(report);
+    return [
+      { stop: () => this.#applier.stop() },
+      { start: () => consensus.connect(), stop: () => consensus.stop() },
+      { serve: () => this.#server.open(), stopServing: () => this.#server.close() },
+      {
+        serve: () => this.#feed.open(),
+        stopServing: () => this.#feed.close(),
+        reports: {
+          feed: toFeed,
+          "history-answer": toFeed,
+          // The next feed report holds the events of these proposals. Their traces end when Raft handles the answers.
+          answers: ({ answers }) => {
+            if (tracer.enabled) this.#feed.nextTrace = consensus.loop.traceOf(answers);
+          },
+        },
+      },
+      {
+        serve: () => this.#backups.open(),
+        stopServing: () => this.#backups.close(),
+        reports: { "backup-chunk": ({ id, chunk }) => this.#backups.answer(id, chunk) },
+      },
+      {
+        serve: () => this.#maintenance.open(),
+        stopServing: () => this.#maintenance.close(),
+        reports: { "maintenance-answer": ({ id, bytes }) => this.#maintenance.answer(id, bytes) },
+      },
+      {
+        start: () => this.#snapshots.open(),
+        stop: () => this.#snapshots.close(),
+        reports: { "snapshot-chunk": ({ id, chunk }) => this.#snapshots.answer(id, chunk) },
+      },
+      {
+        stop: () => this.#fetcher.close(),
+        reports: {
+          "snapshot-written": toFetcher,
+          "snapshot-staged": toFetcher,
+          "snapshot-rejected": toFetcher,
+        },
+      },
+      {
+        stop: () => this.#largeAnswers.close(),
+        reports: { "answer-parts": (report) => this.#largeAnswers.report(report) },
+      },
+      {
+        tick: () => this.#lessor.handle({ kind: "tick" }),
+        reports: { applied: ({ position, leases }) => this.#expiredLeases.applied(position, leases) },
+      },
+      { membershipApplied: (membership) => this.#versionRaise.applied(membership) },
+      { membershipApplied: (membership) => this.#attributes.applied(membership) },
+      this.#removalHandshake,
+      {
+        tick: () => this.#corruption.tick(),
+        membershipApplied: ({ removed }) => this.#corruption.membershipApplied(removed),
+        reports: {
+          applied: ({ position, effectHashes }) => this.#corruption.applied(position, effectHashes),
+          "snapshot-installed": ({ position }) => this.#corruption.opened(position),
+          scrubbed: (report) => this.#scrubbed(report),
+        },
+      },
+      this.#hashCheck,
+      {
+        start: () => this.#healer.open(),
+        stop: () => this.#healer.close(),
+        tick: () => this.#healer.tick(),
+        membershipApplied: (membership) => this.#healer.applied(membership),
+      },
+      { stop: () => this.#removalCheck?.close(), tick: () => this.#removalCheck?.tick() },
+      {
+        tick: () => this.#applyFailures.tick(),
+        reports: {
+          "answer-failed": toFailures,
+          "apply-failed": toFailures,
+          "apply-retried": toFailures,
+          "apply-held": toFailures,
+          "apply-resumed": toFailures,
+          "requests-voided": toFailures,
+          "snapshot-installed": () => this.#applyFailures.stateReplaced(),
+        },
+      },
+      this.#quota,
+      {
+        start: () => this.#space.start(),
+        tick: () => this.#space.tick(),
+        reports: {
+          answers: () => this.#space.answering(),
+          applied: (report) => this.#space.applied(report),
+          "store-compacted": (report) => this.#space.compacted(report),
+          "snapshot-installed": (report) => this.#space.replaced(report),
+        },
+      },
+      {
+        start: () => timeline?.start(),
+        stop: () => timeline?.stop(),
+        tick: () => timeline?.tick(),
+        reports: {
+          applied: (report) => timeline?.applied(report),
+          "snapshot-installed": (report) => timeline?.replaced(report),
+        },
+      },
+      {
+        start: () => consensus.startTicking(),
+        reports: {
+          persisted: toLoop,
+          fetched: toLoop,
+          compacted: toLoop,
+          applied: toLoop,
+          "applied-durably": toLoop,
+          answers: toLoop,
+          "read-answer": toLoop,
+          "lease-list": toLoop,
+          "lease-keys": toLoop,
+          "apply-held": toLoop,
+          "apply-resumed": toLoop,
+          "store-compacted": toLoop,
+          "snapshot-opened": toLoop,
+          "snapshot-closed": toLoop,
+          "snapshot-installed": toLoop,
+          // The fetcher passes a staged snapshot on itself.
+        } satisfies Record<Exclude<Extract<NodeReport, RaftMessage>["kind"], "snapshot-staged">, unknown>,
+      },
+      { start: () => this.#slowTicker.start(), stop: () => this.#slowTicker[Symbol.dispose]() },
+      { start: () => compaction?.start(), stop: () => compaction?.[Symbol.dispose]() },
+    ];
   }
 
   #scrubbed({ database, rows, bytes, tookMs }: ScrubReport): void {
@@ -577,19 +642,6 @@ export class RaftNode {
     );
   }
 
-  #slowTick(): void {
-    this.#lessor.tell({ kind: "tick" });
-    this.#removalHandshake.tick();
-    this.#corruption.tick();
-    this.#hashCheck.tick();
-    this.#healer.tick();
-    this.#removalCheck?.tick();
-    this.#applyFailures.tick();
-    this.#quota.tick();
-    this.#space.tick();
-    this.dependencies.timeline?.tick();
-  }
-
   /** Answers clients, unless this member stops or its log is incomplete. Status requests are answered in repair mode too. */
   #serve(): void {
     if (this.#isLeaving) return;
@@ -597,17 +649,7 @@ export class RaftNode {
     this.#statusOpen = true;
     if (this.#serving || !this.#hasCluster || this.#consensus.view().raft.repairUntil !== undefined) return;
     this.#serving = true;
-    this.#server.open();
-    this.#feed.open();
-    this.#backups.open();
-    this.#maintenance.open();
-  }
-
-  #closeServers(): void {
-    this.#server.close();
-    this.#feed.close();
-    this.#maintenance.close();
-    this.#backups.close();
+    this.#parts.serve();
   }
 
   #showMembership(membership: Membership): void {
@@ -615,9 +657,6 @@ export class RaftNode {
     const { clusterVersion: version } = membership;
     if (version !== this.#clusterVersion) this.dependencies.logger.info("cluster version", { version });
     this.#clusterVersion = version;
-    this.#versionRaise.applied(membership);
-    this.#attributes.applied(membership);
-    this.#healer.applied(membership);
-    this.#corruption.membershipApplied(membership.removed);
+    this.#parts.membershipApplied(membership);
   }
 }

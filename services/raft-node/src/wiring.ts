@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { keptRevisionsText, remedyText, type OtherCluster, type Verdict } from "@quorate/lifecycle";
+import { changeRecord, setAsideIn, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
@@ -9,7 +10,7 @@ import {
   instantCheck,
   type Logger,
   MetricRegistry,
-  QUORATE_VERSION,
+  QUORATE_BUILD,
   type Tracer,
   fatalBudget,
   memoryBudget,
@@ -19,7 +20,7 @@ import {
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { listMembers } from "./answers/results";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
-import { endOf, LOG_DIRECTORY } from "./log/log-end";
+import { endOf } from "./log/log-end";
 import { DiskProbe } from "./monitoring/disk-probe";
 import { DiskSpace } from "./monitoring/disk-space";
 import { machineFacts } from "./monitoring/machine-facts";
@@ -42,10 +43,8 @@ import {
 import { openData, type OpenData, type OpenDataDependencies } from "./startup/open-data";
 import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
-import { changeRecord } from "./log/record-file";
 import { KeptDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
-import { setAsideIn } from "./lifecycle/set-aside";
 import { agesOf } from "./timeline/revision-spans";
 import { Timeline } from "./timeline/timeline";
 import { TimelineFile } from "./timeline/timeline-file";
@@ -165,7 +164,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     [...setAsideIn(options.dataDir), ...(environment.setAside ?? [])],
     systemClock,
   );
-  const histories = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
+  const identities = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
     (one) => ({
       ...one,
       clusterId: hexId(one.clusterId),
@@ -184,7 +183,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
       process: processFacts(connections.transport),
       otherCluster: life.otherCluster,
       lastEntry: node.raftStatus.last,
-      histories,
+      histories: identities,
       silentMs: timeline.silentMs,
       ...(kept.writes.length > 0 && { keptWrites: kept.writes }),
     }),
@@ -252,7 +251,7 @@ function openTimeline(
   return {
     historyAges: agesOf(store.spans, Date.now()),
     timeline: new Timeline(
-      { ...identity, name: options.name, incarnation, version: QUORATE_VERSION },
+      { ...identity, name: options.name, incarnation, version: QUORATE_BUILD },
       { ...data, ...dependencies, store, clock: systemClock, wallClock: Date.now },
     ),
   };
@@ -273,7 +272,7 @@ function runningNode(
   const { transport, subjects, metrics, logger, owned, threads, life, timeline } = dependencies;
   const disk = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
   const { memberId, clusterId, lineage, dataDir } = options;
-  const history = { clusterId, mark: lineage?.mark };
+  const clusterIdentity = { clusterId, mark: lineage?.mark };
   const stop = async (): Promise<void> => {
     const isLeader = (): boolean => node.status().leader === memberId;
     const isOnlyVoter = node.status().members.filter(hasVote).length <= 1;
@@ -300,7 +299,7 @@ function runningNode(
     leaders: () => node.counts.leaders,
     stop,
     ask: (request, withinMs) =>
-      awaitVerdict(request, { transport, subjects, clock: systemClock, logger, history }, withinMs),
+      awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
     otherCluster: () => life.otherCluster,
     retire: async (hasOwnWrites) => {
       life[Symbol.dispose]();
@@ -386,7 +385,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
         role: "voter",
       }),
     ),
-    version: QUORATE_VERSION,
+    version: QUORATE_BUILD,
     unsafeOptions: [
       ...(options.forceNewCluster && options.isInMember !== true ? ["--force-new-cluster"] : []),
       ...(options.voidEntry === undefined ? [] : [`--void-entry ${options.voidEntry}`]),

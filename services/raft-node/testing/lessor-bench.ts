@@ -6,7 +6,7 @@ import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, Command, LeaseChange } from "@quorate/state-machine";
 import { NO_TRACER } from "@quorate/service";
 import { decodeCommandBatch, decodeNodeAnswer, type LeaseQuery, type NodeAnswer } from "@quorate/wire";
-import { LessorActor } from "../src/leases/lessor-actor";
+import { LeaseKeeper } from "../src/leases/lease-keeper";
 import type { ApplierMessage } from "../src/messages/applier-messages";
 import type { RaftMessage } from "../src/messages/raft-messages";
 
@@ -26,11 +26,11 @@ export class LessorBench {
   readonly confirms: Confirm[] = [];
   readonly proposals: Propose[] = [];
   readonly applierMessages: ApplierMessage[] = [];
-  readonly lessor: LessorActor;
+  readonly lessor: LeaseKeeper;
   #index = 10;
 
   constructor() {
-    this.lessor = new LessorActor(
+    this.lessor = new LeaseKeeper(
       { clusterId: 1n, memberId: SELF, electionTimeoutMs: 1000 },
       {
         raft: {
@@ -56,19 +56,19 @@ export class LessorBench {
   /** Starts a leadership with these leases. */
   lead(leases: readonly Partial<LeaseRecord>[] = [{}], term = TERM): this {
     this.leadership("leader", term, true);
-    this.lessor.tell({ kind: "lease-list", term, leases: leases.map(record) });
+    this.lessor.handle({ kind: "lease-list", term, leases: leases.map(record) });
     return this;
   }
 
   leadership(role: "leader" | "follower", term: Term, established: boolean): void {
     const leadership = { role, term, leader: role === "leader" ? SELF : undefined, established };
-    this.lessor.tell({ kind: "leadership", leadership, commit: 10 as LogIndex });
+    this.lessor.handle({ kind: "leadership", leadership, commit: 10 as LogIndex });
   }
 
   ask(...queries: LeaseQuery[]): { answer: NodeAnswer | undefined } {
     const seen: { answer: NodeAnswer | undefined } = { answer: undefined };
     const answer = (response: Uint8Array): void => void (seen.answer = decodeNodeAnswer(response));
-    this.lessor.tell({ kind: "query", queries, requester: { answer, span: undefined } });
+    this.lessor.handle({ kind: "query", queries, requester: { answer, span: undefined } });
     return seen;
   }
 
@@ -83,11 +83,11 @@ export class LessorBench {
 
   apply(...changes: LeaseChange[]): void {
     this.#index += 1;
-    this.lessor.tell({ kind: "applied", position: this.position, changes });
+    this.lessor.handle({ kind: "applied", position: this.position, changes });
   }
 
   tick(): void {
-    this.lessor.tell({ kind: "tick" });
+    this.lessor.handle({ kind: "tick" });
   }
 
   get proposed(): Command[] {

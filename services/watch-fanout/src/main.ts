@@ -1,7 +1,7 @@
-import { runStateless, serveOneHistory } from "@quorate/service";
+import { runStateless, serveOneCluster } from "@quorate/service";
 import { parseFanoutOptions } from "./options";
 import { startFanout } from "./wiring";
 
 runStateless("quorate-watch-fanout", parseFanoutOptions, (options, environment) =>
-  serveOneHistory({}, environment, (binding) => startFanout(options, { ...environment, binding })),
+  serveOneCluster({}, environment, (binding) => startFanout(options, { ...environment, binding })),
 );

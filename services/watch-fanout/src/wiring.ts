@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
-import type { History } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lifecycle";
 import { eventPrefixBytes, parseClusterName } from "@quorate/protocol";
 import {
   brokerCheck,
   connectService,
-  type HistoryBinding,
+  type ClusterBinding,
   instantCheck,
   type Logger,
   PageServer,
@@ -30,10 +30,10 @@ export interface FanoutEnvironment {
   readonly tracer: Tracer;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
-  /** The history of the member that runs in this process. */
-  readonly history?: History | undefined;
-  /** In place of `history`, for a fan-out that runs apart. */
-  readonly binding?: HistoryBinding | undefined;
+  /** The cluster of the member that runs in this process. */
+  readonly clusterIdentity?: ClusterIdentity | undefined;
+  /** In place of `clusterIdentity`, for a fan-out that runs apart. */
+  readonly binding?: ClusterBinding | undefined;
   /** Called when the broker forbids something that the fan-out needs. The process must end. May be called several times. */
   readonly failed: (error: BrokerDeniedError) => void;
 }
@@ -62,7 +62,7 @@ export async function startFanout(
   options: FanoutProcessOptions,
   environment: FanoutEnvironment,
 ): Promise<RunningFanout> {
-  const { logger, tracer, history, binding } = environment;
+  const { logger, tracer, clusterIdentity, binding } = environment;
   await using stack = new AsyncDisposableStack();
   const stopNotice = new StopNotice();
   const later: { fanout?: Fanout; transport?: Transport } = {};
@@ -77,7 +77,7 @@ export async function startFanout(
       ],
     }),
   );
-  const connection = { ...CONNECTION, scope: binding ?? { history } };
+  const connection = { ...CONNECTION, scope: binding ?? { clusterIdentity } };
   const forClients = { ...connection, endsDeniedRequests: true };
   const transport = (later.transport = stack.use(await connectService(options, forClients, environment)));
   const feedTransport = stack.use(

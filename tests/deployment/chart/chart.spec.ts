@@ -3,10 +3,10 @@ import { join } from "node:path";
 import Ajv from "ajv";
 import { parseAgentOptions } from "@quorate/backup-agent";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
+import { parseInitialCluster, type Founder } from "@quorate/member-folder";
 import { storeOptionsOf } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 
-import { parseInitialCluster, type Founder } from "../../../services/member/src/folder/member-ids";
 import {
   parseMemberOptions,
   type ParsedMemberOptions,

@@ -102,7 +102,14 @@ export const messagesTargets: readonly FuzzTarget[] = [
   message(internal("LeaseRequest"), { decode: wire.decodeLeaseRequest }),
   message(internal("LeaseResponse"), { decode: wire.decodeNodeAnswer, encode: wire.encodeNodeAnswer }),
   message(internal("MaintenanceRequest"), { decode: wire.decodeMaintenanceRequest }),
-  message(internal("NodeStatus"), { decode: wire.decodeNodeStatus, encode: wire.encodeNodeStatus }),
+  message(internal("NodeStatus"), {
+    decode: (bytes) => ({
+      ...wire.decodeStatusWithMetrics(bytes),
+      ...wire.decodeStatusWithTimeline(bytes),
+      expired: wire.decodeExpiredLeases(bytes),
+    }),
+    encode: (answer) => wire.encodeQuestionAnswer(answer, answer),
+  }),
   message(internal("LeaderNotice"), { decode: wire.decodeLeaderNotice, encode: wire.encodeLeaderNotice }),
   message(api("WatchOpen"), { decode: protocol.decodeWatchOpen, encode: protocol.encodeWatchOpen }),
   message(api("WatchOpened"), { decode: protocol.decodeWatchOpened, encode: protocol.encodeWatchOpened }),

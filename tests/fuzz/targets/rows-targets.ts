@@ -3,7 +3,6 @@ import { BackupDamagedError, BackupFormatError, backupId, decodeManifest } from 
 import { concatBytes, crc32, crc32c, InvariantError, textOf, utf8, writeUint32 } from "@quorate/base";
 import { DamagedDatabaseError, decodeLeaseRow, encodeLeaseRow } from "@quorate/etcd-data";
 import { readRows, writtenDatabase } from "../../../libs/etcd-data/testing/written-database";
-import { explainFence, markOf } from "../../../libs/storage/src/fence/fence-mark";
 import { EventFormatError, type Event, type LeaseId, type Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { UnsupportedVersionError } from "@quorate/state-machine";
@@ -11,8 +10,8 @@ import { ByteWriter } from "../../../libs/mvcc/src/rows/byte-writer";
 import { decodeEventRow, encodeEvent, eventRow, eventRowKey } from "../../../libs/mvcc/src/rows/event-row";
 import {
   historyKey,
-  modOfHistoryKey,
-  prefixOfHistoryKey,
+  modOfClusterKey,
+  prefixOfClusterKey,
   userKeyOfPrefix,
 } from "../../../libs/mvcc/src/rows/history-row";
 import { recordOf } from "../../../libs/state-machine/src/lease-rows";
@@ -32,6 +31,7 @@ import {
   encodeTrailer,
 } from "../../../services/quorate/src/admin/export/export-format";
 import { ZodError } from "zod";
+import { explainFence, markOf } from "@quorate/member-folder";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
 
 const identity = {
@@ -200,7 +200,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
     decode: (input) => historyKey(input, 7 as Revision),
     declares: [],
     encode: (row) =>
-      modOfHistoryKey(row) === 7 ? userKeyOfPrefix(prefixOfHistoryKey(row)) : new Uint8Array(0),
+      modOfClusterKey(row) === 7 ? userKeyOfPrefix(prefixOfClusterKey(row)) : new Uint8Array(0),
     seeds: () => [utf8("a\0b"), Uint8Array.of(0, 0xff, 0, 1)],
     dictionary: [Uint8Array.of(0, 0xff), Uint8Array.of(0, 1)],
   }),

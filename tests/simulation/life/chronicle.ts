@@ -1,5 +1,5 @@
 import { randomChance, seededPrng } from "@quorate/base";
-import type { Flags, History } from "@quorate/lifecycle";
+import type { Flags, ClusterIdentity } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { firstEntry, type Data, type Origin } from "./data";
 
@@ -61,7 +61,7 @@ export class Chronicle {
   }
 
   /** Returns what each founder of this cluster creates. */
-  foundingOf({ clusterId, mark }: History, { founders }: Flags): Pick<Data, "origin" | "log"> {
+  foundingOf({ clusterId, mark }: ClusterIdentity, { founders }: Flags): Pick<Data, "origin" | "log"> {
     const key = `${clusterId} ${mark}`;
     const founding = this.#foundings.get(key) ?? {
       origin: this.newOrigin("founded"),

@@ -1,10 +1,10 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
-import type { History } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import type { BrokerLink, LinkMessage, LinkReceiver, Transport } from "@quorate/transport";
 import { decodeLeaderNotice, encodeLeaderNotice, Subjects, type LeaderNotice } from "@quorate/wire";
-import { HistoryBinding } from "../../../libs/service/src/history/history-binding";
-import { withinHistory, type HistoryScope } from "../../../libs/service/src/history/history-link";
+import { ClusterBinding } from "../../../libs/service/src/one-cluster/cluster-binding";
+import { withinCluster, type ClusterScope } from "../../../libs/service/src/one-cluster/cluster-link";
 import { LeaderView } from "../../../services/kv-gateway/src/routing/leader-view";
 import type { Origin } from "./data";
 import { CLUSTER } from "./flags";
@@ -38,19 +38,19 @@ export class Gateways {
       const origin = node?.data.origin;
       const others = origin === undefined ? [] : node!.machine.linkedNodes();
       if (others.every(({ data }) => (data.origin ?? origin) === origin)) continue;
-      for (const taker of takersOfPut({ history: node!.lineage }, [node!, ...others]))
+      for (const taker of takersOfPut({ clusterIdentity: node!.lineage }, [node!, ...others]))
         check(taker === origin, () => `the gateway of ${name} in ${origin!.name} writes to ${taker.name}`);
     }
   }
 }
 
-/** A gateway at the broker of the first machine. It chooses its history with the real `HistoryBinding`. */
+/** A gateway at the broker of the first machine. It chooses its cluster with the real `ClusterBinding`. */
 class GatewayApart {
   isServing = false;
-  #binding!: HistoryBinding;
+  #binding!: ClusterBinding;
   #served: Origin | undefined;
   #timer: { readonly at: number; readonly run: () => void } | undefined;
-  #next: History | undefined;
+  #next: ClusterIdentity | undefined;
 
   constructor(
     private readonly world: Place["world"],
@@ -79,10 +79,10 @@ class GatewayApart {
       .flatMap(({ node }) => node ?? []);
   }
 
-  #bind(history: History | undefined): void {
+  #bind(clusterIdentity: ClusterIdentity | undefined): void {
     const setTimer = (ms: number, run: () => void): object =>
       (this.#timer = { at: this.world.now + ms, run });
-    const replaced = (next: History): void => void (this.#next = next);
+    const replaced = (next: ClusterIdentity): void => void (this.#next = next);
     let inbox: (message: Pick<LinkMessage, "payload">) => void;
     const transport = {
       openInbox: (receive: typeof inbox) => ({ subject: "inbox", receive: (inbox = receive) }),
@@ -92,8 +92,8 @@ class GatewayApart {
       },
     };
     this.#next = undefined;
-    this.#binding = new HistoryBinding(
-      { history },
+    this.#binding = new ClusterBinding(
+      { clusterIdentity },
       { clock: { setTimer, now: () => this.world.now } as Clock, logger: NO_LOG, replaced },
     );
     void this.#binding.watch(transport as unknown as Transport, SUBJECTS);
@@ -101,7 +101,7 @@ class GatewayApart {
 }
 
 /** Finds the leader as a gateway does, and sends it a put. @returns The clusters whose leaders take it. */
-function takersOfPut(scope: HistoryScope, nodes: readonly Node[]): Origin[] {
+function takersOfPut(scope: ClusterScope, nodes: readonly Node[]): Origin[] {
   const view = new LeaderView();
   const takers: Origin[] = [];
   const broker = new Broker();
@@ -110,7 +110,7 @@ function takersOfPut(scope: HistoryScope, nodes: readonly Node[]): Origin[] {
   for (const node of nodes) broker.send(SUBJECTS.leader, noticeOf(node), undefined, undefined);
   for (const { lineage, data, id } of nodes.filter(({ leads }) => leads))
     broker
-      .link({ history: lineage }, true)
+      .link({ clusterIdentity: lineage }, true)
       .subscribe(SUBJECTS.node(id, "propose"), undefined, () => takers.push(data.origin!));
   if (view.leader !== undefined)
     gateway.send(SUBJECTS.node(view.leader.member, "propose"), EMPTY_BYTES, undefined, undefined);
@@ -121,8 +121,8 @@ function takersOfPut(scope: HistoryScope, nodes: readonly Node[]): Origin[] {
 class Broker implements Pick<BrokerLink, "send" | "subscribe"> {
   readonly #receivers: (readonly [string, LinkReceiver])[] = [];
 
-  link(scope: HistoryScope, isNode: boolean): BrokerLink {
-    return withinHistory(scope, isNode).join(this as unknown as BrokerLink);
+  link(scope: ClusterScope, isNode: boolean): BrokerLink {
+    return withinCluster(scope, isNode).join(this as unknown as BrokerLink);
   }
 
   subscribe: BrokerLink["subscribe"] = (subject, _queue, receive) => {

@@ -1,6 +1,6 @@
 import { randomChance } from "@quorate/base";
 import {
-  isSameHistory,
+  isSameCluster,
   type Application,
   type Flags,
   type Lineage,
@@ -77,7 +77,7 @@ export class Node {
   peers(): Node[] {
     return this.machine.world.network
       .raftPeers(this.machine)
-      .filter((other) => other.id !== this.id && isSameHistory(other.lineage, this.lineage));
+      .filter((other) => other.id !== this.id && isSameCluster(other.lineage, this.lineage));
   }
 
   /** The members that would acknowledge a write of this leader now. */

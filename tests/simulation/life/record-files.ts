@@ -3,9 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { MemberRecord } from "@quorate/lifecycle";
+import { readMemberRecord, writeMemberRecord, readRecord, writeRecord } from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
-import { readMemberRecord, writeMemberRecord } from "../../../services/member/src/recovery/member-record";
-import { readRecord, writeRecord } from "../../../services/raft-node/src/log/record-file";
 import { check } from "./violation";
 
 /** Files are slow, so a process tries only one record of each shape. */

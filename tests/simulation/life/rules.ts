@@ -1,4 +1,4 @@
-import { isSameHistory, type Lineage, type MemberRecord } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage, type MemberRecord } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { appliedOf, includes, lastOf } from "./data";
 import type { Node, Place } from "./node";
@@ -35,7 +35,7 @@ export function checkFirstStart(machine: Place, memberId: MemberId, lineage: Lin
   const { directoryId } = machine.disk.record;
   const knowing = machine
     .linkedNodes()
-    .filter((node) => isSameHistory(node.lineage, lineage) && node.data.origin?.voters.has(memberId));
+    .filter((node) => isSameCluster(node.lineage, lineage) && node.data.origin?.voters.has(memberId));
   for (const { membership, machine: other } of knowing.filter(({ data }) => data.origin!.isSound)) {
     const hasPublished = membership.members.some(
       ({ id, clientUrls }) => id === memberId && clientUrls.length > 0,

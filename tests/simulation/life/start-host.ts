@@ -1,5 +1,5 @@
 import {
-  isSameHistory,
+  isSameCluster,
   NO_RECORD,
   type Answers,
   type Drawn,
@@ -220,7 +220,9 @@ export class StartHost implements LifecycleHost {
             .map((node) => ({ ...listOf(node), memberId: node.id, appliedIndex: node.data.commit })),
         };
       case "past": {
-        const asked = machine.linkedNodes().filter(({ lineage }) => isSameHistory(lineage, question.history));
+        const asked = machine
+          .linkedNodes()
+          .filter(({ lineage }) => isSameCluster(lineage, question.clusterIdentity));
         return {
           past: pastOf(
             question.self,

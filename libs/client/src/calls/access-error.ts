@@ -1,5 +1,5 @@
 import { QuorateError, type Outcome, type QuorateErrorCode } from "../errors";
-import { QuotaError, quotaErrorOf } from "./quota-error";
+import { quotaErrorOf } from "./quota-error";
 
 /**
  * - `permission-denied`: the user may not do this
@@ -67,12 +67,6 @@ export function failureOf(message: string): Failure | undefined {
   return (Object.keys(FAILURE_TEXTS) as Failure[]).find((failure) =>
     message.includes(FAILURE_TEXTS[failure]),
   );
-}
-
-/** Returns whether the cluster has refused a call with this one of etcd's errors. A quota's error may quote any text. */
-export function isRefusal(error: unknown, failure: Failure): boolean {
-  if (!(error instanceof QuorateError) || error instanceof QuotaError) return false;
-  return error.outcome === "definite" && failureOf(error.message) === failure;
 }
 
 /** Returns why the cluster refuses a user, or `undefined` if the text is that of another error. */

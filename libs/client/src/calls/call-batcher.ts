@@ -114,5 +114,5 @@ function settleAll(batch: readonly QueuedCall[], result: AttemptResult): void {
 function attemptResultOfAnswer(answer: BatchAnswer | undefined): AttemptResult {
   if (answer === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
   if (answer.ok) return { kind: "ok", payload: answer.bytes };
-  return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome);
+  return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome, answer.name);
 }

@@ -3,6 +3,7 @@ import type { QuorateError, QuorateErrorCode } from "../errors";
 import { callError, needsLogin } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
 import type { ResponseHeader } from "../values/results";
+import { named } from "./refusals";
 
 export interface CallOptions {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
@@ -21,6 +22,8 @@ export type AttemptResult =
       readonly code: QuorateErrorCode;
       readonly message: string;
       readonly unknownOutcome: boolean;
+      /** What the gateway calls the failure. */
+      readonly name?: string | undefined;
       readonly cause?: unknown;
       /** The request has not left this process, so even a write may be sent again. */
       readonly isUnsent?: boolean;
@@ -122,14 +125,14 @@ export class PendingCall<T> {
       }
       if (this.#mayRetry(result)) this.#retryLater(result.message);
       else if (this.#mayRenew(result)) this.#renew();
-      else this.#fail(result.code, result.message, result.unknownOutcome, result.cause);
+      else this.#fail(result.code, result.message, result.unknownOutcome, result);
       return;
     }
     let value: T;
     try {
       value = this.#options.decode(result.payload);
     } catch (cause) {
-      this.#fail("INTERNAL", "Cannot read the answer", this.#options.writes, cause);
+      this.#fail("INTERNAL", "Cannot read the answer", this.#options.writes, { cause });
       return;
     }
     this.#finish();
@@ -192,14 +195,19 @@ export class PendingCall<T> {
   }
 
   readonly #abort = (): void => {
-    this.#fail("CANCELLED", "context canceled", this.#sent, this.#options.signal?.reason);
+    this.#fail("CANCELLED", "context canceled", this.#sent, { cause: this.#options.signal?.reason });
   };
 
-  #fail(code: QuorateErrorCode, message: string, unknownOutcome = this.#sent, cause?: unknown): void {
+  #fail(
+    code: QuorateErrorCode,
+    message: string,
+    unknownOutcome = this.#sent,
+    { cause, name }: { cause?: unknown; name?: string | undefined } = {},
+  ): void {
     if (this.#done) return;
     this.#finish();
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    this.#reject(callError(code, message, outcome, cause === undefined ? {} : { cause }));
+    this.#reject(named(callError(code, message, outcome, cause === undefined ? {} : { cause }), name));
   }
 
   #finish(): void {

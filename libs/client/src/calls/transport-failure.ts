@@ -52,7 +52,7 @@ export function attemptResultOf(result: RequestResult, subject?: string): Attemp
     case "answer": {
       const error = serviceErrorOf(result.headers);
       if (error === undefined) return { kind: "ok", payload: result.payload };
-      return failed(errorCodeOf(error.code), error.message, error.unknownOutcome);
+      return failed(errorCodeOf(error.code), error.message, error.unknownOutcome, error.name);
     }
     case "no-responders": {
       const question =
@@ -79,6 +79,11 @@ export function attemptResultOf(result: RequestResult, subject?: string): Attemp
   }
 }
 
-export function failed(code: QuorateErrorCode, message: string, unknownOutcome: boolean): AttemptResult {
-  return { kind: "failed", code, message, unknownOutcome };
+export function failed(
+  code: QuorateErrorCode,
+  message: string,
+  unknownOutcome: boolean,
+  name?: string,
+): AttemptResult {
+  return { kind: "failed", code, message, unknownOutcome, name };
 }

@@ -13,8 +13,8 @@ import {
   type LoginSession,
   type RequestLogin,
 } from "../calls/login-session";
+import { isRefusal } from "../calls/refusals";
 import { described } from "../values/bytes";
-import { isRefusal } from "../calls/access-error";
 
 /** A user of the cluster with the password, or a token that `authenticate` has returned or that you have signed yourself. */
 export type Credentials =

@@ -1,8 +1,9 @@
+import { isExhausted } from "../calls/refusals";
 import { compare, operation, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
 import { ENDING_PARTS, writesFor, type Ending, type JobKeys, type Take } from "./ending";
 import type { QueueContext } from "./queue-context";
-import { isExhausted, keysRead } from "./queue-keys";
+import { keysRead } from "./queue-keys";
 
 export interface EndTakeOptions {
   /** Runs a transaction. It may repeat it, because none takes effect twice. */

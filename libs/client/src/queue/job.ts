@@ -2,6 +2,7 @@ import { utf8 } from "@quorate/base";
 import { deferred } from "../calls/deferred";
 import { untilAborted } from "../calls/abort";
 import { checkOptions } from "../calls/options";
+import { isBusy, isExhaustedForNow } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
 import { SAMPLED } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
@@ -17,7 +18,7 @@ import type { Ending } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { shownIdOf } from "./chosen-ids";
 import { reasonOf } from "./reason";
-import { attemptsOf, CRASH_SUSPECT, isBusy, isExhaustedForNow } from "./queue-keys";
+import { attemptsOf, CRASH_SUSPECT } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
 

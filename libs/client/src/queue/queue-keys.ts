@@ -1,4 +1,3 @@
-import { messageOf } from "@quorate/base";
 import { chosenPartOf } from "./chosen-ids";
 import { invalidArgument, QuorateError } from "../errors";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
@@ -188,20 +187,6 @@ function fieldsOf<Fields>(key: KeyValue): Partial<Fields> {
 export function keysRead(result: OperationResult | undefined): readonly KeyValue[] {
   if (result?.kind === "txn") return result.results.flatMap(keysRead);
   return result?.kind === "range" ? result.keyValues : [];
-}
-
-/** Whether a quota or a limit has refused a call. It may let the call pass later. */
-export function isExhausted(error: unknown): boolean {
-  return error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED";
-}
-
-/** Whether a call was refused only for now: the store is full or busy, or a rate is used up. */
-export function isExhaustedForNow(error: unknown): boolean {
-  return isBusy(error) || (isExhausted(error) && messageOf(error).includes("space exceeded"));
-}
-
-export function isBusy(error: unknown): boolean {
-  return isExhausted(error) && /too many requests|Try again in/.test(messageOf(error));
 }
 
 export function countOf(result: OperationResult | undefined): number {

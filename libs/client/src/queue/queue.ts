@@ -1,6 +1,7 @@
 import { withDeadline } from "../calls/abort";
 import { checkOptions } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
+import { isExhausted } from "../calls/refusals";
 import { invalidArgument, QuorateError } from "../errors";
 import { rangePages } from "../kv/range-pages";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
@@ -14,7 +15,7 @@ import { shownIdOf, withChosenId } from "./chosen-ids";
 import { JobIds } from "./job-ids";
 import { LooseEnds } from "./loose-ends";
 import type { QueueContext, QueueDependencies } from "./queue-context";
-import { countOf, isExhausted, QueueKeys } from "./queue-keys";
+import { countOf, QueueKeys } from "./queue-keys";
 import { StoredJobs } from "./stored-jobs";
 import { Takers } from "./takers";
 import { work, type WorkOptions } from "./work";

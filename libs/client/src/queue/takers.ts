@@ -4,6 +4,7 @@ import { untilAborted } from "../calls/abort";
 import { deferred, type Deferred } from "../calls/deferred";
 import { OutageWarning } from "../calls/outage-warning";
 import { retryDelayMs } from "../calls/pending-call";
+import { isExhausted } from "../calls/refusals";
 import { cancelled, delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
 import { between } from "../values/key-range";
@@ -14,7 +15,7 @@ import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
 import { IdleWait } from "./idle-wait";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
-import { CRASH_SUSPECT, isExhausted, keysRead } from "./queue-keys";
+import { CRASH_SUSPECT, keysRead } from "./queue-keys";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 

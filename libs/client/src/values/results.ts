@@ -81,6 +81,8 @@ export interface MemberStatus {
   /** 0: no limit. */
   readonly quotaBytes?: number;
   readonly version: string;
+  /** The version and commit of the member, such as "0.2.0+1a2b3c4d". `undefined`: the gateway is of 0.1. */
+  readonly build?: string;
   /** The version of etcd's API, followed by "+quorate." and the cluster's version. */
   readonly storageVersion: string;
   readonly isLearner: boolean;
@@ -180,6 +182,7 @@ export function memberStatus(response: etcdserverpb.StatusResponse.$Properties):
     storageVersion: response.storageVersion ?? "",
     isLearner: response.isLearner ?? false,
     errors: [...(response.errors ?? [])],
+    ...(response.quorateVersion && { build: response.quorateVersion }),
     ...(directPeers.length > 0 && { directPeers: directPeers.map((id) => hexId(unsignedId(id))) }),
   });
 }

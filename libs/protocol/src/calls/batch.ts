@@ -21,6 +21,8 @@ export type BatchAnswer =
       readonly message: string;
       /** True if the call was a write that may or may not have been applied. */
       readonly unknownOutcome: boolean;
+      /** The name of the failure, such as "no-space". */
+      readonly name?: string;
     };
 
 export function encodeBatchRequest(calls: readonly BatchCall[]): Uint8Array {
@@ -45,7 +47,14 @@ export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array
     answers: answers.map((answer) =>
       answer.ok
         ? { ok: answer.bytes }
-        : { error: { code: answer.code, message: answer.message, unknownOutcome: answer.unknownOutcome } },
+        : {
+            error: {
+              code: answer.code,
+              message: answer.message,
+              unknownOutcome: answer.unknownOutcome,
+              name: answer.name ?? null,
+            },
+          },
     ),
   }).finish();
 }
@@ -55,8 +64,14 @@ export function decodeBatchResponse(bytes: Uint8Array): BatchAnswer[] {
   return decodeMessage("BatchResponse", wire.BatchResponse, bytes).answers.map((answer) => {
     if (answer.ok) return { ok: true, bytes: answer.ok };
     if (answer.error) {
-      const { code, message, unknownOutcome } = answer.error;
-      return { ok: false, code: code ?? 0, message: message ?? "", unknownOutcome: unknownOutcome ?? false };
+      const { code, message, unknownOutcome, name } = answer.error;
+      return {
+        ok: false,
+        code: code ?? 0,
+        message: message ?? "",
+        unknownOutcome: unknownOutcome ?? false,
+        ...(name && { name }),
+      };
     }
     throw new DecodeError("Answer", "it is neither a response nor an error");
   });

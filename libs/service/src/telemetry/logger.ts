@@ -5,6 +5,7 @@ import pino from "pino";
 import pretty from "pino-pretty";
 import { LogOutput } from "./log-output";
 import { RepeatedLines } from "./repeated-lines";
+import { QUORATE_BUILD } from "./version";
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
 
@@ -216,3 +217,10 @@ export const SILENT_LOGGER: Logger = createLogger(
   { service: "", name: "", level: "silent", pretty: false },
   { write: () => undefined },
 );
+
+/** Like {@link createLogger}, for a whole process. Its first line says which build runs. */
+export function startLog(options: LoggerOptions): Logger {
+  const logger = createLogger(options);
+  logger.info(`Quorate ${QUORATE_BUILD} starts`);
+  return logger;
+}

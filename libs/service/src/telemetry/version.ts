@@ -1,2 +1,11 @@
 /** The version of all Quorate programs. Clients see the version of etcd that the gateway is compatible with. */
-export const QUORATE_VERSION = "0.1.0";
+export const QUORATE_VERSION = "0.2.0";
+
+/** The bundler puts the commit here. Sources that run without it have none. */
+declare const BUILT_COMMIT: string | undefined;
+
+/** The first eight digits of the commit that was built, with `-dirty` if files had changed since. */
+export const QUORATE_COMMIT = typeof BUILT_COMMIT === "undefined" ? "unknown" : BUILT_COMMIT;
+
+/** Tells this build from all others, in the form of semantic versions: `0.2.0+1a2b3c4d`. Builds of 0.1 give only their version. */
+export const QUORATE_BUILD = `${QUORATE_VERSION}+${QUORATE_COMMIT}`;

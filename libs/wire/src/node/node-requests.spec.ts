@@ -3,6 +3,7 @@ import { etcdserverpb, quorate, wireId } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { StateError } from "@quorate/state-machine";
 import { failureOf, type Failure } from "./failures";
+import { decodeLeaderNotice, encodeLeaderNotice } from "./leader-notice";
 import {
   decodeLeaseRequest,
   decodeNodeAnswer,
@@ -15,13 +16,7 @@ import {
   type NodeAnswer,
   type RefusalReason,
 } from "./node-requests";
-import {
-  decodeLeaderNotice,
-  decodeNodeStatus,
-  encodeLeaderNotice,
-  encodeNodeStatus,
-  type NodeStatus,
-} from "./node-status";
+import { decodeNodeStatus, encodeNodeStatus, type NodeStatus } from "./node-status";
 
 const term = 4 as Term;
 const leader = 0xfedc_ba98_7654_3210n as MemberId;

@@ -1,5 +1,3 @@
-import type { LeaseId } from "@quorate/lease";
-import type { Ancestor, Lineage } from "@quorate/lifecycle";
 import type { Revision } from "@quorate/mvcc";
 import {
   alarmsFromWire,
@@ -8,7 +6,6 @@ import {
   quorate,
   revisionOf,
   saturatingNumber,
-  signedId,
   unsignedId,
   wireAlarm,
   wireId,
@@ -18,7 +15,6 @@ import { type MemberRole, isLearnerRole, roleOfLearnerFlag, type VoterSets } fro
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
 import { knownMember, termOf } from "../raft-numbers";
-import type { Room } from "./room";
 
 const wire = quorate.internal.v1;
 
@@ -68,41 +64,6 @@ export interface NodeStatus {
   readonly healing?: string;
   /** Fields of the answer to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
-  /** Metrics in Prometheus's text format, if the request asked for them. */
-  readonly metrics?: string;
-  /** The leases that expired lately, if the request asked for them and there are any. */
-  readonly expired?: ExpiredLeaseList;
-  /** Set if the request asked for them and there are any. */
-  readonly notes?: readonly AgedNote[];
-  /** The answer to the request's `timeline`, in JSON. */
-  readonly timeline?: string;
-}
-
-/** What a process tells about itself; see `Note` in node.proto. */
-export interface Note {
-  readonly sender: string;
-  readonly kind: string;
-  readonly json: string;
-}
-
-export interface AgedNote extends Note {
-  readonly ageMs: number;
-}
-
-export interface ExpiredLeaseList {
-  /** In the order of the log. */
-  readonly leases: readonly ExpiredLease[];
-  /** Leases that expired up to this log entry may be missing. */
-  readonly forgottenUpTo: number;
-}
-
-/** A lease that nobody renewed. */
-export interface ExpiredLease {
-  readonly id: LeaseId;
-  /** The revision at which its keys were deleted. */
-  readonly revision: Revision;
-  /** An applied log entry, at or after the one that ended the lease. */
-  readonly index: number;
 }
 
 /** Numbers of checks since the member's start that were completed and found no damage in its own data. */
@@ -121,58 +82,12 @@ export interface NodeMember {
   readonly role: MemberRole;
 }
 
-/** A node's view of who leads. */
-export interface LeaderNotice {
-  readonly sender: MemberId;
-  readonly term: Term;
-  readonly leader: MemberId | undefined;
-  /** The sender's own attributes, so that every member can list all members. */
-  readonly member: NodeMember | undefined;
-  readonly room?: Room | undefined;
-  readonly isFullOfLeases?: boolean;
-  /** The sender's history. Missing from earlier builds. */
-  readonly lineage?: Lineage | undefined;
-}
-
-export interface NodeStatusRequest {
-  /** Whether the answer shall have the member's metrics. */
-  readonly metrics: boolean;
-  /** Set: the answer shall have the leases that expired after this log entry. */
-  readonly expiredAfter?: number;
-  /** A note for the member to keep. */
-  readonly note?: Note;
-  /** Whether the answer shall have the notes. */
-  readonly notes?: boolean;
-  /** A query of the timeline, in JSON. */
-  readonly timeline?: string;
-}
-
-export function encodeNodeStatusRequest(request: NodeStatusRequest): Uint8Array {
-  return wire.NodeStatusRequest.encode(request).finish();
-}
-
-/** @throws {DecodeError} */
-export function decodeNodeStatusRequest(bytes: Uint8Array): NodeStatusRequest {
-  const { metrics, expiredAfter, note, notes, timeline } = decodeMessage(
-    "NodeStatusRequest",
-    wire.NodeStatusRequest,
-    bytes,
-  );
-  return {
-    metrics,
-    ...(expiredAfter != null && { expiredAfter: saturatingNumber(expiredAfter) }),
-    ...(note && { note: noteOf(note) }),
-    ...(notes && { notes }),
-    ...(timeline !== "" && { timeline }),
-  };
-}
-
-function noteOf({ sender, kind, json, ageMs }: quorate.internal.v1.Note.$Properties): AgedNote {
-  return { sender: sender ?? "", kind: kind ?? "", json: json ?? "", ageMs: ageMs ?? 0 };
-}
-
 export function encodeNodeStatus(status: NodeStatus): Uint8Array {
-  return wire.NodeStatus.encode({
+  return wire.NodeStatus.encode(wireStatus(status)).finish();
+}
+
+export function wireStatus(status: NodeStatus): quorate.internal.v1.NodeStatus.$Properties {
+  return {
     ...status,
     clusterId: wireId(status.clusterId),
     memberId: wireId(status.memberId),
@@ -182,21 +97,16 @@ export function encodeNodeStatus(status: NodeStatus): Uint8Array {
     outgoingVoters: status.joint?.outgoing.map(wireId) ?? [],
     alarms: status.alarms.map(wireAlarm),
     unsafeOptions: [...status.unsafeOptions],
-    notes: [...(status.notes ?? [])],
-    ...(status.expired && {
-      expiredLeases: status.expired.leases.map(({ id, revision, index }) => ({
-        lease: wireId(id),
-        revision,
-        index,
-      })),
-      expiredForgottenUpTo: status.expired.forgottenUpTo,
-    }),
-  }).finish();
+  };
 }
 
 /** @throws {DecodeError} */
 export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
-  const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
+  return statusOf(decodeMessage("NodeStatus", wire.NodeStatus, bytes));
+}
+
+/** @throws {DecodeError} */
+export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
   return {
     clusterId: unsignedId(message.clusterId),
     memberId: unsignedId(message.memberId) as MemberId,
@@ -235,92 +145,7 @@ export function decodeNodeStatus(bytes: Uint8Array): NodeStatus {
     voidedRequests: counterOf(message.voidedRequests, "voided_requests"),
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
     ...(message.healing !== "" && { healing: message.healing }),
-    ...(message.metrics !== "" && { metrics: message.metrics }),
-    ...(message.notes.length > 0 && { notes: message.notes.map(noteOf) }),
-    ...(message.timeline !== "" && { timeline: message.timeline }),
-    ...(message.expiredLeases.length > 0 && { expired: expiredLeasesOf(message) }),
   };
-}
-
-function expiredLeasesOf({
-  expiredLeases,
-  expiredForgottenUpTo,
-}: quorate.internal.v1.NodeStatus): ExpiredLeaseList {
-  return {
-    leases: expiredLeases.map(({ lease, revision, index }) => ({
-      id: signedId(lease ?? 0) as LeaseId,
-      revision: saturatingNumber(revision ?? 0) as Revision,
-      index: saturatingNumber(index ?? 0),
-    })),
-    forgottenUpTo: saturatingNumber(expiredForgottenUpTo),
-  };
-}
-
-export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member, room, lineage } = notice;
-  return wire.LeaderNotice.encode({
-    sender: wireId(sender),
-    term,
-    leader: wireId(leader ?? 0n),
-    member: member === undefined ? null : wireMember(member),
-    room: room ?? null,
-    isFullOfLeases: notice.isFullOfLeases || null,
-    lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireHistory),
-  }).finish();
-}
-
-/** @throws {DecodeError} */
-export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
-  const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
-  const [history, ...ancestors] = message.lineage.map(historyOf);
-  return {
-    sender: unsignedId(message.sender) as MemberId,
-    term: termOf(message.term),
-    leader: knownMember(message.leader),
-    member: message.member ? memberOf(message.member) : undefined,
-    ...(message.room && { room: roomOf(message.room) }),
-    ...(message.isFullOfLeases && { isFullOfLeases: true }),
-    ...(history && { lineage: { ...history, ancestors } }),
-  };
-}
-
-function wireHistory({ clusterId, mark = 0, fork }: Ancestor): quorate.internal.v1.History.$Properties {
-  const end = fork && { forkTerm: fork.term, forkIndex: fork.index, forkRevision: fork.revision };
-  return { clusterId: wireId(clusterId), mark, ...end };
-}
-
-function historyOf(history: quorate.internal.v1.History.$Properties): Ancestor {
-  const { clusterId, mark, forkTerm, forkIndex, forkRevision } = history;
-  const fork = {
-    term: termOf(forkTerm),
-    index: counterOf(forkIndex, "index"),
-    revision: revisionOf(forkRevision ?? 0),
-  };
-  return { clusterId: unsignedId(clusterId ?? 0), ...(mark ? { mark } : {}), ...(fork.term > 0 && { fork }) };
-}
-
-function roomOf(room: quorate.internal.v1.Room.$Properties): Room {
-  return {
-    revision: counterOf(room.revision ?? 0, "revision"),
-    quotaBytes: counterOf(room.quotaBytes ?? 0, "quota_bytes"),
-    freeBytes: counterOf(room.freeBytes ?? 0, "free_bytes"),
-    historyBytes: counterOf(room.historyBytes ?? 0, "history_bytes"),
-    keptMs: counterOf(room.keptMs ?? 0, "kept_ms"),
-    waitMs: counterOf(room.waitMs ?? 0, "wait_ms"),
-  };
-}
-
-/**
- * Returns whether a notice is older than the last one of its sender, because its term is lower. A last notice without a leader
- * doesn't count: a candidate announces its new term before that is durable, and may have restarted without it.
- *
- * @param last `undefined` if the sender has sent no notice yet.
- */
-export function isLateNotice(
-  notice: Pick<LeaderNotice, "term">,
-  last: Pick<LeaderNotice, "term" | "leader"> | undefined,
-): boolean {
-  return last?.leader !== undefined && last.term > notice.term;
 }
 
 /** Also used for the members in other messages. */

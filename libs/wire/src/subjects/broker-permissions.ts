@@ -186,6 +186,18 @@ const GRANTS: { readonly [Method in keyof Subjects]: (place: SubjectContext) => 
     publish(["admin"], `${open}.audit.search`),
     subscribe(["gateway"], `${open}.audit.search`),
   ],
+  peerExtension: ({ q, self }) => [
+    publish(["node"], `${q}.ext.peer.${self}.*.*`),
+    subscribe(["node"], `${q}.ext.peer.*.${self}.*`),
+  ],
+  nodeExtension: ({ q, self }) => [
+    publish(["node", ...NODE_CLIENTS, "backup"], `${q}.ext.node.*.*`),
+    subscribe(["node"], `${q}.ext.node.${self}.*`),
+  ],
+  serviceExtension: ({ q }) => [
+    publish(["node", ...NODE_CLIENTS], `${q}.ext.all.*`),
+    subscribe(["node", ...NODE_CLIENTS], `${q}.ext.all.*`),
+  ],
   // The second last token tells the content: `r` for answers, `i` for feeds, `s` for the parts of a large request that was accepted.
   inbox: ({ open, user }) => [
     subscribe(
@@ -261,7 +273,9 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
   const subjects = new Subjects(cluster);
   // The permissions of earlier builds lack these subjects. Without the first, tokens end earlier, and each process counts quotas alone.
   const isNeeded = (subject: string): boolean =>
-    subject !== subjects.tokenUses && subject !== IMPORTED_REPLIES;
+    subject !== subjects.tokenUses &&
+    subject !== IMPORTED_REPLIES &&
+    !subject.startsWith(`q.${cluster}.ext.`);
   const isNode = of.roles.includes("node");
   return {
     inboxPrefix:

@@ -97,6 +97,24 @@ export class Subjects extends PublicSubjects {
     return `${this.#internal}.watch.to.${hexId(gateway)}.${stream}`;
   }
 
+  /**
+   * Reserved for new kinds of messages from one member to another, so that they need no new permission in the brokers of users. As with
+   * Raft's messages, only `from` may publish here. `undefined` stands for any member, in a subscription.
+   */
+  peerExtension(from: bigint | undefined, to: bigint, name: string): string {
+    return `${this.#internal}.ext.peer.${from === undefined ? "*" : hexId(from)}.${hexId(to)}.${name}`;
+  }
+
+  /** Reserved in the same way, for new requests of any service to one member. */
+  nodeExtension(member: bigint, name: string): string {
+    return `${this.#internal}.ext.node.${hexId(member)}.${name}`;
+  }
+
+  /** Reserved in the same way, for new messages among the members, gateways and fan-outs. */
+  serviceExtension(name: string): string {
+    return `${this.#internal}.ext.all.${name}`;
+  }
+
   /** The prefix of a raft-node's inboxes. Only members, and services that send them requests, may use it. */
   nodeInbox(user: string): string {
     return `${this.#internal}.inbox.${user}`;

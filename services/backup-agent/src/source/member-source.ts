@@ -1,7 +1,7 @@
 import { StateSource } from "@quorate/state-source";
 import { maxOf } from "@quorate/base";
 import type { EventRecord, TimelineQuery } from "@quorate/inspection";
-import { encodeNodeStatusRequest } from "@quorate/wire";
+import { encodeNodeQuestion } from "@quorate/wire";
 import type { MemberId } from "@quorate/raft";
 import { MemberReading } from "./member-reading";
 import { type ClusterView, type MemberHash, translated } from "./backup-source";
@@ -33,7 +33,7 @@ export class MemberSource {
   async tell(event: EventRecord): Promise<void> {
     const { transport, subjects } = this.dependencies;
     const timeline = JSON.stringify({ told: [event] } satisfies TimelineQuery);
-    const request = encodeNodeStatusRequest({ metrics: false, timeline });
+    const request = encodeNodeQuestion({ kind: "timeline", query: timeline });
     const statuses = await this.#states.survey().catch(() => []);
     await Promise.all(
       statuses.map(

@@ -1,5 +1,6 @@
 import { ACCESS_STATUS } from "@quorate/wire";
 import { GrpcCode, type GrpcStatus, GO_CODE_NAMES } from "@quorate/grpc";
+import type { Refusal } from "@quorate/protocol";
 
 /** Why a request failed. {@link statusOf} turns the code into the status and text that clients see. */
 export interface RequestFailure {
@@ -193,7 +194,9 @@ const STATUS = {
   "deadline-exceeded": [GrpcCode.DEADLINE_EXCEEDED, "context deadline exceeded"],
   // etcd sends errors without a status of their own as UNKNOWN, with the internal text.
   internal: [GrpcCode.UNKNOWN, DETAIL],
-} as const satisfies Record<string, readonly [code: number, text: string | typeof DETAIL]>;
+} as const satisfies Record<string, StatusRow> & Record<Refusal, StatusRow>;
+
+type StatusRow = readonly [code: number, text: string | typeof DETAIL];
 
 export type FailureCode = keyof typeof STATUS;
 

@@ -6,7 +6,7 @@ import {
   registerProcessMetrics,
   type Sample,
 } from "@quorate/service";
-import type { AgedNote, NodeStatus } from "@quorate/wire";
+import type { AgedNote, NodeStatus, StatusWithMetrics, StatusWithNotes } from "@quorate/wire";
 import { natsWatchersIn } from "../api/inspection/note-contents";
 import type { MemberId } from "../routing/leader-view";
 import type { Gateway } from "../gateway";
@@ -57,7 +57,11 @@ export class GatewayMetrics {
     const leader = this.gateway.tracker.leader?.member;
     this.#member ??= leader;
     const member = this.#member;
-    const show = (status: NodeStatus | undefined, isLed: boolean, ofLeader?: NodeStatus): void => {
+    const show = (
+      status: StatusWithMetrics | undefined,
+      isLed: boolean,
+      ofLeader?: StatusWithNotes,
+    ): void => {
       this.#status = status;
       this.#notes = [...(status?.notes ?? []), ...(ofLeader?.notes ?? [])];
       this.#isLed = isLed;

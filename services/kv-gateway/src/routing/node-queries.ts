@@ -5,16 +5,22 @@ import {
   decodeNodeStatus,
   decodeNodeAnswer,
   encodeMaintenanceRequest,
-  encodeNodeStatusRequest,
   encodeReadRequest,
   type ExpiredLeaseList,
   type NodeAnswer,
   type NodeStatus,
-  type NodeStatusRequest,
   type Note,
   type RawMaintenanceQuery,
   type ReadRequest,
   type Subjects,
+  decodeExpiredLeases,
+  decodeStatusWithMetrics,
+  decodeStatusWithTimeline,
+  encodeNodeQuestion,
+  type NodeQuestion,
+  type StatusWithMetrics,
+  type StatusWithNotes,
+  type StatusWithTimeline,
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 
@@ -30,31 +36,36 @@ export class NodeQueries {
 
   /** Reads the node's status. `undefined`: it didn't answer within `timeoutMs`. */
   status(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
-    this.#status(member, { metrics: false }, timeoutMs, done);
+    this.#question(member, { kind: "status" }, decodeNodeStatus, timeoutMs, done);
   }
 
-  /** Like {@link status}, with the node's metrics.  */
-  metrics(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
-    this.#status(member, { metrics: true, notes: true }, timeoutMs, done);
+  metrics(member: MemberId, timeoutMs: number, done: (status: StatusWithMetrics | undefined) => void): void {
+    this.#question(member, { kind: "metrics" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
-  /** Like {@link status}, with the notes that the node keeps. Nodes of earlier builds send none. */
-  notes(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
-    this.#status(member, { metrics: false, notes: true }, timeoutMs, done);
+  notes(member: MemberId, timeoutMs: number, done: (status: StatusWithNotes | undefined) => void): void {
+    this.#question(member, { kind: "notes" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
-  /** Like {@link status}, with the node's answer about the timeline. */
   timeline(
     member: MemberId,
     query: TimelineQuery,
     timeoutMs: number,
-    done: (status: NodeStatus | undefined) => void,
+    done: (status: StatusWithTimeline | undefined) => void,
   ): void {
-    this.#status(member, { metrics: false, timeline: JSON.stringify(query) }, timeoutMs, done);
+    this.#question(
+      member,
+      { kind: "timeline", query: JSON.stringify(query) },
+      decodeStatusWithTimeline,
+      timeoutMs,
+      done,
+    );
   }
 
   leaveNote(member: MemberId, note: Note, timeoutMs: number, done: (isKept: boolean) => void): void {
-    this.#status(member, { metrics: false, note }, timeoutMs, (status) => done(status !== undefined));
+    this.#question(member, { kind: "leave-note", note }, decodeNodeStatus, timeoutMs, (status) =>
+      done(status !== undefined),
+    );
   }
 
   /** Returns the leases that expired after the log entry `after`. `undefined`: there are none, or the node didn't answer. */
@@ -64,9 +75,7 @@ export class NodeQueries {
     timeoutMs: number,
     done: (expired: ExpiredLeaseList | undefined) => void,
   ): void {
-    this.#status(member, { metrics: false, expiredAfter: after }, timeoutMs, (status) =>
-      done(status?.expired),
-    );
+    this.#question(member, { kind: "expired-leases", after }, decodeExpiredLeases, timeoutMs, done);
   }
 
   /**
@@ -112,14 +121,15 @@ export class NodeQueries {
     });
   }
 
-  #status(
+  #question<Answer>(
     member: MemberId,
-    request: NodeStatusRequest,
+    question: NodeQuestion,
+    decode: (bytes: Uint8Array) => Answer | undefined,
     timeoutMs: number,
-    done: (status: NodeStatus | undefined) => void,
+    done: (answer: Answer | undefined) => void,
   ): void {
-    this.#ask(member, "status", encodeNodeStatusRequest(request), timeoutMs, (payload) =>
-      done(payload && tryDecode(decodeNodeStatus, payload)),
+    this.#ask(member, "status", encodeNodeQuestion(question), timeoutMs, (payload) =>
+      done(payload && tryDecode(decode, payload)),
     );
   }
 

@@ -23,6 +23,7 @@ import {
   NatsEntrance,
 } from "@quorate/broker";
 import { replaceFileAsync } from "@quorate/files";
+import { StoredMemberError } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import type { ShortWay } from "@quorate/transport";
 import { writeBrokerConfig } from "../folder/broker-files";
@@ -30,7 +31,6 @@ import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
-import { StoredMemberError } from "../folder/member-file";
 
 /** The broker of a member, with its connections to the other members' brokers. */
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut"> &

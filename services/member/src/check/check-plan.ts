@@ -11,13 +11,12 @@ import {
   PEER_CLIENT_FLAGS,
   PEER_FLAGS,
 } from "@quorate/broker";
+import { givenDirectory, parseInitialCluster } from "@quorate/member-folder";
 import { applicationUrls } from "../options/nats-access";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import type { PlannedPeers } from "./peers";
 import type { FolderOptions } from "../takeover/folder-facts";
-import { givenDirectory } from "../folder/member-directory";
-import { parseInitialCluster } from "../folder/member-ids";
 import { memberSettingsOf } from "../settings/service-options";
 
 /** An address that a process will listen on. */

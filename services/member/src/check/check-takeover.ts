@@ -1,4 +1,5 @@
 import { messageOf } from "@quorate/base";
+import { givenDirectory } from "@quorate/member-folder";
 import { storeOptionsOf } from "@quorate/raft-node";
 import { fileSystemOf, mebibytes } from "@quorate/service";
 import { checkAddresses } from "./addresses";
@@ -7,7 +8,6 @@ import { failure, ok, warning, type Finding } from "./finding";
 import { checkPeerFiles } from "./peers";
 import { checkCertificates, checkPrograms, withoutRepeats } from "./run-checks";
 import { checkWritable } from "./data-directory";
-import { givenDirectory } from "../folder/member-directory";
 import type { MemberOptions } from "../options/member-options";
 import type { EtcdFolder } from "../takeover/etcd-folder";
 import type { EtcdStore } from "../takeover/etcd-store";

@@ -1,8 +1,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { putFence } from "@quorate/storage";
-import { writeMember } from "../folder/member-file";
+import { putFence, writeMember } from "@quorate/member-folder";
 import type { PlannedData } from "./check-plan";
 import { checkDataDirectory } from "./data-directory";
 

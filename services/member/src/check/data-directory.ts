@@ -2,11 +2,9 @@
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf, hasErrorCode } from "@quorate/base";
-import { explainFence, fenceOf } from "@quorate/storage";
+import { explainFence, fenceOf, readMember, anchorOf } from "@quorate/member-folder";
 import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, systemReason } from "@quorate/service";
-import { readMember } from "../folder/member-file";
 import { verdictOn, type FolderOptions } from "../takeover/folder-facts";
-import { anchorOf } from "@quorate/raft-node";
 import type { PlannedData } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 

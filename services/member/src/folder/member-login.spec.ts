@@ -1,8 +1,8 @@
 import fs, { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { writeMember } from "@quorate/member-folder";
 import { writeBrokerConfig } from "./broker-files";
-import { writeMember } from "./member-file";
 import { defaultFolders, localCredentials, memberLogin } from "./member-login";
 
 describe("the login of a member on this machine", () => {

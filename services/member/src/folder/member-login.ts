@@ -1,9 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { ownDirectoryIn } from "./member-directory";
+import { ownDirectoryIn, readMember } from "@quorate/member-folder";
 import { brokerCredentialsPath } from "./broker-files";
-import { readMember } from "./member-file";
 
 /** The flags by which a command reaches the cluster of a member on this machine. */
 export interface MemberLogin {

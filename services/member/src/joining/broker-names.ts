@@ -1,30 +1,13 @@
-import { createHash, randomBytes } from "node:crypto";
 import { unescape } from "node:querystring";
 import { hexId, parseHexId } from "@quorate/base";
 import type { Ancestor, BrokerName } from "@quorate/lifecycle";
+import { isSeparated } from "@quorate/member-folder";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-
-/*
- * Brokers connect only if their clusters have the same name. After `--force-new-cluster` with the same token, the former members have the
- * cluster's name too, so the brokers add the new id to it. Such an id ends with a checksum of its beginning. Every member then knows
- * from its data alone what its broker must be called.
- */
 
 const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
 /** What follows the member's name in that of its broker. */
 const TAGS = new RegExp(`(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`);
-
-/** @param keepsName The former cluster has the same name. */
-export function drawClusterId(keepsName: boolean): bigint {
-  const id = randomBytes(8).readBigUInt64BE();
-  return keepsName ? marked(id) : id;
-}
-
-/** Whether a cluster with this id was forced or recovered under the name of its former cluster. */
-export function isSeparated(clusterId: bigint): boolean {
-  return clusterId === marked(clusterId);
-}
 
 /** Returns the name by which the brokers of a cluster know each other. */
 export function brokerClusterOf(cluster: string, clusterId: bigint): string {
@@ -72,9 +55,4 @@ export function memberNameIn(serverName: string): string {
 /** Returns what a broker's own name has if its member comes from this cluster of etcd. */
 export function etcdClusterTag(clusterId: bigint): string {
   return `.etcd-${hexId(clusterId)}.`;
-}
-
-function marked(id: bigint): bigint {
-  const beginning = id >> 32n;
-  return (beginning << 32n) | BigInt(createHash("sha256").update(hexId(beginning)).digest().readUInt32BE());
 }

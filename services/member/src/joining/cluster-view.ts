@@ -8,7 +8,7 @@ import {
   decodeLeaderNotice,
   decodeNodeStatus,
   decodeNodeAnswer,
-  encodeNodeStatusRequest,
+  encodeNodeQuestion,
   encodeReadRequest,
   Subjects,
   type NodeStatus,
@@ -68,7 +68,7 @@ export class ClusterView {
   async #statusOf(member: bigint): Promise<NodeStatus | undefined> {
     const status = await this.#answerOf(
       this.#subjects.node(member, "status"),
-      encodeNodeStatusRequest({ metrics: false }),
+      encodeNodeQuestion({ kind: "status" }),
     );
     return status && decodeNodeStatus(status);
   }

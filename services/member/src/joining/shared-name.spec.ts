@@ -1,10 +1,10 @@
 import { VirtualTime } from "@quorate/base";
+import { drawClusterId } from "@quorate/member-folder";
 import {
   ancestorsIn,
   ancestorsTag,
   brokerClusterOf,
   brokerNameOf,
-  drawClusterId,
   etcdClusterTag,
   memberNameIn,
 } from "./broker-names";

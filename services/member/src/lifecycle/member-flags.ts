@@ -1,6 +1,6 @@
 import type { Flags } from "@quorate/lifecycle";
+import { foundedClusterId } from "@quorate/member-folder";
 import { isLocalUrl } from "@quorate/service";
-import { foundedClusterId } from "../folder/member-ids";
 import { brokerClusterOf } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";

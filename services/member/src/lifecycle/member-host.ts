@@ -16,19 +16,31 @@ import {
   type TakeoverOutcome,
   type UnfinishedWork,
 } from "@quorate/lifecycle";
-import { parseClusterName } from "@quorate/protocol";
 import {
-  BaseHost,
   changeRecord,
   hasBegun,
   readNodeFolder,
+  asideNames,
+  moveInto,
+  drawClusterId,
+  etcdDirectory,
+  givenDirectory,
+  INSIDE_ETCD,
+  MEMBER_FILE,
+  readMember,
+  writeMember,
+  readMemberRecord,
+  writeMemberRecord,
+} from "@quorate/member-folder";
+import { parseClusterName } from "@quorate/protocol";
+import {
+  BaseHost,
   type HostOptions,
   type LifecycleHost,
   type PeerAccess,
   type WatchedHost,
 } from "@quorate/raft-node";
 import type { Logger } from "@quorate/service";
-import { asideNames, moveInto } from "@quorate/storage";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
 import { brokerUserOptions, Subjects } from "@quorate/wire";
@@ -37,15 +49,12 @@ import { NatsPorts } from "../broker/nats-port";
 import { isUsableUrl } from "../broker/peer-keeper";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
-import { etcdDirectory, givenDirectory, INSIDE_ETCD } from "../folder/member-directory";
-import { MEMBER_FILE, readMember, writeMember } from "../folder/member-file";
-import { ancestorsTag, brokerNameOf, drawClusterId, etcdClusterTag } from "../joining/broker-names";
+import { ancestorsTag, brokerNameOf, etcdClusterTag } from "../joining/broker-names";
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
 import { restoreInitialBackup } from "../recovery/initial-backup";
-import { readMemberRecord, writeMemberRecord } from "../recovery/member-record";
 import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order";
 import { memberSettingsOf, type MemberSettings } from "../settings/service-options";
 import type { EtcdFolder } from "../takeover/etcd-folder";

@@ -1,6 +1,6 @@
+import { parseInitialCluster } from "@quorate/member-folder";
 import { isMajority } from "@quorate/quorum";
 import type { OptionsOf } from "@quorate/service";
-import { parseInitialCluster } from "../folder/member-ids";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 
 type FounderOptions = Pick<GivenOptions, "name" | "listenPeerUrls"> & Partial<GivenOptions>;

@@ -13,11 +13,9 @@ import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gatew
 import type { RequestedRole } from "@quorate/lifecycle";
 import { checkNodeSettings } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
+import { clusterNameOf, hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-folder";
 import { withoutClientVariables } from "./client-variables";
-import { clusterNameOf } from "../folder/member-ids";
 import { flagsOfFile } from "./config-file";
-import { hasData, storedCluster } from "../folder/data-directory";
-import { etcdDefaultDirectory } from "../folder/member-directory";
 import { foundersOfDns } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";

@@ -8,19 +8,23 @@ import { ancestorsOf, ANY_MARK, lineageOf, type Fork, type Lineage } from "@quor
 import {
   isLogInUse,
   openMemberCopy,
-  readRecord,
   restoreMembers,
   type RestoreMembersRequest,
   FORMATS,
 } from "@quorate/raft-node";
 import type { Logger } from "@quorate/service";
-import { moveInto, StorageLockedError, HEX_ID, writeJsonFile } from "@quorate/storage";
+import { StorageLockedError, HEX_ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
+import {
+  readRecord,
+  moveInto,
+  ownDirectoryIn,
+  MEMBER_FILE,
+  readRecoveryFile,
+  readMemberRecord,
+  writeMemberRecord,
+} from "@quorate/member-folder";
 import { tryLock } from "../folder/file-lock";
-import { ownDirectoryIn } from "../folder/member-directory";
-import { MEMBER_FILE } from "../folder/member-file";
-import { readRecoveryFile } from "./recovery-file";
-import { readMemberRecord, writeMemberRecord } from "./member-record";
 
 const TEXTS = z.array(z.string()).readonly();
 const ORDER = z.object({

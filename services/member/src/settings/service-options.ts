@@ -17,11 +17,16 @@ import {
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { encryptsPlainUrls } from "@quorate/broker";
 import { hasSelfSignedFiles } from "@quorate/tls";
-import { memberDirectory, givenDirectory } from "../folder/member-directory";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import type { Run } from "@quorate/lifecycle";
+import {
+  memberDirectory,
+  givenDirectory,
+  foundersOf,
+  parseInitialCluster,
+  type FounderIdentity,
+} from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
-import { foundersOf, parseInitialCluster, type FounderIdentity } from "../folder/member-ids";
 import { advertisedPeerUrls } from "../options/founder-check";
 import { durationMs, type MemberOptions } from "../options/member-options";
 

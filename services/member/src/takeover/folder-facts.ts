@@ -10,11 +10,19 @@ import {
   type FolderVerdict,
   type OwnDirectory,
 } from "@quorate/lifecycle";
+import {
+  anchorOf,
+  hasBegun,
+  isHalfRestored,
+  LOG_DIRECTORY,
+  readMember,
+  hasTakenOver,
+  INSIDE_ETCD,
+  isEtcdFolder,
+  TAKEOVER_FILE,
+} from "@quorate/member-folder";
 import { namesIn } from "@quorate/service";
-import { anchorOf, hasBegun, isHalfRestored, LOG_DIRECTORY } from "@quorate/raft-node";
-import { readMember } from "../folder/member-file";
 import { EtcdFolder, etcdPlaces, lastLogFile } from "./etcd-folder";
-import { hasTakenOver, INSIDE_ETCD, isEtcdFolder, TAKEOVER_FILE } from "../folder/member-directory";
 import { isMark, takeoverMarkOf, marksIn } from "./takeover-mark";
 import { readTakeover } from "./takeover-record";
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { asError } from "@quorate/base";
+import { StoredMemberError } from "@quorate/member-folder";
 import { lockHolder } from "../folder/lock-holder";
-import { StoredMemberError } from "../folder/member-file";
 import { etcdPlaces, EtcdFolder } from "./etcd-folder";
 import { preparedBookmark } from "./prepared-record";
 

@@ -4,18 +4,18 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { messageOf, pause } from "@quorate/base";
 import { DamagedLogError, type LogBookmark } from "@quorate/etcd-data";
-import { fileSystemOf, mebibytes } from "@quorate/service";
-import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
-import { tryLock } from "../folder/file-lock";
-import { lockHolder } from "../folder/lock-holder";
 import {
+  StoredMemberError,
   givenDirectory,
   hasTakenOver,
   INSIDE_ETCD,
   isEtcdFolder,
   memberDirectory,
-} from "../folder/member-directory";
-import { StoredMemberError } from "../folder/member-file";
+} from "@quorate/member-folder";
+import { fileSystemOf, mebibytes } from "@quorate/service";
+import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
+import { tryLock } from "../folder/file-lock";
+import { lockHolder } from "../folder/lock-holder";
 import type { MemberOptions } from "../options/member-options";
 import { EtcdFolder, etcdPlaces } from "./etcd-folder";
 import { askEtcdForHash } from "./etcd-hash";

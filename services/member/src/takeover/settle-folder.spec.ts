@@ -12,11 +12,10 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { continueCluster, directoryIdOf } from "@quorate/raft-node";
-import { readMember, writeMember } from "../folder/member-file";
+import { directoryIdOf, readMember, writeMember, memberDirectory } from "@quorate/member-folder";
+import { continueCluster } from "@quorate/raft-node";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { readEtcdFolder } from "./left-by-etcd";
-import { memberDirectory } from "../folder/member-directory";
 import { settleFolder } from "./settle-folder";
 import { marksIn, markTakeover, removeMarks } from "./takeover-mark";
 import { writeTakeover } from "./takeover-record";

@@ -3,20 +3,26 @@ import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import type { Identity } from "@quorate/lifecycle";
-import type { Logger } from "@quorate/service";
-import { hasBegun, LOG_DIRECTORY, storedIdentityOf } from "@quorate/raft-node";
 import {
+  hasBegun,
+  LOG_DIRECTORY,
   asideNames,
   freeAsideName,
   moveInto,
-  StorageLockedError,
-  StorageFormatError,
-} from "@quorate/storage";
+  StoredMemberError,
+  MEMBER_FILE,
+  readMember,
+  writeMember,
+  hasTakenOver,
+  INSIDE_ETCD,
+  isEtcdFolder,
+} from "@quorate/member-folder";
+import type { Logger } from "@quorate/service";
+import { storedIdentityOf } from "@quorate/raft-node";
+import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
-import { MEMBER_FILE, readMember, writeMember, StoredMemberError } from "../folder/member-file";
 import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";
 import { readEtcdFolder } from "./left-by-etcd";
-import { hasTakenOver, INSIDE_ETCD, isEtcdFolder } from "../folder/member-directory";
 import { takeoverMarkOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
 
 export const FORMER_PREFIX = "former-";

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { readRecord } from "@quorate/raft-node";
+import { readRecord } from "@quorate/member-folder";
 
 /*
  * A mark is an empty directory with the same name in etcd's `member` and in Quorate's directory. It says that the two belong together.

@@ -4,8 +4,7 @@ import { join } from "node:path";
 import type { EtcdEntryId } from "@quorate/etcd-data";
 import { readJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
-import { TAKEOVER_FILE } from "../folder/member-directory";
-import { StoredMemberError } from "../folder/member-file";
+import { StoredMemberError, TAKEOVER_FILE } from "@quorate/member-folder";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { ACCEPTOR } from "./ballot-text";
 

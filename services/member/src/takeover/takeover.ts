@@ -1,12 +1,12 @@
 import { hexId, messageOf, pause, type Clock } from "@quorate/base";
 import { reportForAwaitedVoter } from "@quorate/lifecycle";
+import { directoryIdOf, readRecord, StoredMemberError } from "@quorate/member-folder";
 import type { Logger } from "@quorate/service";
-import { continueCluster, directoryIdOf, readRecord } from "@quorate/raft-node";
+import { continueCluster } from "@quorate/raft-node";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { ClusterView } from "../joining/cluster-view";
 import { OtherNameError } from "../joining/shared-name";
-import { StoredMemberError } from "../folder/member-file";
 import {
   answerBallot,
   missingVoters,

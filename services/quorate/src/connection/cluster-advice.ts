@@ -1,5 +1,11 @@
 import type { Member, MemberStatus, QuorateClient } from "@quorate/client";
-import { cutOffProblem, majorityProblem, noLeaderProblem, situationOf } from "@quorate/inspection";
+import {
+  cutOffProblem,
+  majorityProblem,
+  noLeaderProblem,
+  situationOf,
+  versionProblem,
+} from "@quorate/inspection";
 import { independentBrokers } from "@quorate/transport-nats";
 import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/service";
 import type { ReachedCluster } from "./connection";
@@ -7,6 +13,8 @@ import type { ReachedCluster } from "./connection";
 const BROKER_ANSWER_MS = 1000;
 /** A gateway first waits for the members that don't answer. */
 const OVERVIEW_MS = 3000;
+/** Short, so that a member which is down doesn't slow `status`. The versions of the others are then not compared. */
+const VERSIONS_MS = 500;
 const WITHOUT_LEADER =
   "Without a leader, this member answers only `get --consistency s`, and that only to clients that need no password.";
 
@@ -25,9 +33,13 @@ export async function statusAdvice(
   status: Pick<MemberStatus, "leaderId">,
   reached: ReachedCluster,
 ): Promise<Advice[]> {
-  return status.leaderId === 0n
-    ? [await leaderlessAdvice(client)]
-    : clusterAdvice(await client.members(), reached);
+  if (status.leaderId === 0n) return [await leaderlessAdvice(client)];
+  const [members, overview] = await Promise.all([
+    client.members(),
+    client.inspection.overview({ timeoutMs: VERSIONS_MS }).catch(() => undefined),
+  ]);
+  const versions = overview && versionProblem(overview.members);
+  return [...(await clusterAdvice(members, reached)), ...(versions ? [versions] : [])];
 }
 
 /**

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
-import { readRecord } from "@quorate/raft-node";
+import { readRecord } from "@quorate/member-folder";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, presentMembers, type Topology, type TopologyMember } from "./topology";

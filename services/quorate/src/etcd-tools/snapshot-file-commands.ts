@@ -5,14 +5,9 @@ import {
   snapshotStatus,
   type RestoreRequest,
 } from "@quorate/etcd-data";
-import {
-  checkFounders,
-  foundedClusterId,
-  foundersOf,
-  isUsableUrl,
-  parseInitialCluster,
-} from "@quorate/member";
+import { checkFounders, isUsableUrl } from "@quorate/member";
 import { Command, Option } from "commander";
+import { foundedClusterId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
 import { checkSnapshotDigest } from "../admin/import/file-contents";
 import type { OutputFlags } from "../connection/cluster-command";
 import { parseOutputFormat } from "../output/output-format";

@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the applier thread */
 import { join } from "node:path";
-import { BOOT_FILE, readJsonFileIfWhole, writeJsonFile } from "@quorate/storage";
+import { readJsonFileIfWhole, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
+import { BOOT_FILE } from "@quorate/member-folder";
 import { bootId } from "../disk/boot-id";
 
 const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppliedUpTo: z.int() }) };

@@ -1,4 +1,4 @@
-import { isSameHistory, type Lineage } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage } from "@quorate/lifecycle";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";
@@ -118,7 +118,7 @@ export class LeaderNotices {
   #learn(payload: Uint8Array): void {
     // Any client may publish here, and a malformed notice only costs an entry in the list.
     const { member, lineage } = tryDecode(decodeLeaderNotice, payload) ?? {};
-    if (lineage !== undefined && !isSameHistory(lineage, this.options.lineage)) return;
+    if (lineage !== undefined && !isSameCluster(lineage, this.options.lineage)) return;
     if (member !== undefined && this.#isMember(member.id)) this.#members.set(member.id, member);
   }
 }

@@ -1,5 +1,5 @@
 import { type ActorRef, hexId, messageOf } from "@quorate/base";
-import { isSameHistory } from "@quorate/lifecycle";
+import { isSameCluster } from "@quorate/lifecycle";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
 import { CLUSTER_VERSION_FIRST, PEER_VERSION_MIN } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
@@ -17,7 +17,7 @@ import type { RaftMessage } from "../messages/raft-messages";
 
 export interface PeerLinkOptions {
   readonly clusterId: bigint;
-  /** See `History`. */
+  /** See `ClusterIdentity`. */
   readonly mark?: number | undefined;
   readonly memberId: MemberId;
   readonly incarnation: number;
@@ -232,7 +232,7 @@ export class PeerLink {
   #objection(envelope: PeerEnvelope, subject: string): string | undefined {
     const { clusterId, memberId } = this.options;
     if (envelope.clusterId !== clusterId) return `it belongs to cluster ${hexId(envelope.clusterId)}`;
-    if (!isSameHistory(envelope, this.options)) return "it belongs to another cluster with the same id";
+    if (!isSameCluster(envelope, this.options)) return "it belongs to another cluster with the same id";
     if (envelope.to !== memberId) return `it is for member ${hexId(envelope.to)}`;
     if (envelope.group !== GROUP) return `it belongs to group ${envelope.group}`;
     const seen = this.#senders.get(envelope.from);

@@ -17,7 +17,7 @@ import { decodeCommandBatch, encodeCommandBatch } from "@quorate/wire";
 import { AnchorKeeper } from "../log/anchor-keeper";
 import { LogWriterActor } from "../log/log-writer-actor";
 import type { LogWriterReport } from "../messages/log-writer-messages";
-import { QuotaActor } from "../space/quota-actor";
+import { SpaceAlarm } from "../space/space-alarm";
 import { RaftActor } from "./raft-actor";
 import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
 
@@ -84,8 +84,8 @@ class Bench {
         applier: {
           tell: (message) => void (message.kind === "apply" && this.entries.push(...message.entries)),
         },
-        lessor: { tell: () => undefined },
-        quota: new QuotaActor(
+        lessor: { handle: () => undefined },
+        quota: new SpaceAlarm(
           { memberId: SELF, quotaBytes: QUOTA, alarmClearing: "auto" },
           { raft: { tell: () => undefined }, condition },
         ),

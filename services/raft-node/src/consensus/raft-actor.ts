@@ -8,9 +8,9 @@ import { MembershipChanges } from "./membership-changes";
 import { Proposals } from "./proposals";
 import type { LeadershipView, LeadershipChange, RaftMessage, NodeView } from "../messages/raft-messages";
 import { type ReadCounts, Reads } from "./reads";
-import type { LessorMessage } from "../leases/lessor-actor";
+import type { LeaseKeeper } from "../leases/lease-keeper";
 import type { LogWriterMessage } from "../messages/log-writer-messages";
-import type { QuotaActor } from "../space/quota-actor";
+import type { SpaceAlarm } from "../space/space-alarm";
 import type { ProposedEntry } from "../space/quota-margin";
 import type { Answer, ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { refusal } from "../messages/node-answers";
@@ -44,9 +44,9 @@ export interface RaftActorDependencies {
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
   /** Handles each message at once: when a leadership ends, it must know before anything else happens. */
-  readonly lessor: ActorRef<LessorMessage>;
+  readonly lessor: Pick<LeaseKeeper, "handle">;
   /** Also called directly, because each proposal is checked. */
-  readonly quota: Pick<QuotaActor, "leadershipChanged" | "conditionChanged" | "entryBefore" | "margin">;
+  readonly quota: Pick<SpaceAlarm, "leadershipChanged" | "conditionChanged" | "entryBefore" | "margin">;
   /** Called on every change, in order. */
   readonly leadershipChanged: (leadership: LeadershipChange) => void;
   /** Called when a sync is stalled, and again while it goes on. `index`: the last index of the write. */
@@ -178,7 +178,7 @@ export class RaftActor implements Actor<RaftMessage> {
         return raft.step(message);
       case "lease-list":
       case "lease-keys":
-        return lessor.tell(message);
+        return lessor.handle(message);
       case "answers":
         return this.#proposals.answered(message.answers);
       case "read-answer":
@@ -220,7 +220,7 @@ export class RaftActor implements Actor<RaftMessage> {
     this.dependencies.traces?.applied(position.index);
     this.#appliedUpTo(position.index as LogIndex, membership);
     this.#conditionChanged(condition);
-    this.dependencies.lessor.tell({ kind: "applied", position, changes: leases });
+    this.dependencies.lessor.handle({ kind: "applied", position, changes: leases });
   }
 
   #appliedUpTo(index: LogIndex, membership: Membership | undefined): void {
@@ -240,7 +240,7 @@ export class RaftActor implements Actor<RaftMessage> {
     raft.step({ kind: "snapshot-installed", index });
     this.#membershipApplied(membership);
     this.#conditionChanged(condition);
-    lessor.tell({ kind: "applied", position, changes: [] });
+    lessor.handle({ kind: "applied", position, changes: [] });
     stateReplaced(position);
   }
 
@@ -321,7 +321,7 @@ export class RaftActor implements Actor<RaftMessage> {
         const { entries } = effect;
         this.#handedToApply = entries[entries.length - 1]!.index;
         traces?.applyBegins(this.#handedToApply);
-        lessor.tell({ kind: "committed", entries });
+        lessor.handle({ kind: "committed", entries });
         const answered = this.#proposals.pendingAnswers(entries);
         return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, answered });
       }
@@ -351,7 +351,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "leadership":
         this.#leadership = { term: effect.term, leader: effect.leader, established: effect.established };
         quota.leadershipChanged(effect);
-        lessor.tell({ kind: "leadership", leadership: effect, commit: raft.commit });
+        lessor.handle({ kind: "leadership", leadership: effect, commit: raft.commit });
         return leadershipChanged(effect);
       case "loss-noticed":
         logWriter.tell({ kind: "promise", at: effect.lost });

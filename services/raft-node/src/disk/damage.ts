@@ -1,5 +1,6 @@
 import { hasErrorCode } from "@quorate/base";
-import { type DamagedPart, StorageCorruptionError, StorageError } from "@quorate/storage";
+import type { DamagedPart } from "@quorate/member-folder";
+import { StorageCorruptionError, StorageError } from "@quorate/storage";
 
 /** The damaged part of a member's data, and the reason. */
 export interface FoundDamage {

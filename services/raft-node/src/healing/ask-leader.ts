@@ -2,7 +2,7 @@ import { EMPTY_BYTES, hexId, pause, type Clock } from "@quorate/base";
 import {
   leaderAmong,
   type Answers,
-  type History,
+  type ClusterIdentity,
   type Notice,
   type Question,
   type Verdict,
@@ -24,8 +24,8 @@ export interface PeerAccess {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** Leaders of other histories are not asked. Default: any is. */
-  readonly history?: History | undefined;
+  /** Leaders of other clusters are not asked. Default: any is. */
+  readonly clusterIdentity?: ClusterIdentity | undefined;
 }
 
 /** How long members may take to say who leads, in milliseconds. */
@@ -58,7 +58,7 @@ export async function awaitVerdict(
 
 /** Asks once. Without an answer of a leader the verdict is "wait". */
 export async function askLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
-  const leader = leaderAmong(await collectNotices(access), access.history);
+  const leader = leaderAmong(await collectNotices(access), access.clusterIdentity);
   return "why" in leader ? { kind: "wait", why: leader.why } : askLeaderAt(leader, request, access);
 }
 
@@ -74,11 +74,13 @@ export async function askLeaderAt(
 
 /** Asks members whether a raft-node has run before. */
 export async function askForPast(
-  { self, asked, history }: Extract<Question, { about: "past" }>,
+  { self, asked, clusterIdentity }: Extract<Question, { about: "past" }>,
   access: PeerAccess,
 ): Promise<Answers["past"]> {
   const answers = await Promise.all(
-    asked.map((member) => askMember(member, { kind: "survey", history, about: [] }, ANSWER_MS, access)),
+    asked.map((member) =>
+      askMember(member, { kind: "survey", history: clusterIdentity, about: [] }, ANSWER_MS, access),
+    ),
   );
   return pastOf(
     self,

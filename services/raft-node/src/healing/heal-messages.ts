@@ -1,5 +1,5 @@
 import { parseHexId, textOf, utf8 } from "@quorate/base";
-import type { History, LogEnd, Verdict, RequestedRole } from "@quorate/lifecycle";
+import type { ClusterIdentity, LogEnd, Verdict, RequestedRole } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
 
@@ -40,17 +40,18 @@ export type HealRequest =
   | { readonly kind: "leave"; readonly id: MemberId; readonly ifSilent?: boolean };
 
 /** Two clusters of one name can share a member id, and so its subject. Missing from earlier builds. */
-export interface OfHistory {
-  readonly history?: History | undefined;
+export interface OfCluster {
+  /** The identity of the sender's cluster. Earlier builds know the field by this name. */
+  readonly history?: ClusterIdentity | undefined;
 }
 
 /** The receiver asks the members in `about` for a sign of life, and answers with a report. */
-export interface Survey extends OfHistory {
+export interface Survey extends OfCluster {
   readonly kind: "survey";
   readonly about: readonly MemberId[];
 }
 
-export interface SurveyReport extends OfHistory {
+export interface SurveyReport extends OfCluster {
   readonly kind: "report";
   readonly incarnation: number;
   readonly applied: number;

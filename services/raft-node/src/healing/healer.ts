@@ -1,6 +1,6 @@
 import { hexId, type ActorRef, type Clock } from "@quorate/base";
 import type { Absence } from "@quorate/inspection";
-import { isSameHistory, type History, type LogEnd } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity, type LogEnd } from "@quorate/lifecycle";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
@@ -13,7 +13,7 @@ import {
   encodeHealMessage,
   type HealMessage,
   type HealRequest,
-  type OfHistory,
+  type OfCluster,
   type SurveyReport,
 } from "./heal-messages";
 import {
@@ -30,7 +30,7 @@ import { HealthRecord, LogStalls, type Sighting } from "./health-record";
 
 export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHourMax" | "admitsNoOthers"> {
   readonly memberId: MemberId;
-  readonly history: History;
+  readonly clusterIdentity: ClusterIdentity;
   readonly incarnation: number;
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
@@ -194,8 +194,8 @@ export class Healer {
     return this.#requests.length > 0 || this.dependencies.clock.now() - this.#askedAt < ASKED_MS;
   }
 
-  #isOfThisCluster({ history }: OfHistory): boolean {
-    return history === undefined || isSameHistory(history, this.options.history);
+  #isOfThisCluster({ history: clusterIdentity }: OfCluster): boolean {
+    return clusterIdentity === undefined || isSameCluster(clusterIdentity, this.options.clusterIdentity);
   }
 
   #receive({ payload, reply }: InboundMessage): void {
@@ -217,13 +217,13 @@ export class Healer {
     const { view, isServing, isHeld } = this.dependencies;
     const signs = await Promise.all(about.map((member) => this.#ask(member, [], SIGN_MS)));
     const answering = about.filter((_, at) => signs[at] !== undefined);
-    const { memberId, history, incarnation } = this.options;
+    const { memberId, clusterIdentity, incarnation } = this.options;
     const isStuck = isHeld() || this.#stalls.has(memberId);
     const applied = view().position.index;
     const hasRun = whoHasRun(this.#membership);
     return {
       kind: "report",
-      history,
+      history: clusterIdentity,
       incarnation,
       applied,
       isServing: isServing(),
@@ -239,8 +239,13 @@ export class Healer {
     withinMs: number,
   ): Promise<SurveyReport | undefined> {
     if (member === this.options.memberId) return this.#report([]);
-    const { history } = this.options;
-    const answer = await askMember(member, { kind: "survey", history, about }, withinMs, this.dependencies);
+    const { clusterIdentity } = this.options;
+    const answer = await askMember(
+      member,
+      { kind: "survey", history: clusterIdentity, about },
+      withinMs,
+      this.dependencies,
+    );
     return answer?.kind === "report" && this.#isOfThisCluster(answer) ? answer : undefined;
   }
 
@@ -291,7 +296,7 @@ export class Healer {
     const { view, lacks } = this.dependencies;
     const situation: Situation = {
       membership: this.#membership,
-      copy: { lineage: { ...this.options.history, ancestors: [] }, last: view().raft.last, lacks },
+      copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacks },
       healthOf: (member) => this.#record.healthOf(member),
       isDisputed: this.#isAlarmed(0n),
       now: this.dependencies.wallClock(),

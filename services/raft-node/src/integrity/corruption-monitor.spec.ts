@@ -3,7 +3,7 @@ import type { MemberId, Role, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition } from "@quorate/state-machine";
 import { SILENT_LOGGER } from "@quorate/service";
 import { decodeCommandBatch, type IntegrityNote } from "@quorate/wire";
-import type { AlarmClearing } from "../space/quota-actor";
+import type { AlarmClearing } from "../space/space-alarm";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { CorruptionMonitor } from "./corruption-monitor";
 

@@ -5,7 +5,7 @@ import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import type { Damage, EffectDigest, IntegrityNote } from "@quorate/wire";
-import type { AlarmClearing } from "../space/quota-actor";
+import type { AlarmClearing } from "../space/space-alarm";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { EffectComparison, EffectHistory } from "./effect-comparison";
 import type { HashVerdict } from "./hash-verdict";

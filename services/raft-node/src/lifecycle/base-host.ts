@@ -11,15 +11,19 @@ import {
   type Question,
   type Wait,
 } from "@quorate/lifecycle";
+import {
+  recoverMember,
+  readRecord,
+  writeRecord,
+  hindranceOnDisk,
+  setDataAside,
+} from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
-import { recoverMember } from "@quorate/storage";
-import { readRecord, writeRecord } from "../log/record-file";
 import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../healing/ask-leader";
 import type { Applicant } from "../healing/heal-messages";
 import { Founders } from "./founders";
-import { measureCopy } from "./node-folder";
-import { hindranceOnDisk, setDataAside } from "./set-aside";
+import { measureCopy } from "./measure-copy";
 
 /** The options of a raft-node that its start needs. */
 export interface HostOptions extends Pick<Applicant, "name" | "peerUrls" | "clientUrls" | "onlyAdds"> {

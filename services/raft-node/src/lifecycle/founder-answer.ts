@@ -2,7 +2,7 @@ import { textOf, utf8 } from "@quorate/base";
 import type { FounderAnswer } from "@quorate/lifecycle";
 import { ID, jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
-import { AGREEMENT } from "../log/record-file";
+import { AGREEMENT } from "@quorate/member-folder";
 
 export interface FounderQuestion {
   readonly requester: bigint;

@@ -1,16 +1,15 @@
 import { systemClock } from "@quorate/base";
 import type { Flags, Folder, Network, Run, TakeoverOutcome } from "@quorate/lifecycle";
+import { anchorOf, readNodeFolder } from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
 import type { PeerAccess } from "../healing/ask-leader";
-import { anchorOf } from "../log/log-end";
 import { shownPeerUrls, type NodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
 import { claimMember } from "../startup/member-claim";
 import { BaseHost, type HostOptions } from "./base-host";
-import { readNodeFolder } from "./node-folder";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 
 export interface NodeHostDependencies {

@@ -1,32 +1,4 @@
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import {
-  SlottedAnchor,
-  type Anchor,
-  type AnchorRecord,
-  type LogPosition,
-  type LogStart,
-  type LogStorage,
-} from "@quorate/storage";
-import { AnchorFile } from "./anchor-file";
-
-/** Names in the data directory. The applied state is in `state/`. */
-export const ANCHOR_FILE = "anchor";
-export const LOG_DIRECTORY = "raft";
-
-/**
- * Returns a member's ids and the end of its log without opening its databases, so the member need not run. After a crash
- * the log may hold up to 1000 more entries.
- *
- * @returns `undefined` if the directory holds no member, or its anchor is damaged.
- */
-export function anchorOf(dataDir: string): AnchorRecord | undefined {
-  const path = join(dataDir, ANCHOR_FILE);
-  // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
-  if (!existsSync(path)) return undefined;
-  using anchor = SlottedAnchor.open(new AnchorFile(path));
-  return anchor.found;
-}
+import type { Anchor, AnchorRecord, LogPosition, LogStart, LogStorage } from "@quorate/storage";
 
 /** The anchor found beside a log. */
 export interface AnchorFindings {

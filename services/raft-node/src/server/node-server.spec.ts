@@ -37,7 +37,7 @@ function build(startedIn = 2) {
       transport: network.connect("member"),
       subjects,
       raft: { tell: (message) => told.push(message) },
-      lessor: { tell: () => undefined },
+      lessor: { handle: () => undefined },
       tracer: NO_TRACER,
       status: () => ({ term: 4, leader: undefined }) as NodeStatus,
       directPeers: () => [],

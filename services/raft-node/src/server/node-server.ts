@@ -17,20 +17,22 @@ import {
   batchCostHeaders,
   decodeLeaseRequest,
   decodeMembershipOrder,
-  decodeNodeStatusRequest,
   decodeProposeRequest,
   decodeReadRequest,
-  encodeNodeStatus,
   isApplicable,
   type AgedNote,
   type AnswerPartRequest,
   type NodeStatus,
   type Subjects,
+  decodeNodeQuestion,
+  encodeQuestionAnswer,
+  type NodeQuestion,
+  type QuestionAnswer,
 } from "@quorate/wire";
 import { FANOUT_NOTE_CHARACTERS_MAX, Notes } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
 import type { ExpiredLeases } from "../leases/expired-leases";
-import type { LessorMessage } from "../leases/lessor-actor";
+import type { LeaseKeeper } from "../leases/lease-keeper";
 import { DeliveryWindow } from "./delivery-window";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { startRequestSpan } from "../meters/request-span";
@@ -40,7 +42,7 @@ export interface NodeServerDependencies {
   readonly subjects: Subjects;
   readonly transport: Transport;
   readonly raft: ActorRef<RaftMessage>;
-  readonly lessor: ActorRef<LessorMessage>;
+  readonly lessor: Pick<LeaseKeeper, "handle">;
   readonly tracer: Tracer;
   readonly clock: Clock;
   readonly waits: WaitHistograms;
@@ -171,7 +173,7 @@ export class NodeServer {
     if (request === undefined) return requester.answer(malformed());
     const { queries, answerAs } = request;
     if (queries.length === 0) return requester.answer(answerWith([]));
-    this.dependencies.lessor.tell({
+    this.dependencies.lessor.handle({
       kind: "query",
       queries,
       requester: { ...requester, answerAs },
@@ -185,23 +187,32 @@ export class NodeServer {
     this.dependencies.raft.tell({ kind: "membership", order, requester });
   }
 
-  #status(message: InboundMessage): void {
-    const { transport, status, directPeers, metrics, expiredLeases } = this.dependencies;
-    const wanted = tryDecode(decodeNodeStatusRequest, message.payload);
-    if (wanted?.note !== undefined) this.#notes.put(wanted.note);
-    const timeline = wanted?.timeline && this.dependencies.timeline?.answer(wanted.timeline);
-    if (message.reply === undefined) return;
-    const answer: NodeStatus = {
-      ...status(),
-      statusResponse: { directPeers: directPeers().map(wireId) },
-      ...(wanted?.metrics === true && { metrics: metrics() }),
-      ...(wanted?.notes === true && {
-        notes: [this.#ownNote(), ...this.#notes.all(), ...this.fanoutNotes.all()],
-      }),
-      ...(timeline !== undefined && { timeline }),
-      ...(wanted?.expiredAfter !== undefined && { expired: expiredLeases.after(wanted.expiredAfter) }),
-    };
-    transport.publish(message.reply, encodeNodeStatus(answer));
+  #status({ payload, reply }: InboundMessage): void {
+    const { transport, status, directPeers } = this.dependencies;
+    const answer = this.#answer(tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
+    if (reply === undefined) return;
+    const statusResponse = { directPeers: directPeers().map(wireId) };
+    transport.publish(reply, encodeQuestionAnswer({ ...status(), statusResponse }, answer));
+  }
+
+  #answer(question: NodeQuestion): QuestionAnswer {
+    const { metrics, timeline, expiredLeases } = this.dependencies;
+    const notes = (): AgedNote[] => [this.#ownNote(), ...this.#notes.all(), ...this.fanoutNotes.all()];
+    switch (question.kind) {
+      case "status":
+        return {};
+      case "notes":
+        return { notes: notes() };
+      case "metrics":
+        return { metrics: metrics(), notes: notes() };
+      case "timeline":
+        return { timeline: timeline?.answer(question.query) };
+      case "expired-leases":
+        return { expired: expiredLeases.after(question.after) };
+      case "leave-note":
+        this.#notes.put(question.note);
+        return {};
+    }
   }
 
   #ownNote(): AgedNote {

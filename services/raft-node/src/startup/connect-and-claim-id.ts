@@ -67,6 +67,6 @@ function connect(
 ): Promise<Transport> {
   const moveWithinMs = handOverMs(options) + options.electionTimeoutMs;
   const waiting = { waitMs: options.brokerWaitMs, logger, denied };
-  const scope = { history: { clusterId: options.clusterId, mark: options.lineage?.mark } };
+  const scope = { clusterIdentity: { clusterId: options.clusterId, mark: options.lineage?.mark } };
   return connectToBroker(options, { ...connection, ...waiting, moveWithinMs, shortWay, scope });
 }

@@ -2,6 +2,7 @@ import { randomInt } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
+import { LOG_DIRECTORY, directoryIdOf } from "@quorate/member-folder";
 import type { EntryId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { LogFoundation, LogStart } from "@quorate/storage";
@@ -21,8 +22,6 @@ import {
   type ApplierThread,
   type LogWriterThread,
 } from "../threads/start-threads";
-import { directoryIdOf } from "../log/record-file";
-import { LOG_DIRECTORY } from "../log/log-end";
 import { decideStart, type StartDecision } from "./start-up";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import type { ThreadPulse } from "../threads/thread-watch";

@@ -1,10 +1,10 @@
 import { join } from "node:path";
+import { LOG_DIRECTORY } from "@quorate/member-folder";
 import type { LogIndex } from "@quorate/raft";
 import type { Membership, StateMachine } from "@quorate/state-machine";
 import type { LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { openAppliedState } from "../disk/open-applied-state";
-import { LOG_DIRECTORY } from "../log/log-end";
 
 /** Reads from the databases of a stopped member who it is, and which members it knows. */
 export async function storedIdentityOf(

@@ -10,11 +10,11 @@ import {
 import { checkWal, RocksLogStorage, type RocksLogStorageOptions } from "@quorate/storage-rocksdb";
 import type { Configuration } from "@quorate/raft";
 import { systemClock } from "@quorate/base";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY } from "@quorate/member-folder";
 import { LogWriterActor, type LogWriterOptions } from "../log/log-writer-actor";
-import { AnchorFile } from "../log/anchor-file";
 import { AnchorKeeper, type AnchorKeeperOptions } from "../log/anchor-keeper";
 import { ThreadMeters } from "../meters/thread-meters";
-import { ANCHOR_FILE, LOG_DIRECTORY, anchorFindings } from "../log/log-end";
+import { anchorFindings } from "../log/log-end";
 import { LOG_WRITER_CODECS, type LogFindings } from "./log-writer-port";
 import { runThread } from "./thread-main";
 

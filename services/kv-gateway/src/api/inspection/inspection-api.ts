@@ -15,7 +15,8 @@ import {
   decodeRevisionTimesRequest,
   decodeUsageRequest,
   type NodeMember,
-  type NodeStatus,
+  type StatusWithNotes,
+  type StatusWithTimeline,
 } from "@quorate/wire";
 import type { AuthView } from "../../middleware/auth/auth-view";
 import type { Login } from "../../middleware/auth/login";
@@ -163,7 +164,7 @@ export class InspectionApi {
   #askTimeline(
     query: TimelineQuery,
     done: (outcome: CallOutcome) => void,
-    report: (statuses: readonly NodeStatus[]) => Timeline | RevisionTimes,
+    report: (statuses: readonly StatusWithTimeline[]) => Timeline | RevisionTimes,
   ): void {
     void this.#timelines(query)
       // An empty timeline would say that nothing has happened.
@@ -172,9 +173,9 @@ export class InspectionApi {
       .then((result) => done(outcomeOf(result)));
   }
 
-  async #timelines(query: TimelineQuery): Promise<NodeStatus[]> {
+  async #timelines(query: TimelineQuery): Promise<StatusWithTimeline[]> {
     const { directory, queries } = this.dependencies;
-    const ask = (member: MemberId): Promise<NodeStatus | undefined> =>
+    const ask = (member: MemberId): Promise<StatusWithTimeline | undefined> =>
       new Promise((resolve) => queries.timeline(member, query, ANSWER_MS, resolve));
     return (await Promise.all([...directory.all].map(ask))).filter((status) => status !== undefined);
   }
@@ -190,7 +191,7 @@ export class InspectionApi {
     // Without any member no fan-out can work, and that is not its fault.
     const watchFault = statuses.length === 0 ? undefined : await probed;
     const members = this.#lastSeen.members(overview.members, overview.time);
-    const notes = [...statuses, ...ofNew].flatMap((status) => status.notes ?? []);
+    const notes = [...statuses, ...ofNew].flatMap((status) => status.notes);
     const services = this.#lastSeen.services(notes, members, overview.time);
     const activity = this.#lastSeen.activity(notes, overview.time);
     const queues = this.queues.length === 0 ? undefined : this.queues;
@@ -198,8 +199,8 @@ export class InspectionApi {
     return { ...overview, cluster: this.dependencies.clusterName, members, watchFault, details };
   }
 
-  async #ask(members: readonly MemberId[]): Promise<NodeStatus[]> {
-    const ask = (member: MemberId): Promise<NodeStatus | undefined> =>
+  async #ask(members: readonly MemberId[]): Promise<StatusWithNotes[]> {
+    const ask = (member: MemberId): Promise<StatusWithNotes | undefined> =>
       new Promise((resolve) => this.dependencies.queries.notes(member, ANSWER_MS, resolve));
     return (await Promise.all(members.map(ask))).filter((status) => status !== undefined);
   }

@@ -2,18 +2,18 @@ import { hexId, maxOf } from "@quorate/base";
 import { type MemberState, type Overview, type OverviewDetails, shownRole } from "@quorate/inspection";
 import { ALARM_NAMES } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
-import type { AgedNote, NodeMember, NodeStatus } from "@quorate/wire";
+import type { AgedNote, NodeMember, StatusWithNotes } from "@quorate/wire";
 import { contentsOf, natsWatchersIn } from "./note-contents";
 
 /** Returns the status of the member that knows most. */
-export function newestOf(statuses: readonly NodeStatus[]): NodeStatus | undefined {
+export function newestOf(statuses: readonly StatusWithNotes[]): StatusWithNotes | undefined {
   return statuses.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
 
 /** Puts the answers of the members together. @param members All members, also those that haven't answered. */
 export function overviewOf(
   members: readonly NodeMember[],
-  statuses: readonly NodeStatus[],
+  statuses: readonly StatusWithNotes[],
   time: number,
 ): Omit<Overview, "details"> & { readonly details: Omit<OverviewDetails, "activity"> } {
   const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
@@ -44,12 +44,12 @@ export function overviewOf(
     members: listed.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
     healing: leader?.healing,
-    details: detailsOf(statuses.flatMap(({ notes = [] }) => notes)),
+    details: detailsOf(statuses.flatMap(({ notes }) => notes)),
   };
 }
 
-function stateOf(status: NodeStatus, committed: number): MemberState {
-  const { version, clusterVersion, revision, quotaBytes, notes = [] } = status;
+function stateOf(status: StatusWithNotes, committed: number): MemberState {
+  const { version, clusterVersion, revision, quotaBytes, notes } = status;
   return {
     version,
     clusterVersion,
@@ -75,7 +75,7 @@ function stateOf(status: NodeStatus, committed: number): MemberState {
   };
 }
 
-function faultOf({ repairing, heldIndex }: NodeStatus): string | undefined {
+function faultOf({ repairing, heldIndex }: StatusWithNotes): string | undefined {
   if (repairing) return "its log is being repaired";
   return heldIndex > 0 ? `it can't apply entry ${heldIndex}` : undefined;
 }

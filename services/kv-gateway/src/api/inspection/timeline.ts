@@ -5,15 +5,15 @@ import {
   type RevisionTime,
   type TimelineAnswer,
 } from "@quorate/inspection";
-import type { NodeStatus } from "@quorate/wire";
+import type { StatusWithTimeline } from "@quorate/wire";
 
 /** Puts the events of all members together, so that it doesn't matter which of them has seen one. */
-export function eventsIn(statuses: readonly NodeStatus[], isRoot: boolean): ClusterEvent[] {
+export function eventsIn(statuses: readonly StatusWithTimeline[], isRoot: boolean): ClusterEvent[] {
   return eventsOf(mergedRecords(answersOf(statuses).flatMap(({ events = [] }) => events)), { isRoot });
 }
 
 /** Returns the narrowest time that a member knows for each revision, by rising revision. */
-export function timesIn(statuses: readonly NodeStatus[]): RevisionTime[] {
+export function timesIn(statuses: readonly StatusWithTimeline[]): RevisionTime[] {
   const widthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
   return answersOf(statuses)
     .flatMap(({ times = [] }) => times)
@@ -22,6 +22,6 @@ export function timesIn(statuses: readonly NodeStatus[]): RevisionTime[] {
 }
 
 /** Members of earlier builds keep no timeline. */
-function answersOf(statuses: readonly NodeStatus[]): TimelineAnswer[] {
+function answersOf(statuses: readonly StatusWithTimeline[]): TimelineAnswer[] {
   return statuses.map(({ timeline = "{}" }) => JSON.parse(timeline) as TimelineAnswer);
 }

@@ -233,6 +233,7 @@ function encodeStatus(status: NodeStatus): Uint8Array {
     // Alerts and runbooks compare this size with the quota. etcdctl divides by it, so it must not be 0.
     dbSize: Math.max(1, status.storedBytes),
     dbSizeOnDisk: status.dbSizeBytes,
+    quorateVersion: status.version,
     dbSizeInUse: status.storedBytes,
     dbSizeQuota: status.quotaBytes,
     leader: wireId(status.leader ?? 0n),

@@ -56,5 +56,5 @@ function keptAnswerOf(outcome: CallOutcome): BatchAnswer {
 function answerOf(outcome: CallOutcome): BatchAnswer {
   if (outcome.kind === "ok") return { ok: true, bytes: outcome.bytes };
   const { failure } = outcome;
-  return { ok: false, ...statusOf(failure), unknownOutcome: failure.unknownOutcome };
+  return { ok: false, ...statusOf(failure), unknownOutcome: failure.unknownOutcome, name: failure.code };
 }

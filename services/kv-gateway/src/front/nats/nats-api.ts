@@ -194,6 +194,7 @@ export class NatsApi {
         code: status.code,
         message: headerText(status.message),
         unknownOutcome: failure.unknownOutcome,
+        name: failure.code,
       }),
       ...(status.retryMs !== undefined && { "Retry-After": retryAfter(status.retryMs) }),
     };

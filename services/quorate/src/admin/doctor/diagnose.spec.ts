@@ -162,7 +162,7 @@ describe("quorate doctor", () => {
     [
       "runs another version",
       { version: "3.6.5" },
-      "warning versions: members run different versions: 3.6.4, 3.6.5",
+      "warning versions: members run different versions: 3.6.4 (m1, m3), 3.6.5 (m2)",
     ],
   ])("names a member that %s", (_what, status, expected) => {
     expect(troubles({ members: [member(1), member(2, status), member(3)] })).toEqual([expected]);

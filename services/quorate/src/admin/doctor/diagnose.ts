@@ -154,7 +154,10 @@ function wellFindings({ name, role, isSpare, state }: MemberOverview): Finding[]
   }[role];
   const memory = state.machine?.memory;
   return [
-    ok(name, `${work}, at revision ${state.revision}, with ${sizeText(state.usedBytes)} of data`),
+    ok(
+      name,
+      `${work}, at revision ${state.revision}, with ${sizeText(state.usedBytes)} of data, in version ${state.version}`,
+    ),
     ...(memory ? [ok("memory", `${name} takes ${memoryText(memory)}`)] : []),
   ];
 }

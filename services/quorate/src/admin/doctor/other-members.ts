@@ -1,7 +1,7 @@
 import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type MemberStatus, type QuorateClient } from "@quorate/client";
 import { advised, reserveOf, type Overview, type Problem } from "@quorate/inspection";
-import { compareCopies, isSameHistory, type Relation } from "@quorate/lifecycle";
+import { compareCopies, isSameCluster, type Relation } from "@quorate/lifecycle";
 import type { Finding } from "@quorate/member";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
@@ -38,7 +38,7 @@ export function overviewAt(url: string, flags: ConnectionFlags): Promise<Overvie
   return askAt(url, flags, (client) => client.inspection.overview()).catch(() => undefined);
 }
 
-const OTHER_HISTORY: Readonly<Record<Relation, string>> = {
+const OTHER_CLUSTER: Readonly<Record<Relation, string>> = {
   unrelated: "which has other data",
   equal: "which has the same data",
   behind: "which quorate recover has replaced by this one. It has no writes that this one lacks",
@@ -67,9 +67,9 @@ export async function secondClusterProblem(
       return undefined;
     const overview = await overviewOf(url);
     const copy = runningCopy(status, overview);
-    if (!isSameHistory(copy.lineage, ownCopy.lineage))
-      return `${url} answers for cluster ${hexId(status.clusterId)}, ${OTHER_HISTORY[compareCopies(copy, ownCopy)]}`;
-    // Earlier builds and copies of all disks repeat a history. A second leader proves nothing without a majority, because a deposed one
+    if (!isSameCluster(copy.lineage, ownCopy.lineage))
+      return `${url} answers for cluster ${hexId(status.clusterId)}, ${OTHER_CLUSTER[compareCopies(copy, ownCopy)]}`;
+    // Earlier builds and copies of all disks repeat a cluster's identity. A second leader proves nothing without a majority, because a deposed one
     // takes a moment to notice.
     const leader = leaderWithMajority(overview);
     if (ownLeader === undefined || leader === undefined || leader === ownLeader) return undefined;

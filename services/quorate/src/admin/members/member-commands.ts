@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
 import { type Member, type MembershipChange, ClusterMembership } from "@quorate/client";
-import { recoverMember, RecoveryRefusedError } from "@quorate/storage";
 import { Command } from "commander";
+import { recoverMember, RecoveryRefusedError } from "@quorate/member-folder";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";

@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { carryOutOrder, readMember, readOrder, stage, writeOrder, type RecoveryOrder } from "@quorate/member";
+import { carryOutOrder, readOrder, stage, writeOrder, type RecoveryOrder } from "@quorate/member";
+import { readMember } from "@quorate/member-folder";
 import { openMemberCopy } from "@quorate/raft-node";
 import { openRestorePoint } from "../restore/restore-point";
 

@@ -15,12 +15,8 @@ import {
   becomeOwnerOf,
   carryOutOrder,
   defaultFolders,
-  drawClusterId,
   freeFormerName,
   memberLogin,
-  ownDirectoryIn,
-  readMember,
-  readMemberRecord,
   readOrder,
   removeOrder,
   stage,
@@ -29,6 +25,7 @@ import {
 } from "@quorate/member";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
+import { drawClusterId, ownDirectoryIn, readMember, readMemberRecord } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";

@@ -7,14 +7,14 @@ import { shellWord, commandName, programRoot, flagOf } from "../../terminal/comm
 import { writeTopology } from "../../dev/data-directory";
 import { commandFor } from "../../connection/hints";
 import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
+import { fenceOffEtcd } from "@quorate/member";
 import {
-  fenceOffEtcd,
   writeMember,
   foundedClusterId,
   founderId,
   parseInitialCluster,
   foundersOf,
-} from "@quorate/member";
+} from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import { countOf, type RestoreFlags } from "./restore-flags";
 import { CLUSTER_DEFAULT } from "../../connection/cluster-file";

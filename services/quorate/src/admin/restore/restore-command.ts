@@ -1,7 +1,8 @@
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
-import { checkTarget, fillDirectory, restoreMembers } from "@quorate/raft-node";
+import { restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
+import { checkTarget, fillDirectory } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
 import { systemReason, keepMemoryLimit, MEMORY_SETTINGS } from "@quorate/service";
 import { ProgressLine } from "../../terminal/progress-line";

@@ -7,12 +7,12 @@ import {
   ok,
   parseMemberOptions,
   prepareTakeover,
-  StoredMemberError,
   warning,
   type Finding,
 } from "@quorate/member";
 import { ConfigurationError, InformationRequest } from "@quorate/service";
 import { Command } from "commander";
+import { StoredMemberError } from "@quorate/member-folder";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { interruptible } from "../../terminal/interruption";
 import { ProgressBar } from "../../terminal/progress-line";

@@ -1,13 +1,13 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { SlottedAnchor, type AnchorRecord, type LogIdentity, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { SILENT_LOGGER } from "@quorate/service";
-import { AnchorFile } from "../../log/anchor-file";
-import { ANCHOR_FILE, LOG_DIRECTORY, anchorFindings } from "../../log/log-end";
+import { anchorFindings } from "../../log/log-end";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { decideStart, type StartDecision } from "../start-up";
 import { forceNewCluster } from "./force-new-cluster";

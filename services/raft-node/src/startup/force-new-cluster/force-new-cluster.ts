@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, changeRecord } from "@quorate/member-folder";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage } from "@quorate/storage";
 import type { HardState } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
@@ -9,9 +10,6 @@ import type { Logger } from "@quorate/service";
 import { SINCE } from "@quorate/state-machine";
 import type { NodeMember } from "@quorate/wire";
 import type { NodeOptions } from "../../options";
-import { AnchorFile } from "../../log/anchor-file";
-import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
-import { changeRecord } from "../../log/record-file";
 import { lookAtState } from "../stored-identity";
 import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 

@@ -1,12 +1,10 @@
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { lineageMarkOf, type Agreement } from "@quorate/lifecycle";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, writeRecord } from "@quorate/member-folder";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import { AnchorFile } from "../../log/anchor-file";
-import { ANCHOR_FILE, LOG_DIRECTORY } from "../../log/log-end";
-import { writeRecord } from "../../log/record-file";
 
 export interface LogBehindState {
   readonly identity: LogIdentity;

@@ -1,15 +1,16 @@
 import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { fenceOf, LOG_DIRECTORY } from "@quorate/member-folder";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type AppliedPosition, type Membership } from "@quorate/state-machine";
-import { fenceOf, StorageIdentityError, StorageLockedError, type LogStorage } from "@quorate/storage";
+import { StorageIdentityError, StorageLockedError, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { encodeSnapshotRows } from "@quorate/wire";
 import { committedEntry } from "../../apply/committed-entries";
 import type { AppliedState } from "../../disk/applied-state";
 import { openAppliedState } from "../../disk/open-applied-state";
-import { endOf, LOG_DIRECTORY } from "../../log/log-end";
+import { endOf } from "../../log/log-end";
 import { ChunkRows } from "../../snapshots/chunk-rows";
 
 /** All that a stopped member holds: its state, with every entry of its log applied. */

@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, RestoreTargetError } from "@quorate/member-folder";
 import type { LogIndex } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
 import { SlottedAnchor } from "@quorate/storage";
@@ -9,12 +10,10 @@ import { encodeSnapshotRows } from "@quorate/wire";
 import { putRequest } from "../../../../../libs/mvcc/testing/requests";
 import { fullRows } from "../../../../../libs/state-machine/testing/backup-rows";
 import { StateFixture } from "../../../../../libs/state-machine/testing/state-fixture";
-import { AnchorFile } from "../../log/anchor-file";
-import { ANCHOR_FILE, LOG_DIRECTORY, anchorFindings } from "../../log/log-end";
+import { anchorFindings } from "../../log/log-end";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { decideStart } from "../start-up";
 import { restoreMembers, type RestoredCluster } from "./restore-members";
-import { RestoreTargetError } from "./target-directory";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-restored-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

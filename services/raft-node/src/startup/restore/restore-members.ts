@@ -3,12 +3,11 @@ import { cp, mkdir, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32, hexId, utf8 } from "@quorate/base";
 import type { MemberRecord } from "@quorate/lifecycle";
+import { writeRecord, markHalfRestored, markRestored, RestoreTargetError } from "@quorate/member-folder";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { restoreState, type RestoreRequest } from "@quorate/restore";
 import { FIRST_TERM, type AppliedPosition } from "@quorate/state-machine";
-import { writeRecord } from "../../log/record-file";
 import { createLogBehindState } from "./log-behind-state";
-import { markHalfRestored, markRestored, RestoreTargetError } from "./target-directory";
 
 /** A member of the new cluster. */
 export interface RestoredMember {

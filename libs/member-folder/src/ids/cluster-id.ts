@@ -1,0 +1,24 @@
+import { createHash, randomBytes } from "node:crypto";
+import { hexId } from "@quorate/base";
+
+/*
+ * Brokers connect only if their clusters have the same name. After `--force-new-cluster` with the same token, the former members have the
+ * cluster's name too, so the brokers add the new id to it. Such an id ends with a checksum of its beginning. Every member then knows
+ * from its data alone what its broker must be called.
+ */
+
+/** @param keepsName The former cluster has the same name. */
+export function drawClusterId(keepsName: boolean): bigint {
+  const id = randomBytes(8).readBigUInt64BE();
+  return keepsName ? marked(id) : id;
+}
+
+/** Whether a cluster with this id was forced or recovered under the name of its former cluster. */
+export function isSeparated(clusterId: bigint): boolean {
+  return clusterId === marked(clusterId);
+}
+
+function marked(id: bigint): bigint {
+  const beginning = id >> 32n;
+  return (beginning << 32n) | BigInt(createHash("sha256").update(hexId(beginning)).digest().readUInt32BE());
+}

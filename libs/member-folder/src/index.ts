@@ -1,0 +1,60 @@
+export { hasData, storedCluster } from "./data-directory";
+export { StoredMemberError } from "./errors";
+export { drawClusterId, isSeparated } from "./ids/cluster-id";
+export {
+  clusterNameOf,
+  foundedClusterId,
+  type Founder,
+  founderId,
+  type FounderIdentity,
+  foundersOf,
+  parseInitialCluster,
+} from "./ids/member-ids";
+export {
+  etcdDefaultDirectory,
+  etcdDirectory,
+  givenDirectory,
+  hasTakenOver,
+  INSIDE_ETCD,
+  isEtcdFolder,
+  memberDirectory,
+  ownDirectoryIn,
+  TAKEOVER_FILE,
+} from "./member-directory";
+export { readMemberRecord, writeMemberRecord } from "./member-record";
+export { readNodeFolder } from "./node-folder";
+export { AnchorFile } from "./node/anchor-file";
+export { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
+export { asideNames, freeAsideName, moveInto } from "./node/aside";
+export {
+  type DamagedPart,
+  explainFence,
+  FENCE_FILE,
+  type FenceMark,
+  fenceOf,
+  markOf,
+  putFence,
+} from "./node/fence-mark";
+export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-member";
+export { hindranceOnDisk, SCRATCH, setAsideIn, setDataAside } from "./node/set-aside";
+export {
+  checkTarget,
+  fillDirectory,
+  isHalfRestored,
+  markHalfRestored,
+  markRestored,
+  RestoreTargetError,
+} from "./node/target-directory";
+export { ADMISSION_FORMAT, FOUNDING_FILE, FOUNDING_FORMAT } from "./record/earlier-builds";
+export { MEMBER_FILE, readMember, writeMember } from "./record/member-file";
+export {
+  changeRecord,
+  directoryIdOf,
+  hasBegun,
+  readRecord,
+  RECORD_FILE,
+  RECORD_FORMAT,
+  writeRecord,
+} from "./record/record-file";
+export { AGREEMENT } from "./record/record-schema";
+export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";

@@ -1,0 +1,55 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { MEMBER_FILE } from "./record/member-file";
+
+export interface DirectoryOptions {
+  readonly name: string;
+  readonly dataDir?: string | undefined;
+}
+
+/** Quorate's directory inside a folder of etcd, which has its own files in `member/`. */
+export const INSIDE_ETCD = "quorate";
+export const TAKEOVER_FILE = "takeover.json";
+
+/**
+ * Returns the absolute path of a member's directory. This is `--data-dir`, except for a folder that etcd has left: there it is the
+ * directory `quorate` in it, so that no file of etcd is touched.
+ */
+export function memberDirectory(options: DirectoryOptions): string {
+  return ownDirectoryIn(givenDirectory(options));
+}
+
+export function ownDirectoryIn(folder: string): string {
+  return hasTakenOver(folder) || isUntouchedEtcd(folder) ? join(folder, INSIDE_ETCD) : folder;
+}
+
+/** Returns the folder with etcd's files in which this member's directory is. `undefined`: etcd has never run there. */
+export function etcdDirectory(options: DirectoryOptions): string | undefined {
+  const given = givenDirectory(options);
+  return isEtcdFolder(given) && memberDirectory(options) !== given ? given : undefined;
+}
+
+/** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that exists. */
+export function givenDirectory({ dataDir, name }: DirectoryOptions): string {
+  return resolve(dataDir ?? etcdDefaultDirectory(name) ?? `${name}.quorate`);
+}
+
+/** Returns `NAME.etcd` if it exists and `NAME.quorate` does not. */
+export function etcdDefaultDirectory(name: string): string | undefined {
+  return existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`) ? `${name}.etcd` : undefined;
+}
+
+/** Also true if etcd's files were moved away since then. */
+export function hasTakenOver(folder: string): boolean {
+  return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(folder, INSIDE_ETCD, name)));
+}
+
+/** An etcd that was started by mistake in the folder of a member of Quorate leaves its files there, too. */
+function isUntouchedEtcd(folder: string): boolean {
+  return isEtcdFolder(folder) && !existsSync(join(folder, MEMBER_FILE));
+}
+
+export function isEtcdFolder(folder: string): boolean {
+  return existsSync(join(folder, "member", "snap", "db"));
+}

@@ -1,0 +1,59 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Identity } from "@quorate/lifecycle";
+import { drawClusterId } from "./ids/cluster-id";
+import { writeMember } from "./record/member-file";
+import { readMemberRecord, writeMemberRecord } from "./member-record";
+
+const identityIn = (clusterId: bigint): Identity => ({
+  ...{ name: "m1", memberId: 1n, clusterId, cluster: "c", origin: "founder", hasRun: true, peers: [] },
+});
+
+describe("the record of a recovered member", () => {
+  let folder: string;
+  const path = (): string => join(folder, "recovered.json");
+  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "recovery-file-"))));
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  it("holds the forks, and repeats the ids for earlier builds", async () => {
+    const lineage = {
+      clusterId: 2n,
+      ancestors: [{ clusterId: 0xa1n, fork: { term: 2, index: 9, revision: 4 } }],
+    };
+    await writeMemberRecord(folder, { hasBegun: true, identity: identityIn(2n), lineage });
+    expect(JSON.parse(readFileSync(path(), "utf8"))).toEqual({ format: 1, formerIds: ["a1"] });
+    expect(readMemberRecord(folder).lineage).toEqual(lineage);
+  });
+
+  it("creates the folder of a reinstalled machine", async () => {
+    await writeMemberRecord(join(folder, "new"), { hasBegun: false, rejoin: ["http://m1:2380"] });
+    expect(readMemberRecord(join(folder, "new")).rejoin).toEqual(["http://m1:2380"]);
+  });
+
+  it("is read from the files of an earlier build", async () => {
+    const clusterId = drawClusterId(true);
+    await writeMember(folder, identityIn(clusterId));
+    writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');
+    expect(readMemberRecord(folder).lineage).toEqual({ clusterId, ancestors: [{ clusterId: 0xa1n }] });
+  });
+
+  it("doesn't count for data that were restored later", async () => {
+    await writeMember(folder, identityIn(0xa1n));
+    writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');
+    const record = readMemberRecord(folder);
+    expect(record.lineage).toBeUndefined();
+    await writeMemberRecord(folder, record);
+    expect(existsSync(path())).toBe(false);
+  });
+
+  it.each([
+    ['{"format":2}', "has format 2, and this build reads 1"],
+    ['{"form', "is damaged"],
+    ["null", "is damaged (Invalid input: expected object"],
+  ])("is refused by name if it is %s", (text, reason) => {
+    writeFileSync(path(), text);
+    expect(() => readMemberRecord(folder)).toThrow(reason);
+    expect(() => readMemberRecord(folder)).toThrow(path());
+  });
+});

@@ -1,0 +1,46 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { Fence, Folder, MemberRecord } from "@quorate/lifecycle";
+import { namesIn } from "@quorate/service";
+import { ID } from "@quorate/storage";
+import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
+import { explainFence, fenceOf } from "./node/fence-mark";
+import { readRecord, RECORD_FILE } from "./record/record-file";
+import { isHalfRestored } from "./node/target-directory";
+import { isSettingAside, setAsideIn } from "./node/set-aside";
+
+/** Returns what a raft-node's directory holds. @throws {StorageFormatError} A newer build wrote its record. */
+export function readNodeFolder(path: string): Folder {
+  const record = readRecord(path);
+  return {
+    path,
+    record,
+    unfinished: isSettingAside(path) ? "set-aside" : undefined,
+    contents: contentsOf(path, record),
+    hasSetAside: setAsideIn(path).length > 0,
+    fence: fenceIn(path),
+  };
+}
+
+function contentsOf(path: string, { hasBegun, directoryId }: MemberRecord): Folder["contents"] {
+  const has = (...names: string[]): boolean => existsSync(join(path, ...names));
+  if (isHalfRestored(path)) return "half-restored";
+  if (hasBegun) return has(LOG_DIRECTORY) ? "member" : "log-lost";
+  if (directoryId === undefined) {
+    if (has(ANCHOR_FILE) || has("state")) return "log-lost";
+    return has() && namesIn(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
+  }
+  // A member creates its log before its state. A takeover creates the log last, when the state is whole.
+  if (has("state") && !has(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
+  if (!has(LOG_DIRECTORY)) return "empty";
+  // A build that knows no record may have used the log since.
+  return (anchorOf(path)?.term ?? 0) > 0 ? "member" : "unused-log";
+}
+
+function fenceIn(path: string): Fence | undefined {
+  const mark = fenceOf(path);
+  return (
+    mark && { ...mark, memberId: ID.safeParse(mark.memberId).data, explanation: explainFence(path, mark) }
+  );
+}

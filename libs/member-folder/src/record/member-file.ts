@@ -1,0 +1,59 @@
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { messageOf } from "@quorate/base";
+import { replaceFileAsync } from "@quorate/files";
+import type { Identity } from "@quorate/lifecycle";
+import { DamagedJsonError, ID, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
+import * as z from "zod";
+import { StoredMemberError } from "../errors";
+import { foundedClusterId, founderId } from "../ids/member-ids";
+
+const IDENTITY = z.object({
+  name: z.string(),
+  memberId: ID,
+  clusterId: ID,
+  cluster: z.string(),
+  origin: z.enum(["founder", "joined"]),
+  hasRun: z.boolean(),
+  peers: z.array(z.string()),
+  /** `null`: the last start had no `--force-new-cluster`. The oldest builds don't note it. */
+  forced: z.object({ clusterId: ID, token: z.string().optional() }).nullish(),
+});
+const MEMBER_JSON = { format: 1, schema: IDENTITY };
+
+/** The file with the identity of a member, beside its directory `member`. */
+export const MEMBER_FILE = "member.json";
+
+/** Returns `undefined` before the first start. @throws {StoredMemberError} The file can't be read or is damaged. */
+export function readMember(dataDir: string): Identity | undefined {
+  try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
+    const stored = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_JSON);
+    return stored && { ...stored, forced: forcedIn(stored) };
+  } catch (error) {
+    if (error instanceof StorageFormatError) throw error;
+    if (!(error instanceof DamagedJsonError))
+      throw new StoredMemberError(`Cannot read the identity of this member: ${messageOf(error)}`);
+    throw new StoredMemberError(
+      `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is damaged (${messageOf(error)}). The data beside it may be whole. ` +
+        "With --auto-heal it is made anew. Or restore the file from a copy. If there is none and the cluster serves without this member, remove the member, and add a new one with " +
+        "another directory.",
+    );
+  }
+}
+
+/** Writes the file and syncs it. After a crash there is the old file or the new one, never half of it. */
+export async function writeMember(dataDir: string, member: Identity): Promise<void> {
+  await mkdir(dataDir, { recursive: true, mode: 0o700 });
+  const stored = { ...member, forced: member.forced ?? null };
+  await replaceFileAsync(join(dataDir, MEMBER_FILE), storedJson(MEMBER_JSON, stored));
+}
+
+function forcedIn({ forced, cluster, memberId, clusterId }: z.infer<typeof IDENTITY>): Identity["forced"] {
+  if (forced !== undefined)
+    return forced === null ? undefined : { clusterId: forced.clusterId, token: forced.token };
+  // The oldest builds made the id of a forced cluster like this.
+  return clusterId === foundedClusterId([memberId, founderId([cluster], cluster)])
+    ? { clusterId, token: cluster }
+    : undefined;
+}

@@ -1,0 +1,40 @@
+import { ID, TEXTS_BY_ID } from "@quorate/storage";
+import * as z from "zod";
+
+const COUNT = z.number().optional();
+const URLS = z.array(z.string());
+const CLUSTER_IDENTITY = z.object({ clusterId: ID, mark: COUNT });
+const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
+const ANCESTORS = z.array(CLUSTER_IDENTITY.extend({ fork: FORK.optional() }));
+export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
+/** The fields of an agreement, as founders store it and tell it to each other. */
+export const AGREEMENT = z.object({
+  clusterId: ID,
+  hasInitialBackup: z.boolean().optional(),
+  directories: TEXTS_BY_ID.prefault({}),
+});
+export const RECORD = z.object({
+  directoryId: z.string().optional(),
+  hasBegun: z.boolean(),
+  identity: z
+    .object({
+      ...{ name: z.string(), memberId: ID, clusterId: ID, cluster: z.string() },
+      ...{ origin: z.enum(["founder", "joined"]), hasRun: z.boolean(), peers: URLS },
+    })
+    .optional(),
+  lineage: CLUSTER_IDENTITY.extend({ ancestors: ANCESTORS }).optional(),
+  agreement: AGREEMENT.optional(),
+  admission: ADMISSION.optional(),
+  retirement: z
+    .object({
+      cause: z.enum(["rolled-back", "diverged", "removed", "replaced"]),
+      clusterId: ID,
+      fromIndex: COUNT,
+      kept: z.object({ fromRevision: COUNT, toRevision: COUNT }).optional(),
+    })
+    .optional(),
+  rejoin: URLS.optional(),
+  rivalId: ID.optional(),
+  peerUrls: URLS.optional(),
+  formerPeers: URLS.optional(),
+});

@@ -1,0 +1,19 @@
+/**
+ * The refusals on which the client library acts. etcd tells them apart only by their texts, and so must a client over gRPC. Over NATS, a
+ * gateway also sends the name of each failure, so that no decision depends on a sentence.
+ */
+const TEXTS = {
+  "too-many-requests": "too many requests",
+  "too-much-history": "Try again in",
+  "no-space": "space exceeded",
+  "too-many-operations": "too many operations in txn request",
+  "auth-not-enabled": "etcdserver: authentication is not enabled",
+} as const;
+
+export type Refusal = keyof typeof TEXTS;
+
+/** @param name What the gateway has called the failure. Without it the text decides, as for gateways of 0.1. */
+export function refusalOf(name: string | undefined, text: string): Refusal | undefined {
+  const refusals = Object.keys(TEXTS) as Refusal[];
+  return refusals.find((refusal) => (name === undefined ? text.includes(TEXTS[refusal]) : refusal === name));
+}

@@ -1,0 +1,40 @@
+import { asError, systemClock } from "@quorate/base";
+import type { ClusterIdentity } from "@quorate/lifecycle";
+import type { ProcessEnvironment, RunningService } from "../run-stateless";
+import { ClusterBinding, type ClusterBindingOptions } from "./cluster-binding";
+
+/**
+ * Runs a service apart from the members. When its cluster is replaced, the service starts again within its process. That drops all its
+ * caches and direct connections, and ends its watches.
+ *
+ * @param start `isUnrelated`: the service has served another cluster before, from which this one was not made.
+ */
+export async function serveOneCluster(
+  options: Omit<ClusterBindingOptions, "clusterIdentity">,
+  { logger, failed }: Pick<ProcessEnvironment, "logger" | "failed">,
+  start: (binding: ClusterBinding, isUnrelated: boolean) => Promise<RunningService>,
+): Promise<RunningService> {
+  let isStopped = false;
+  const replaced = (clusterIdentity: ClusterIdentity, isSuccessor: boolean): void => {
+    if (isStopped) return;
+    logger.warn(
+      isSuccessor
+        ? "quorate recover has replaced the cluster: starting again"
+        : "the cluster is silent, and another one of the same name has a leader: starting again for that one",
+      { clusterId: clusterIdentity.clusterId },
+    );
+    running = running.then((last) => last.stop()).then(() => start(bindingTo(clusterIdentity), !isSuccessor));
+    running.catch((error: unknown) => failed(asError(error)));
+  };
+  const bindingTo = (clusterIdentity?: ClusterIdentity): ClusterBinding =>
+    new ClusterBinding({ ...options, clusterIdentity }, { clock: systemClock, logger, replaced });
+  let running = start(bindingTo(), false);
+  const { clientUrls } = await running;
+  return {
+    ...(clientUrls && { clientUrls }),
+    stop: async () => {
+      isStopped = true;
+      await (await running).stop();
+    },
+  };
+}

@@ -1,0 +1,92 @@
+import type { Ancestor, Lineage } from "@quorate/lifecycle";
+import { counterOf, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
+import type { MemberId, Term } from "@quorate/raft";
+import { knownMember, termOf } from "../raft-numbers";
+import type { Room } from "./room";
+import { memberOf, wireMember, type NodeMember } from "./node-status";
+
+const wire = quorate.internal.v1;
+
+/** A node's view of who leads. */
+export interface LeaderNotice {
+  readonly sender: MemberId;
+  readonly term: Term;
+  readonly leader: MemberId | undefined;
+  /** The sender's own attributes, so that every member can list all members. */
+  readonly member: NodeMember | undefined;
+  readonly room?: Room | undefined;
+  readonly isFullOfLeases?: boolean;
+  /** The sender's cluster. Missing from earlier builds. */
+  readonly lineage?: Lineage | undefined;
+}
+
+export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
+  const { sender, term, leader, member, room, lineage } = notice;
+  return wire.LeaderNotice.encode({
+    sender: wireId(sender),
+    term,
+    leader: wireId(leader ?? 0n),
+    member: member === undefined ? null : wireMember(member),
+    room: room ?? null,
+    isFullOfLeases: notice.isFullOfLeases || null,
+    lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireIdentity),
+  }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
+  const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
+  const [clusterIdentity, ...ancestors] = message.lineage.map(identityOf);
+  return {
+    sender: unsignedId(message.sender) as MemberId,
+    term: termOf(message.term),
+    leader: knownMember(message.leader),
+    member: message.member ? memberOf(message.member) : undefined,
+    ...(message.room && { room: roomOf(message.room) }),
+    ...(message.isFullOfLeases && { isFullOfLeases: true }),
+    ...(clusterIdentity && { lineage: { ...clusterIdentity, ancestors } }),
+  };
+}
+
+function wireIdentity({
+  clusterId,
+  mark = 0,
+  fork,
+}: Ancestor): quorate.internal.v1.ClusterIdentity.$Properties {
+  const end = fork && { forkTerm: fork.term, forkIndex: fork.index, forkRevision: fork.revision };
+  return { clusterId: wireId(clusterId), mark, ...end };
+}
+
+function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
+  const { clusterId, mark, forkTerm, forkIndex, forkRevision } = clusterIdentity;
+  const fork = {
+    term: termOf(forkTerm),
+    index: counterOf(forkIndex, "index"),
+    revision: revisionOf(forkRevision ?? 0),
+  };
+  return { clusterId: unsignedId(clusterId ?? 0), ...(mark ? { mark } : {}), ...(fork.term > 0 && { fork }) };
+}
+
+function roomOf(room: quorate.internal.v1.Room.$Properties): Room {
+  return {
+    revision: counterOf(room.revision ?? 0, "revision"),
+    quotaBytes: counterOf(room.quotaBytes ?? 0, "quota_bytes"),
+    freeBytes: counterOf(room.freeBytes ?? 0, "free_bytes"),
+    historyBytes: counterOf(room.historyBytes ?? 0, "history_bytes"),
+    keptMs: counterOf(room.keptMs ?? 0, "kept_ms"),
+    waitMs: counterOf(room.waitMs ?? 0, "wait_ms"),
+  };
+}
+
+/**
+ * Returns whether a notice is older than the last one of its sender, because its term is lower. A last notice without a leader
+ * doesn't count: a candidate announces its new term before that is durable, and may have restarted without it.
+ *
+ * @param last `undefined` if the sender has sent no notice yet.
+ */
+export function isLateNotice(
+  notice: Pick<LeaderNotice, "term">,
+  last: Pick<LeaderNotice, "term" | "leader"> | undefined,
+): boolean {
+  return last?.leader !== undefined && last.term > notice.term;
+}

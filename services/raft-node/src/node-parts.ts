@@ -1,0 +1,73 @@
+import { invariant } from "@quorate/base";
+import type { Membership } from "@quorate/state-machine";
+import type { ApplierReport } from "./messages/applier-messages";
+import type { LogWriterReport } from "./messages/log-writer-messages";
+
+/** What the log writer and the applier tell the main thread. */
+export type NodeReport = Exclude<LogWriterReport | ApplierReport, { readonly kind: "together" }>;
+
+export type ReportHandlers = {
+  readonly [Kind in NodeReport["kind"]]?: (report: NodeReport & { readonly kind: Kind }) => void;
+};
+
+/** How one part of a raft-node takes part in the node's life. All of it runs on the main thread. */
+export interface NodePart {
+  start?(): void;
+  /** The member begins to answer clients. */
+  serve?(): void;
+  /** The member answers no more clients. It may be called twice, and without `serve`. */
+  stopServing?(): void;
+  stop?(): void;
+  /** Twice a second, for work that is less urgent than Raft. */
+  tick?(): void;
+  /** At the start of a member with data, and after each change. */
+  membershipApplied?(membership: Membership): void;
+  readonly reports?: ReportHandlers;
+}
+
+/** Calls the parts of a raft-node in their order. They stop in the reverse order. */
+export class NodeParts {
+  /** By kind, because a report comes with each write. */
+  readonly #handlers = new Map<string, ((report: NodeReport) => void)[]>();
+
+  constructor(private readonly parts: readonly NodePart[]) {
+    for (const [kind, handler] of parts.flatMap(({ reports = {} }) => Object.entries(reports)))
+      this.#handlers.set(kind, [
+        ...(this.#handlers.get(kind) ?? []),
+        handler as (report: NodeReport) => void,
+      ]);
+  }
+
+  start(): void {
+    for (const part of this.parts) part.start?.();
+  }
+
+  serve(): void {
+    for (const part of this.parts) part.serve?.();
+  }
+
+  stopServing(): void {
+    for (const part of this.parts) part.stopServing?.();
+  }
+
+  /** A request without an answer then has an unknown outcome for its sender. */
+  stop(): void {
+    this.stopServing();
+    for (const part of this.parts.toReversed()) part.stop?.();
+  }
+
+  tick(): void {
+    for (const part of this.parts) part.tick?.();
+  }
+
+  membershipApplied(membership: Membership): void {
+    for (const part of this.parts) part.membershipApplied?.(membership);
+  }
+
+  report(report: LogWriterReport | ApplierReport): void {
+    if (report.kind === "together") return report.reports.forEach((each) => this.report(each));
+    const handlers = this.#handlers.get(report.kind);
+    invariant(handlers !== undefined, "some part waits for each report", { kind: report.kind });
+    for (const handle of handlers) handle(report);
+  }
+}
