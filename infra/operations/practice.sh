@@ -9,7 +9,7 @@
 #
 #   crash m2        all processes of the machine are killed
 #   lose m2         the machine is gone, with its disk
-#   practice_etcd   starts etcd on m1 to m3, for docs/operating/coming-from-etcd.md
+#   practice_etcd   starts etcd on m1 to m3, for docs/tasks/coming-from-etcd.md
 #   practice_end    stops everything, and deletes $PRACTICE
 
 PRACTICE=${PRACTICE:-$PWD/.quorate/practice}

@@ -23,7 +23,7 @@ export function clientLibraryPage({ generated, table }) {
 
 # Client library
 
-The calls, options, results and errors of \`@quorate/client\`. [How to use it](../using/client-library.md) has the examples.
+The calls, options, results and errors of \`@quorate/client\`. [How to use it](../tasks/clients/client-library.md) has the examples.
 
 ${sections(client)}
 

@@ -88,8 +88,8 @@ gRPC and HTTP share the client addresses of a gateway. To call an operation, use
 
 - **gRPC**: its gRPC name, such as \`etcdserverpb.KV/Range\`.
 - **HTTP**: \`POST\` on its path, with the request as JSON. A stream takes one JSON object for each request, and answers one for each
-  response. See [etcd clients](../using/etcd-clients.md#httpjson).
-- **NATS**: a request to \`quorate.CLUSTER.SUBJECT\`. Nothing streams there: \`LeaseKeepAlive\` renews a lease once for each request. See [NATS](../using/nats.md).
+  response. See [etcd clients](../tasks/clients/etcd-clients.md#httpjson).
+- **NATS**: a request to \`quorate.CLUSTER.SUBJECT\`. Nothing streams there: \`LeaseKeepAlive\` renews a lease once for each request. See [NATS](../tasks/clients/nats.md).
 
 An empty cell means that the operation is not served that way. Two more calls exist only over NATS:
 \`kv.batch\` ([batch.proto](../../proto/api/v1/batch.proto)) and \`watch.create\` ([watch.proto](../../proto/api/v1/watch.proto)).

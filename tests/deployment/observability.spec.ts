@@ -62,8 +62,8 @@ describe("what watches a cluster", () => {
   it.each(groups.flatMap(({ rules }) => rules))(
     "links $alert to its section of the manual",
     ({ alert, annotations }) => {
-      expect(annotations["runbook_url"]).toContain(`docs/operating/alerts.md#${alert.toLowerCase()}`);
-      expect(page("docs/operating/alerts.md")).toContain(`\n## ${alert}\n`);
+      expect(annotations["runbook_url"]).toContain(`docs/troubleshooting/alerts.md#${alert.toLowerCase()}`);
+      expect(page("docs/troubleshooting/alerts.md")).toContain(`\n## ${alert}\n`);
     },
   );
 

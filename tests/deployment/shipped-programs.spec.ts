@@ -23,7 +23,7 @@ describe("what a release brings along", () => {
     expect(read("services/member/src/check/versions.ts")).toContain(
       `node: "${node}", "nats-server": "${nats}"`,
     );
-    expect(read("docs/operating/install.md")).toContain(`Node ${node} and \`nats-server\` ${nats}`);
+    expect(read("docs/start/install.md")).toContain(`Node ${node} and \`nats-server\` ${nats}`);
     for (const file of ["images/Dockerfile", "images/README.md"])
       expect(read(`infra/${file}`)).toContain(`node:${node}-`);
     for (const file of [

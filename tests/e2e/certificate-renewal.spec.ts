@@ -32,7 +32,7 @@ const READY_MS = 120_000;
 const RELOAD_MS = 20_000;
 const PUTS = 10;
 
-/** Follows docs/operating/security.md while clients put and watch: first new certificates, then new CAs. */
+/** Follows docs/tasks/security.md while clients put and watch: first new certificates, then new CAs. */
 async function renewEverything(scene: Scene): Promise<void> {
   const { issued, listeners, peerListeners = [], reload = () => undefined } = scene;
   const first = issued.copyFor("app");

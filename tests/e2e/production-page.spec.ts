@@ -13,7 +13,7 @@ import { missingLines, sectionOf, stepsOf, WalkThroughShell } from "./walk-throu
 
 const STEP_MS = 90_000;
 const WAIT = { withinMs: 30_000, everyMs: 200 };
-const page = readFileSync(join(repositoryRoot, "docs/using/production.md"), "utf8");
+const page = readFileSync(join(repositoryRoot, "docs/tasks/production.md"), "utf8");
 
 function blockOf(language: string, text = page): string {
   return new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, "ms").exec(text)![1]!;
@@ -21,7 +21,7 @@ function blockOf(language: string, text = page): string {
 
 // Goal: the page works as it stands, on brokers with accounts and TLS. Method: its machines are ports and folders of this one. The
 // tests build on each other.
-describe("docs/using/production.md", () => {
+describe("docs/tasks/production.md", () => {
   const stack = new AsyncDisposableStack();
   let root: string;
   let brokers: TeamBrokers;

@@ -1,4 +1,4 @@
-// Takes the pictures of docs/operating/page.md, of a real cluster with made-up keys.
+// Takes the pictures of docs/tasks/page.md, of a real cluster with made-up keys.
 // With a folder as argument, it also puts each view there, in every size, scheme and state.
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { repositoryRoot } from "../harness/repository";
 import { Tab } from "./browser";
 import { Scene } from "./scene";
 
-const FOLDER = join(repositoryRoot, "docs/operating/pictures");
+const FOLDER = join(repositoryRoot, "docs/tasks/pictures");
 const SHOWN_KEY = "/registry/deployments/shop/web";
 /** Half the width of a chart. */
 const LOAD_MS = 20_000;

@@ -99,7 +99,9 @@ function suite(): void {
     await eventually(`${name} to be quiet`, patience, async () => !(await firing(name, labels)));
     await trouble();
     const { annotations } = await eventually(name, patience, () => firing(name, labels));
-    expect(annotations["runbook_url"]).toBe(`${REPOSITORY}docs/operating/alerts.md#${name.toLowerCase()}`);
+    expect(annotations["runbook_url"]).toBe(
+      `${REPOSITORY}docs/troubleshooting/alerts.md#${name.toLowerCase()}`,
+    );
     expect(annotations["summary"]).not.toContain("error expanding");
   }
 

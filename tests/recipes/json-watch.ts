@@ -17,7 +17,7 @@ interface Message {
 const SILENCE_MS = 3000;
 
 /**
- * Watches in JSON with a plain NATS connection, by the rules in `docs/using/nats.md`.
+ * Watches in JSON with a plain NATS connection, by the rules in `docs/tasks/clients/nats.md`.
  *
  * @param started Called with the first revision of the watch.
  */

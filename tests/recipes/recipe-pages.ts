@@ -11,9 +11,9 @@ export interface RecipeLanguage {
   readonly environment: Readonly<Record<string, string>>;
 }
 
-const PAGES = "docs/using/recipes";
+const PAGES = "docs/tasks/clients/recipes";
 
-/** Writes all programs of `docs/using/recipes/<page>.md` to `folder`, as they stand there except for the address of the broker. */
+/** Writes all programs of `docs/tasks/clients/recipes/<page>.md` to `folder`, as they stand there except for the address of the broker. */
 function writePrograms(page: string, folder: string, brokerUrl: string): void {
   mkdirSync(folder);
   const text = readFileSync(join(repositoryRoot, PAGES, `${page}.md`), "utf8");

@@ -105,7 +105,7 @@ describe("a release", () => {
     async () => {
       const file = await releaseFile(/\.deb$/);
       const { stdout } = await runToEnd(["dpkg-deb", "--field", file, "Depends"], CLEAN_ENVIRONMENT);
-      // As docs/operating/install.md promises. Version 12 of libstdc++ has GLIBCXX 3.4.30.
+      // As docs/start/install.md promises. Version 12 of libstdc++ has GLIBCXX 3.4.30.
       expect(stdout).toMatch(/libc6 \(>= 2\.34\).*libstdc\+\+6 \(>= 12\)/);
       await install(["lintian", "--fail-on", "error,warning", file]);
     },

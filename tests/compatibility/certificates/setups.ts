@@ -11,7 +11,7 @@ export interface Setup {
   readonly acceptedAs: "both" | "client" | "server" | "neither";
   /** The rule that decides, if it is not one for chains. Not every place has such a rule. */
   readonly rule?: "name" | "revocation";
-  /** Places that judge otherwise, on purpose. docs/operating/certificates.md tells why. */
+  /** Places that judge otherwise, on purpose. docs/reference/certificates.md tells why. */
   readonly except?: readonly string[];
 }
 

@@ -76,7 +76,7 @@ describe("an event subject", () => {
     );
   });
 
-  /** Decodes a subject as docs/using/nats.md tells subscribers to do. */
+  /** Decodes a subject as docs/tasks/clients/nats.md tells subscribers to do. */
   function keyOf(subject: string): number[] {
     const tokens = subject.split(".").slice(4);
     const text = tokens.map((token) => (token === "%" ? "" : token)).join("/");

@@ -63,7 +63,7 @@ async function checkFolder(options: MemberOptions): Promise<{ findings: Finding[
     return { findings: findingsOf(etcd, options, { folder, isRunning }), isRunning };
   } catch (error) {
     const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
-    const remedy = isDenied ? "Run this as the user of etcd." : "See docs/operating/coming-from-etcd.md.";
+    const remedy = isDenied ? "Run this as the user of etcd." : "See docs/tasks/coming-from-etcd.md.";
     const text = `${givenDirectory(options)} can't be taken over: ${messageOf(error).replace(/\.$/, "")}`;
     return { findings: [failure("data of etcd", { text, remedy })], isRunning: true };
   }

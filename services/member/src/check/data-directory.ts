@@ -54,7 +54,7 @@ export function checkWritable(dir: string): Finding[] {
 
 /** @returns `undefined` if the next start goes on with the data of the last one. */
 function changeOf(given: FolderOptions): Finding[] | undefined {
-  const remedy = "See docs/operating/disasters.md.";
+  const remedy = "See docs/troubleshooting/members.md.";
   try {
     const verdict = verdictOn(given);
     if ("text" in verdict) return [failure(SUBJECT, { text: verdict.text, remedy })];
@@ -96,7 +96,7 @@ function contentOf({ dir, nodeDir, member }: PlannedData): Finding[] {
     const text = `${dir} belongs to a member of the cluster ${cluster}, so --initial-cluster-token ${member.cluster} has no effect`;
     return [warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }), own];
   } catch (error) {
-    return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/operating/disasters.md." })];
+    return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/troubleshooting/members.md." })];
   }
 }
 

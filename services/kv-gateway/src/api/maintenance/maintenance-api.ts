@@ -60,7 +60,7 @@ export class MaintenanceApi {
 
   /**
    * Refuses every target version, since no etcd can use this cluster's data. The errors are those of etcd for an unknown
-   * target. Returning to an earlier build of Quorate doesn't need this call: see docs/operating/upgrade.md.
+   * target. Returning to an earlier build of Quorate doesn't need this call: see docs/tasks/upgrade.md.
    */
   readonly downgrade: ApiMethod = (request, context, done) => {
     if (!isReadable(etcdserverpb.DowngradeRequest, request, done)) return undefined;

@@ -213,7 +213,7 @@ function choose({ copies, gaps }: Survey, use: string | undefined): FoundData {
     throw new CommandError(
       use === undefined
         ? "There is no copy. Give the --data-dir of a `quorate member` that has run, or the backups with --from. " +
-            "A folder that etcd has left, or that of a raft-node, needs --force-new-cluster: see docs/operating/recovery.md."
+            "A folder that etcd has left, or that of a raft-node, needs --force-new-cluster: see docs/tasks/recovery.md."
         : `There is no copy of "${use}".`,
     );
   const unasked = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
