@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Runs the commands of docs/operating on one machine, to practise them. In bash, from the root of a checkout that is built:
+# Runs the commands of the manual on one machine, to practise them. In bash, from the root of a checkout that is built:
 #
 #   . infra/operations/practice.sh
 #

@@ -1,10 +1,11 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
 
 import { repositoryRoot } from "../harness/repository";
 
-const USING = "docs/using";
+/** The recipes are programs of several files, and have a test of their own. */
+const PAGES = ["README.md", "libs/client/README.md", "docs/{start,concepts,tasks,tasks/clients}/*.md"];
 
 const OPTIONS: ts.CompilerOptions = {
   strict: true,
@@ -55,9 +56,7 @@ export const call = (client: QuorateClient) => client.put("key", 5);
 // That they also work is tested on a cluster, with the other examples.
 describe("the TypeScript programs in the pages for users", () => {
   it("compile under `strict`, and a mistake would be found", () => {
-    const using = readdirSync(join(repositoryRoot, USING)).filter((name) => name.endsWith(".md"));
-    const pages = ["README.md", "libs/client/README.md", ...using.map((name) => `${USING}/${name}`)];
-    const programs = pages.flatMap(programsOf);
+    const programs = globSync(PAGES, { cwd: repositoryRoot }).flatMap(programsOf);
     expect(programs.length).toBeGreaterThan(5);
     const mistakes = mistakesIn(new Map([...programs, ["wrong.mts", WRONG]]));
     expect(mistakes).toEqual([expect.stringContaining("wrong.mts:2: Argument of type 'number'")]);

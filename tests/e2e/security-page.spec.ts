@@ -13,7 +13,10 @@ import { WalkThroughShell } from "./walk-through";
 const STEP_MS = 60_000;
 const MEMBERS = [1, 2, 3];
 const PORTS = ["2379", "2380", "4222"];
-const page = readFileSync(join(repositoryRoot, "docs/tasks/security.md"), "utf8");
+/** The second page continues with the cluster of the first. */
+const page = ["docs/tasks/security.md", "docs/tasks/secure-brokers.md"]
+  .map((path) => readFileSync(join(repositoryRoot, path), "utf8"))
+  .join("\n");
 const missing = ["etcdctl", "openssl", "curl"].filter((program) => findProgram(program) === undefined);
 if (missing.length > 0) process.stderr.write(`Skipped security.md: ${missing.join()} not installed.\n`);
 
@@ -24,7 +27,7 @@ function blocksOf(language: string): string[] {
     .map(([, , text]) => text!);
 }
 
-(missing.length === 0 ? describe : describe.skip)("docs/tasks/security.md", () => {
+(missing.length === 0 ? describe : describe.skip)("docs/tasks/security.md and secure-brokers.md", () => {
   it("works from top to bottom, and ends with a closed cluster that root can examine", async () => {
     await using folder = await temporaryFolder("security");
     await using members = new AsyncDisposableStack();

@@ -146,7 +146,7 @@ describe("TLS on every listener", () => {
     return startMember(flags, ",absent=https://127.0.0.1:1");
   }
 
-  /** As docs/tasks/security.md tells for services apart. */
+  /** As docs/tasks/production.md tells for a broker of your own. */
   async function startBroker(suites: readonly string[]): Promise<number> {
     const files = `cert_file: "${at("cert")}", key_file: "${at("key")}", ca_file: "${at("ca")}", verify: true`;
     const config = `tls { ${files}, cipher_suites: ${JSON.stringify(suites)}, timeout: ${HANDSHAKE_MS / 1000} }`;

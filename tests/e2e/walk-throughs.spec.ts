@@ -11,20 +11,30 @@ import { temporaryFolder } from "../harness/temporary-folder";
 import { missingLines, sectionOf, stepsOf, WalkThroughShell, type Step } from "./walk-through";
 import { WriteLoad } from "./write-load";
 
-const manual = join(repositoryRoot, "docs", "operating");
+const manual = join(repositoryRoot, "docs");
 /** A step may wait for elections, snapshots and processes that start, on a machine that is busy with other things. */
 const STEP_MS = 120_000;
 const WALK_MS = 300_000;
 /** Acknowledged before a step, so that it is carried out among writes. */
 const WRITES_PER_STEP = 10;
 
-interface WalkThrough {
-  /** The page that has the sections. */
+/** A section of the manual, by the path of its page in `docs` and its heading. */
+interface Section {
   readonly page: string;
-  /** Their titles, in the order in which they are carried out. */
-  readonly sections: readonly string[];
-  /** The section of topologies.md that starts the cluster. `null`: `given` does that. */
-  readonly start?: string | null;
+  readonly title: string;
+}
+
+const THREE_MACHINES = "start/three-machines.md";
+const MEMBERS = "tasks/members.md";
+const VARIABLES: Section = { page: THREE_MACHINES, title: "What the commands assume" };
+const THREE_MEMBERS: Section = { page: THREE_MACHINES, title: "Start three members" };
+const ADD_MEMBER: Section = { page: MEMBERS, title: "Add a member" };
+
+interface WalkThrough {
+  /** In the order in which they are carried out. */
+  readonly sections: readonly Section[];
+  /** The section that starts the cluster. `null`: `given` does that. */
+  readonly start?: Section | null;
   /** What has happened before: commands for the shell. */
   readonly given?: string;
   /** What happens before the last section. */
@@ -37,50 +47,55 @@ interface WalkThrough {
 
 const walkThroughs: readonly WalkThrough[] = [
   {
-    page: "topologies.md",
-    sections: ["Join", "Add a member", "Remove a member", "Move the leader"],
+    sections: sectionsOf(MEMBERS, "Join", "Add a member", "Remove a member", "Move the leader"),
     given: `for machine in m1 m2 m3; do
       ssh "$machine" "echo ETCD_AUTO_HEAL=true >> $env_file && systemctl restart $unit"
     done`,
   },
-  { page: "topologies.md", start: "Start services apart", sections: ["Replace or stop a broker"] },
-  { page: "upgrade.md", sections: ["Rolling upgrade", "Cluster version"] },
-  { page: "monitoring.md", sections: ["Health pages"] },
   {
-    page: "disasters.md",
-    sections: ["A majority is lost"],
+    start: { page: "tasks/services-apart.md", title: "Start services apart" },
+    sections: sectionsOf("tasks/services-apart.md", "Replace or stop a broker"),
+  },
+  { sections: sectionsOf("tasks/upgrade.md", "Rolling upgrade", "Cluster version") },
+  { sections: sectionsOf("tasks/monitoring.md", "Health pages") },
+  {
+    sections: sectionsOf("troubleshooting/cluster.md", "No member has a leader"),
     // The survivor has led to the end, so it has all that was acknowledged.
     given: 'etcdctl move-leader "$(id_of m1)" || true\ncrash m2\ncrash m3',
   },
   {
-    page: "disasters.md",
-    sections: ["A member has damaged data", "The quota is reached", "Replace a member"],
+    sections: [
+      { page: "troubleshooting/members.md", title: "A member ends with exit code 74" },
+      { page: "troubleshooting/requests.md", title: "Writes fail with `database space exceeded`" },
+      { page: MEMBERS, title: "Replace a member" },
+    ],
     betweenSections: "lose m3",
     given: `
       ssh m3 'systemctl stop quorate-member; rm /var/lib/quorate/member/member/state/CURRENT; systemctl start quorate-member'
       while kill -0 "$(command cat "$PRACTICE/m3/quorate-member.pid")"; do sleep 0.2; done`,
   },
   {
-    page: "backup-and-restore.md",
-    sections: ["Schedule backups", "etcd snapshots", "Export and import"],
+    sections: sectionsOf(
+      "tasks/backup-and-restore.md",
+      "Schedule backups",
+      "etcd snapshots",
+      "Export and import",
+    ),
   },
   {
-    page: "backup-and-restore.md",
-    sections: ["Schedule backups", "Restore a cluster"],
+    sections: sectionsOf("tasks/backup-and-restore.md", "Schedule backups", "Restore a cluster"),
     betweenSections: "lose m1; lose m2; lose m3",
     losesWrites: true,
   },
   {
-    page: "coming-from-etcd.md",
-    sections: ["Check", "Prepare", "Switch", "Verify", "The way back"],
+    sections: sectionsOf("tasks/coming-from-etcd.md", "Check", "Prepare", "Switch", "Verify", "The way back"),
     needs: ["etcd"],
     start: null,
     given: "practice_etcd",
     losesWrites: true,
   },
   {
-    page: "coming-from-etcd.md",
-    sections: ["With a mirror", "With a snapshot"],
+    sections: sectionsOf("tasks/coming-from-etcd.md", "With a mirror", "With a snapshot"),
     needs: ["etcd"],
     given: `
       old=$(translate <<< http://10.0.0.9:2379) peer=$(translate <<< http://10.0.0.9:2380)
@@ -94,25 +109,22 @@ const walkThroughs: readonly WalkThrough[] = [
 // Goal: what the manual for operators says is true, to the letter. Method: all commands of its sections are run in one shell, as a
 // reader would practise them, on real processes and while clients write.
 describe("the operator's manual", () => {
-  const possible = walkThroughs.filter(({ page, sections, needs = [] }) => {
+  const possible = walkThroughs.filter(({ sections, needs = [] }) => {
     const missing = ["etcdctl", ...needs].filter((program) => findProgram(program) === undefined);
     if (missing.length > 0)
-      process.stderr.write(`Skipped "${sections[0]}" of ${page}: ${missing.join()} not installed.\n`);
+      process.stderr.write(`Skipped ${nameOf(sections)}: ${missing.join()} not installed.\n`);
     return missing.length === 0;
   });
 
   it("has every section that is run here", () => {
-    for (const { page, sections } of walkThroughs)
-      for (const section of sections)
-        expect(stepsOf(sectionOf(readPage(page), section)).length).toBeGreaterThan(0);
+    const starts = walkThroughs.flatMap(({ start }) => start ?? []);
+    const all = [VARIABLES, THREE_MEMBERS, ...starts, ...walkThroughs.flatMap(({ sections }) => sections)];
+    for (const section of all) expect(stepsIn(section).length).toBeGreaterThan(0);
   });
 
-  it.each(possible.map((walk) => [`${walk.page}: ${walk.sections.join(", ")}`, walk] as const))(
+  it.each(possible.map((walk) => [nameOf(walk.sections), walk] as const))(
     "%s works as it is written, and loses no acknowledged write",
-    async (
-      _title,
-      { page, start = "Start three members", sections, given, betweenSections, losesWrites = false },
-    ) => {
+    async (_title, { start = THREE_MEMBERS, sections, given, betweenSections, losesWrites = false }) => {
       await using folder = await temporaryFolder("operations");
       const ports = process.env["PRACTICE_PORTS"] ?? (await freePracticePorts());
       const practice = join(folder.path, "practice");
@@ -127,8 +139,8 @@ describe("the operator's manual", () => {
         if (missing.length > 0)
           throw new Error(`"${step.title}" did not print\n${missing.join("\n")}\nbut\n${output}`);
       };
-      const runSection = async (of: string, section: string, afterEach = async () => {}): Promise<void> => {
-        for (const step of stepsOf(sectionOf(readPage(of), section))) {
+      const runSection = async (section: Section, afterEach = async () => {}): Promise<void> => {
+        for (const step of stepsIn(section)) {
           await run(step);
           await afterEach();
         }
@@ -139,15 +151,15 @@ describe("the operator's manual", () => {
         new WriteLoad({ prefix: "operations/", writers: 2, pace: "calm" }, client);
       try {
         await run(command(". infra/operations/practice.sh"));
-        await runSection("README.md", "What the commands assume");
-        if (start !== null) await runSection("topologies.md", start);
-        if (page !== "topologies.md") await run(functionsOf("Add a member"));
+        await runSection(VARIABLES);
+        if (start !== null) await runSection(start);
+        await run(functionsOf(ADD_MEMBER));
         if (!losesWrites) load = startLoad();
         if (given !== undefined) await run(command(given));
         for (const section of sections) {
           if (section === sections.at(-1) && betweenSections !== undefined)
             await run(command(betweenSections));
-          await runSection(page, section, async () => {
+          await runSection(section, async () => {
             if (load !== undefined && (await takesWrites(client)))
               await load.untilAcknowledged(WRITES_PER_STEP, STEP_MS);
           });
@@ -168,17 +180,25 @@ describe("the operator's manual", () => {
   );
 });
 
-function readPage(name: string): string {
-  return readFileSync(join(manual, name), "utf8");
+function sectionsOf(page: string, ...titles: string[]): Section[] {
+  return titles.map((title) => ({ page, title }));
+}
+
+function nameOf(sections: readonly Section[]): string {
+  return `${sections[0]?.page}: ${sections.map(({ title }) => title).join(", ")}`;
+}
+
+function stepsIn({ page, title }: Section): Step[] {
+  return stepsOf(sectionOf(readFileSync(join(manual, page), "utf8"), title));
 }
 
 function command(commands: string): Step {
   return { title: commands, commands: `${commands}\n`, expected: undefined };
 }
 
-/** Only the shell functions that a section of topologies.md defines, for other sections that call them. */
-function functionsOf(section: string): Step {
-  const text = stepsOf(sectionOf(readPage("topologies.md"), section))
+/** Only the shell functions that a section defines, for other sections that call them. */
+function functionsOf(section: Section): Step {
+  const text = stepsIn(section)
     .map(({ commands }) => commands)
     .join("\n");
   return command([...text.matchAll(/^\w+\(\) \{.*?^\}$/gms)].map(([definition]) => definition).join("\n"));

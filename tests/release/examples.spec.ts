@@ -12,7 +12,7 @@ import { runToEnd as runCommand } from "./installed-member";
 import { CLEAN_ENVIRONMENT, install } from "./local-member";
 import { BUILD_MS, releaseFile } from "./release-files";
 
-const USING = "docs/using";
+const CLIENTS = "docs/tasks/clients";
 const STEP_MS = 60_000;
 const PAGES_MS = 300_000;
 
@@ -38,11 +38,13 @@ const ENDLESS = "# until Ctrl-C";
 // an empty folder, where their `quorate dev` runs a cluster. One shell for each page runs its examples in order: shell blocks, and
 // TypeScript programs. Nothing of this checkout is on the path.
 describe("the examples for users", () => {
-  // production.md needs brokers of its own, and has its own test.
-  const names = readdirSync(join(repositoryRoot, USING)).filter(
-    (name) => name.endsWith(".md") && name !== "production.md",
-  );
-  const pages = ["README.md", "libs/client/README.md", ...names.map((name) => `${USING}/${name}`)];
+  const names = readdirSync(join(repositoryRoot, CLIENTS)).filter((name) => name.endsWith(".md"));
+  const pages = [
+    "README.md",
+    "libs/client/README.md",
+    ...names.map((name) => `${CLIENTS}/${name}`),
+    "docs/start/development-cluster.md",
+  ];
   let folder: TemporaryFolder;
   let cluster: QuorateCluster;
   let firstCommands: string[];

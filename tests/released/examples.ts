@@ -7,6 +7,15 @@ import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable } from "../harness/repository";
 import { read, type Release } from "./releases";
 
+/** The pages with programs. The builds of 0.1 have them in `docs/using`. */
+const PAGES = [
+  "README.md",
+  "libs/client/README.md",
+  "docs/using/*.md",
+  "docs/tasks/clients/*.md",
+  "docs/tasks/production.md",
+];
+
 const covered = new Set<string>();
 
 /**
@@ -15,7 +24,7 @@ const covered = new Set<string>();
  * @returns The paths of the files, and the number of all programs in the manual.
  */
 export function examplesOf({ name, root }: Release): { readonly examples: string[]; readonly found: number } {
-  const pages = globSync(["README.md", "libs/client/README.md", "docs/using/*.md"], { cwd: root }).sort();
+  const pages = globSync(PAGES, { cwd: root }).sort();
   const texts = pages.map((page) => [page, read(root, page)] as const);
   if (name === "4edbb2b1") texts.push(["programs.md", read(__dirname, "programs.md")]);
   let found = 0;

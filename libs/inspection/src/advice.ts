@@ -195,7 +195,7 @@ export function keptWritesProblem(name: string, kept: KeptWrites): Problem {
 
 /** @param text What the leader's healing does or waits for. */
 export function healingProblem(text: string): Problem {
-  const remedy = "The cluster heals itself. If this lasts, see docs/tasks/healing.md.";
+  const remedy = "The cluster heals itself. If this lasts, see docs/troubleshooting/members.md.";
   return { subject: "healing", state: "warning", text: text.replace(/\.$/, ""), remedy };
 }
 
