@@ -1,3 +1,4 @@
+import { checkStep } from "./check-step";
 import type { Facts } from "./facts";
 import { refuse, type Step } from "./step";
 import { decideWithData, noteRival } from "./with-data";
@@ -8,6 +9,12 @@ import { decideTakeover, decideWithoutData } from "./without-data";
  * the data of etcd, a living cluster, and only then a new cluster.
  */
 export function decide(facts: Facts): Step {
+  const step = nextStep(facts);
+  checkStep(facts, step);
+  return step;
+}
+
+function nextStep(facts: Facts): Step {
   const { flags, folder } = facts;
   const { path, contents, record, unfinished, etcd } = folder;
   if (unfinished !== undefined) return { kind: "finish", work: unfinished };

@@ -54,6 +54,7 @@ export class EventWindow {
 
   /** Empties the window after a gap in the feed that ends at `revision`. */
   restart(revision: Revision): void {
+    invariant(revision >= this.#revision, "the feed never goes back", { revision });
     this.#events = [];
     this.#head = 0;
     this.#bytes = this.#droppedBytes = 0;

@@ -216,6 +216,10 @@ export class WatchHub {
     if (batch.revision <= this.revision) return;
     if (batch.prevRevision > this.revision) this.skipTo(batch.prevRevision);
     const known = this.revision;
+    invariant(
+      batch.prevRevision <= known,
+      "watchers read a gap in the feed from history before they get what follows it",
+    );
     if (batch.withoutPrevious === true) this.#lackPrevious(batch.revision);
     const events = batch.events.filter((event) => event.main > known);
     for (let from = 0; from < events.length;) {
@@ -630,6 +634,7 @@ export class WatchHub {
   }
 
   #sync(watcher: Watcher): void {
+    invariant(watcher.next > this.revision, "a watcher is synced only when it has been sent every event");
     this.#removeUnsynced(watcher);
     watcher.synced = true;
     watcher.wasSynced = false;

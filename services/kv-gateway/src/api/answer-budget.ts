@@ -1,3 +1,4 @@
+import { invariant } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { Share } from "@quorate/protocol";
 import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
@@ -227,6 +228,10 @@ export class AnswerBudget {
     if (holder.ticket !== undefined) this.#queue.remove(holder.ticket);
     if (holder.isShort) this.#shortBytes -= holder.bytes;
     else this.#countLong(holder, -holder.bytes);
+    invariant(
+      this.#shortBytes >= 0 && this.#longBytes >= 0,
+      "an answer gives back only the memory that it has got",
+    );
     holder.bytes = 0;
     holder.waiting = holder.ticket = undefined;
   }

@@ -1,4 +1,4 @@
-import { Deque, type Instant } from "@quorate/base";
+import { Deque, type Instant, invariant } from "@quorate/base";
 import { BATCH_COST } from "@quorate/fair";
 import type { MemoryPressure } from "@quorate/service";
 import type { CallKind, RoutedCall } from "../call/routed-call";
@@ -108,6 +108,7 @@ export class CallQueue<C extends RoutedCall> {
     this.#sortFresh();
     const taken = late < 0 ? returned.concat(this.#turns.takeWhile(accepts)) : returned;
     for (const call of taken) this.#bytes -= call.bytes.length;
+    invariant(this.#bytes >= 0, "a call leaves the queue once");
     return taken.filter(isOpen);
   }
 

@@ -5,6 +5,7 @@ import {
   BackOff,
   type BackOffOptions,
   DeadlineTimer,
+  invariant,
 } from "@quorate/base";
 import type { CommandTrace } from "@quorate/protocol";
 import type { RequestResult, Subscription } from "@quorate/transport";
@@ -155,6 +156,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
 
   #send(batch: Batch): void {
     const { subjects, clock } = this.dependencies;
+    invariant(batch.calls.every(isUnsent), "a write is sent again only after a definite refusal");
     this.#sequence += 1;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
@@ -201,6 +203,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     // The leader answered, so it may have carried out the batch.
     if (answer === undefined) return this.#failUnknown(batch, undefined);
     if (answer.kind === "refused") return this.#refused(batch, answer.refusal);
+    invariant(answer.results.length === batch.calls.length, "each write gets its own result");
     this.#backOff.reset();
     this.#overtake(batch);
     this.learn(batch, answer.results);
@@ -310,6 +313,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #inFlightBefore(term: number): Batch[] {
     return [...this.inFlight].filter((batch) => batch.leader.term < term);
   }
+}
+
+function isUnsent({ attempt }: WriteCall): boolean {
+  return attempt === undefined;
 }
 
 function isSame(leader: LeaderAt, other: LeaderAt | undefined): boolean {

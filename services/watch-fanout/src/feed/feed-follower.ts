@@ -1,4 +1,4 @@
-import { ByteArena, type ActorRef, type Clock, hexId, type Timer, onBeat } from "@quorate/base";
+import { ByteArena, type ActorRef, type Clock, hexId, type Timer, onBeat, invariant } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import { traceContextOf, type Logger, type TraceContext } from "@quorate/service";
 import {
@@ -284,6 +284,7 @@ export class FeedFollower {
   /** The node sends its feed to many fan-outs already. */
   #share(followed: MemberId): void {
     const { transport, subjects } = this.dependencies;
+    invariant(followed === this.#followed, "a fan-out hears the feed of one node at a time");
     this.#feed = transport.subscribe(subjects.feed(followed), this.#hear);
     this.#renew(); // a position counts only for who hears what comes after it
   }

@@ -1,3 +1,4 @@
+import { invariant } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { WatchItem } from "@quorate/watch";
 import { type EventPlace, NOW, textOfPlace, type JsonWatchRequest } from "./json-request";
@@ -104,6 +105,7 @@ export class JsonWatch {
     for (const event of item.events) {
       const json = messageToJson("mvccpb.Event", event, options);
       const revision = Number((json.kv as { mod_revision: string }).mod_revision) as Revision;
+      invariant(revision >= this.#last.revision, "a watcher gets its events in the order of their revisions");
       const earlier = revision === this.#last.revision ? this.#last.events : 0;
       this.#last = { revision, events: earlier + 1 };
       if (revision === from.revision && earlier < from.events) continue; // the subscriber has it from an earlier watch
