@@ -118,7 +118,7 @@ export interface MachineFacts {
   readonly otherCluster?: OtherCluster | undefined;
   /** The last entry of its log, by which `quorate recover` ranks its copy. Missing from earlier builds. */
   readonly lastEntry?: LogEnd | undefined;
-  /** Its history and those that it replaces, with the cluster ids in hexadecimal. Missing from earlier builds. */
+  /** The identity of its cluster and of those that it replaces, with the cluster ids in hexadecimal. Missing from earlier builds. */
   readonly histories?: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[] | undefined;
   /** Data that this member has set aside, with writes that the cluster lacks. Missing from earlier builds. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;

@@ -15,7 +15,7 @@ export interface Entry {
 export interface Data {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
-  /** Which history these data really belong to. Only the checks read it. `undefined`: the log is empty. */
+  /** Which cluster these data really belong to. Only the checks read it. `undefined`: the log is empty. */
   origin: Origin | undefined;
   term: number;
   log: readonly Entry[];
