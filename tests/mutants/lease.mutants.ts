@@ -1,6 +1,6 @@
 import type { Mutant } from "./mutant";
 
-const LEASE = ["simulation", "unit:lease", "unit:raft-node/lessor"] as const;
+const LEASE = ["simulation", "unit:lease", "unit:raft-node/lease-keeper"] as const;
 
 /** Planted bugs in the life of leases. */
 export const LEASE_MUTANTS: readonly Mutant[] = [
@@ -42,7 +42,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     file: "services/raft-node/src/leases/lease-keeper.ts",
     find: "return this.dependencies.clock.now() - since <= this.options.electionTimeoutMs;",
     replace: "return true;",
-    suites: ["unit:raft-node/lessor"],
+    suites: ["unit:raft-node/lease-keeper"],
     unsimulated: "it counts the TTL from the call, and a new leader grants the full TTL",
   },
   {
@@ -84,7 +84,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     file: "services/raft-node/src/leases/lease-keeper.ts",
     find: "if (lease.checkpointed) return this.#resetFirst(waiter, lease, now);",
     replace: "",
-    suites: ["unit:raft-node/lessor", "simulation"],
+    suites: ["unit:raft-node/lease-keeper", "simulation"],
   },
   {
     name: "lease-keys-in-many-revisions",

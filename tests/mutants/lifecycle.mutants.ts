@@ -43,9 +43,9 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "recover-counts-voters-by-name",
     breaks: "recover works where it is advised",
     file: "libs/lifecycle/src/recovery.ts",
-    find: "group.filter((id) => ids.includes(id)).length * 2",
+    find: "includesMajority(group, (id) => ids.includes(id))",
     replace:
-      "members.filter(({ id, name }) => group.includes(id) && members.some((one) => one.name === name && ids.includes(one.id))).length * 2",
+      "members.filter(({ id, name }) => group.includes(id) && members.some((one) => one.name === name && ids.includes(one.id))).length * 2 > group.length",
     ...LIVES,
   },
   {
@@ -159,8 +159,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "learner-passes-endpoint-health",
     breaks: "a rolling update keeps the majority",
     file: "services/kv-gateway/src/api/kv/learner-probe.ts",
-    find: "id === homeMember && !learner",
-    replace: "id === homeMember && learner !== undefined",
+    find: "member.id === homeMember && hasVote(member)",
+    replace: "member.id === homeMember",
     ...LIVES,
   },
   {
