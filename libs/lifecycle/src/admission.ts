@@ -29,7 +29,8 @@ export function apply(facts: Facts, clusterId = facts.flags.givenIds?.clusterId)
   const { record } = folder;
   const { admission } = record;
   const isExpired = heard.verdict?.kind === "expired" && heard.verdict.askedId === admission?.memberId;
-  // Without the directory's id, nobody knows whether a granted member id has been used.
+  // A new member id is drawn if there is none, or if the leader says that it was removed. A granted id is also dropped if the record has
+  // lost the directory's id, because the member may already have voted under it.
   if (admission === undefined || (admission.isGranted && record.directoryId === undefined) || isExpired) {
     if (folder.contents === "unused-log")
       return {
@@ -142,8 +143,11 @@ export function begin(
 }
 
 /**
- * Returns the newest report if the cluster lacks a majority, and gets one with the voter that `isSelf` selects and other voters that have
- * never run. No majority can then confirm the list of members before they run, so they must go by what the others have applied, as in etcd.
+ * Finds a list of members for an empty voter without which the cluster has no majority. Usually a majority confirms the list, but here none
+ * can before this voter runs. So, as in etcd, the voter goes by the list that the running members have applied.
+ *
+ * @returns The newest report, if the answering voters are no majority, but would be one together with the voter that `isSelf` selects and
+ *   the other voters that have never run.
  */
 export function reportForAwaitedVoter(
   reports: readonly MemberReport[],

@@ -49,7 +49,10 @@ function lacksCommitted({ last, lacks }: Copy, { committed }: Copy): boolean {
   return last.index < index || (index > 0 && term !== undefined && lacks?.({ term, index }) === true);
 }
 
-/** Without a known fork, nobody can tell that the successor has all of the copy. */
+/**
+ * Whether a copy of a replaced cluster goes beyond the fork, the entry from which its successor was recovered. If the fork is unknown, the
+ * copy is assumed to go beyond it.
+ */
 function passesFork({ last, committed }: Copy, { fork }: Ancestor): boolean {
   return fork === undefined || compareLogEnds(last, fork) > 0 || (committed?.index ?? 0) > fork.index;
 }

@@ -1,3 +1,20 @@
+/**
+ * Decides whether founders with empty disks may begin a new cluster. The founders are the members in `--initial-cluster`.
+ *
+ * An empty disk looks the same before the first start and after a loss, and the flags are the same too. In etcd, a majority of empty
+ * founders can begin. Suppose that A and B lose their disks while C is down. They then begin an empty cluster and serve it, although C
+ * still has the data.
+ *
+ * Here a cluster begins only when *every* founder has said that it is empty. The price is that the first start waits for all of them. An
+ * operator can leave some out with `--initial-cluster-without`, as long as a majority is present.
+ *
+ * Founders don't begin at the same moment, so an empty founder may find that others have begun. It must then tell whether it is only late,
+ * or has run and lost its disk. For this, each data directory gets a random id, and the founders store an *agreement* that lists these ids.
+ * A founder that finds its present id in an agreement is only late, and begins too. One that is listed with another id has lost its disk,
+ * and must never vote under its old identity.
+ *
+ * The founder with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
+ */
 import { isMajority } from "@quorate/quorum";
 import type { ClusterIdentity } from "./lineage";
 import type { Agreement, MemberRecord } from "./record";
@@ -62,12 +79,7 @@ export type FoundingDecision =
   /** The cluster has run before. `hasLost`: this founder was part of it, and has lost its disk. Otherwise that is unknown. */
   | { readonly kind: "has-run"; readonly hasLost: boolean; readonly copies: readonly FoundCopy[] };
 
-/**
- * Decides whether a founder with an empty disk may begin. It may if the cluster began with this disk, or if every
- * founder is empty.
- *
- * The founder with the lowest id decides, and the others follow it. So all of them give the cluster the same id.
- */
+/** Decides whether a founder with an empty disk may begin. It may if the cluster began with this disk, or if every founder is empty. */
 export function decideFounding(situation: FoundingSituation): FoundingDecision {
   const { self, directoryId, others, clusterIdOf } = situation;
   const begun = others.flatMap(({ name, answer }) => (answer?.kind === "begun" ? [{ name, ...answer }] : []));

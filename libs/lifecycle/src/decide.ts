@@ -5,8 +5,8 @@ import { decideWithData, noteRival } from "./with-data";
 import { decideTakeover, decideWithoutData } from "./without-data";
 
 /**
- * Returns what a starting member does next. The first of these counts: unfinished work, the operator's order, the member's own data,
- * the data of etcd, a living cluster, and only then a new cluster.
+ * Returns what a starting member does next. These are considered in order, and the first that exists decides: unfinished work, the
+ * operator's order, the member's own data, the data of etcd, a running cluster. Only without any of them is a new cluster founded.
  */
 export function decide(facts: Facts): Step {
   const step = nextStep(facts);

@@ -106,17 +106,23 @@ export interface Network {
   readonly cluster: string;
   /** Brokers connect only if they have the same name here. */
   readonly brokerCluster: string;
-  /** The own broker tells them to every peer, also to one that it keeps out. */
+  /** The clusters that this one has replaced. This member's broker names them to every peer, even to one that it refuses to connect to. */
   readonly ancestors: readonly Ancestor[];
   /** Peer URLs to call, in addition to those of the flags. */
   readonly peers: readonly string[];
-  /** No address of `--join` answered, but this cluster called. It may only be looking for an earlier owner of the address. */
+  /**
+   * Set if no address of `--join` answered, but a broker of this cluster called this process. That broker may only be looking for a former
+   * member that had the same address.
+   */
   readonly hasCalled?: boolean | undefined;
 }
 
 export type TakeoverOutcome =
   | { readonly kind: "done" }
-  /** The other members go on under this name. `gaveUpPreferredName`: this member's name was the first, but they did not come over. */
+  /**
+   * The other members use the cluster name `cluster`, so this one must change to it. `gaveUpPreferredName`: this member's name comes first
+   * in the alphabet, but the others did not change to it.
+   */
   | { readonly kind: "renamed"; readonly cluster: string; readonly gaveUpPreferredName: boolean };
 
 /** Random values. They are drawn anew after each change of the record. */

@@ -36,7 +36,8 @@ export function findNetwork(facts: Facts): Step | undefined {
   if (best === undefined) return connectTo(present, network);
   const gain = ageOf(best) - ageOf(present);
   if (gain > 0) return connectTo(networkAt(best, urls), network);
-  // Among older brokers, a founder could begin an empty cluster, and a former member could join the one that was replaced.
+  // The brokers that were found are not newer than the present ones. Only some members may change to older brokers: there a founder could
+  // begin an empty cluster, and a former member could join the cluster that was replaced.
   const mayLeave = gain === 0 || (!isFounder && record.rejoin === undefined);
   if (!mayLeave || named.some(({ brokerCluster }) => brokerCluster === present.brokerCluster))
     return connectTo(present, network);
@@ -86,7 +87,10 @@ function findToJoin({ flags, folder, heard, elapsedMs }: Facts, urls: readonly s
   );
 }
 
-/** Waits until a member of `--initial-cluster` says the name. If they differ, the token decides, or else the most members. */
+/**
+ * Waits until a member of `--initial-cluster` tells the name of its cluster. If the members tell different names, the one that equals
+ * `--initial-cluster-token` wins, or else the one that most members tell.
+ */
 function findListed({ flags, heard }: Facts, urls: readonly string[]): Step {
   if (heard.greetings === undefined) return ask({ about: "greetings", urls, purpose: "find" });
   const found = greeted(heard.greetings);
@@ -107,7 +111,10 @@ function findListed({ flags, heard }: Facts, urls: readonly string[]): Step {
 
 type Named = BrokerName & Partial<Pick<Network, "ancestors">>;
 
-/** Each recovery adds an ancestor, and the brokers of a forced or recovered cluster have a name of their own. */
+/**
+ * Ranks the clusters of one name: a higher number means a later cluster. Each recovery adds an ancestor, and the brokers of a forced or
+ * recovered cluster have a name of their own.
+ */
 function ageOf({ cluster, brokerCluster, ancestors = [] }: Named): number {
   return ancestors.length + Number(brokerCluster !== cluster);
 }

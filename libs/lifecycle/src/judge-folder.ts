@@ -2,7 +2,7 @@ import { compareLogEnds } from "./compare-copies";
 import type { LogEnd } from "./lineage";
 import type { Identity } from "./record";
 
-/** The contents of `member`. Marks don't count. */
+/** What the directory `member` holds. The *mark* of a takeover, an empty directory `taken-over-ID`, doesn't count as contents. */
 export type Contents = "nothing" | "etcd" | "quorate" | "other";
 
 type Ids = Pick<Identity, "memberId" | "clusterId">;
@@ -172,7 +172,8 @@ function judgeEtcdFiles(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
   if (isSameMember && !isRestored && order > 0) return judgeLaterEtcd(facts, own);
   if (!isSameMember || (order !== 0 && compareLogEnds(etcd.end ?? taken, taken) !== 0))
     return isMarked ? REPLACED : replacedUnmarked(facts, own);
-  // The logs of all restores of one cluster end alike. Without a new `member` that lacks the mark, only the times are left.
+  // The log ends where it did at the takeover. It may still be a new restore, because the logs of all restores of one cluster end at the
+  // same entry. Only the times of the files can tell that here.
   if (!isRestored || !own.hasTrueTimes) return UNCHANGED;
   if (etcd.writtenAt < own.takenAt + SAME_COMMAND_MS) return UNCHANGED;
   if (isMarked) return etcd.writtenAt > own.ranAt ? mixed(facts) : UNCHANGED;
@@ -183,7 +184,7 @@ function judgeEtcdFiles(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
 function judgeLaterEtcd({ paths, etcd }: FolderFacts, own: OwnDirectory): FolderVerdict {
   const decide = `Decide for all members, while all are stopped: to go on with the data of etcd, move ${paths.own} away on each`;
   if (!own.hasData)
-    // No other member relies on one that has promised nothing.
+    // A member that has promised nothing in the takeover's ballot may begin again, because no other member relies on it.
     return own.hasPromised
       ? refused(
           `etcd has run again in ${paths.folder} after a takeover that this member did not finish. ${decide}. If the others have served as ` +
@@ -202,7 +203,10 @@ function judgeLaterEtcd({ paths, etcd }: FolderFacts, own: OwnDirectory): Folder
   };
 }
 
-/** An upgrade must not bring back a restore that an earlier build has passed over, and so drop all writes since then. */
+/**
+ * Judges a replaced `member` in a folder of an earlier build, which made no marks. That build may have ignored the replacement and gone on
+ * with the former data. Using the replacement after an upgrade would then drop all writes since.
+ */
 function replacedUnmarked(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
   const hasRunSince = own.hasTrueTimes && own.ranAt > facts.arrivedAt;
   // `quorate restore` of a whole folder brings `member.json`, too.

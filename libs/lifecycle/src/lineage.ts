@@ -1,4 +1,7 @@
-/** Tells a cluster from all others, also from those with the same name and data. Founding, takeover, restore, `--force-new-cluster` and `quorate recover` each begin one. */
+/**
+ * Tells a cluster from all others, also from those with the same name and data. Founding, takeover, restore, `--force-new-cluster` and
+ * `quorate recover` each make a new identity.
+ */
 export interface ClusterIdentity {
   readonly clusterId: bigint;
   /**
@@ -32,7 +35,7 @@ export interface Lineage extends ClusterIdentity {
   readonly ancestors: readonly Ancestor[];
 }
 
-/** The mark of an ancestor that was known only from a backup, which holds no mark. It stands for any. */
+/** The mark of an ancestor that was known only from a backup. A backup holds no mark, so this value matches every mark. */
 export const ANY_MARK = 0xffff_ffff;
 
 /** A lineage names no more ancestors than this. Members of older ones are reported as another cluster. */

@@ -19,7 +19,10 @@ export interface MemberRecord {
   readonly retirement?: Retirement | undefined;
   /** Peer URLs of a recovered cluster that this member shall join, whatever its flags say. */
   readonly rejoin?: readonly string[] | undefined;
-  /** The id of this member's cluster, if that had a leader beside its successor. Then only a person may end one of the two. */
+  /**
+   * The id of this member's cluster, if that cluster has gone on although `quorate recover` has replaced it. Both clusters may then have
+   * writes that the other lacks, so only a person may end one of them.
+   */
   readonly rivalId?: bigint | undefined;
   /** This member's own peer URLs at its last start. A copy of the folder on another machine looks for its original there. */
   readonly peerUrls?: readonly string[] | undefined;
@@ -64,7 +67,7 @@ export interface Retirement {
    * - "replaced": `quorate recover` has made another cluster.
    */
   readonly cause: "rolled-back" | "diverged" | "removed" | "replaced";
-  /** A retirement ends with its cluster, as when `--force-new-cluster` makes another one of the data. */
+  /** The cluster in which the data are retired. The retirement doesn't hold in another cluster that `--force-new-cluster` makes of them. */
   readonly clusterId: bigint;
   /** For "diverged": the first entry that the leader lacks, if it is known. */
   readonly fromIndex?: number | undefined;

@@ -38,7 +38,10 @@ export interface Review {
   readonly meetsOtherBrokers?: boolean;
 }
 
-/** A former member that gives way is gone after this time. */
+/**
+ * A member of a replaced cluster stops within this time once it meets the successor. Brokers of another cluster are reported only if they
+ * are met for longer.
+ */
 const GIVE_WAY_MS = 8000;
 
 /** Returns what a running member must do about the clusters that it meets, and what it must report. */
@@ -49,7 +52,8 @@ export function review(facts: RunningFacts): Review {
   if (successor !== undefined) {
     const otherCluster = { url: successor.url, isSuccessor: true };
     if (record.rivalId === lineage.clusterId) return { otherCluster };
-    // Giving way would take acknowledged writes from a majority that lives. Only a person may decide that.
+    // `quorate recover` has replaced this cluster. A member without a leader restarts, and then joins the successor. But a cluster with a
+    // leader still acknowledges writes, which would be lost that way. Only a person may decide that.
     const changes = { rivalId: lineage.clusterId };
     return own.hasLeader
       ? { otherCluster, step: { kind: "change", changes } }
@@ -87,8 +91,9 @@ function behindOtherBrokers({ flags, cluster, lineage, heard }: RunningFacts): O
   const other = running[0] ?? callers.find(isOther);
   if (other === undefined) return undefined;
   const isFormer = lineage.ancestors.some((ancestor) => brokersOf(ancestor) === other.brokerCluster);
-  // A former member gives way unless it has had a leader. A forced or recovered cluster begins with a leader. But the members that a
-  // forced cluster has left behind have one only if they are a majority.
+  // Guesses whether the other cluster has a leader. A replaced cluster that still runs has had one, or its members would have joined the
+  // successor. A forced or recovered cluster begins with one. But the members that a forced cluster has left behind have a leader only if
+  // they are a majority.
   const areMajority = isMajority(
     new Set(running.map(({ name }) => name)).size,
     Math.max(3, flags.founders.length),

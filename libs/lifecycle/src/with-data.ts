@@ -1,3 +1,24 @@
+/**
+ * Decides the next step of a starting member whose folder has been used before.
+ *
+ * The obvious way is to open the data and take part in Raft. But the data may no longer be fit to vote with: they may be damaged, be a copy
+ * of a member that still runs, or belong to a cluster that `quorate recover` has replaced. A single vote with such data can lose
+ * acknowledged writes. Deleting doubtful data is no better, because they may be the only copy of such writes.
+ *
+ * So every doubt is settled before the first vote, and data are never deleted. They are *retired*, which notes in the record that they must
+ * not vote again, and later *set aside*, which moves them to another directory. The first of these cases that applies decides:
+ *
+ * 1. The operator has given `--force-new-cluster` anew: the data become a new cluster (`force`).
+ * 2. The data were retired because their cluster was recovered: they are set aside, and the member joins the new cluster.
+ * 3. The folder is a copy, and its original still runs: the start is refused (`refuseClone`).
+ * 4. A peer belongs to a cluster that has replaced this one: the data are retired (`giveWay`).
+ * 5. The data are damaged or retired, or the log is gone: with `--auto-heal` they are set aside, otherwise the start is refused (`mend`).
+ * 6. The member runs. If its folder holds no data any more, it must be admitted under a new id first (`run`).
+ *
+ * These functions are pure, and each call returns only one step. If they need a fact that is missing, the step is a question, and they are
+ * called again with the answer. So case 4 takes several calls: ask for the greetings of the peers, measure the own data, write the
+ * retirement. The next call then finds case 2, and so does the next start if the process is killed in between.
+ */
 import { hexId } from "@quorate/base";
 import { apply, askForAdmission, mustApply } from "./admission";
 import { compareCopies } from "./compare-copies";
@@ -30,7 +51,10 @@ export function decideWithData(facts: Facts): Step {
   );
 }
 
-/** A raft-node goes by its flags, and opening its data checks them. Only healing overrides its member id. */
+/**
+ * Returns who this member is. `quorate member` has that in its record. A raft-node takes its ids from its flags, and they are checked when
+ * its data are opened. Only an id that healing has granted overrides the flag.
+ */
 function identityOf({ flags, folder }: Facts): Identity | undefined {
   const { identity, admission } = folder.record;
   const { givenIds, name, cluster } = flags;
@@ -40,7 +64,10 @@ function identityOf({ flags, folder }: Facts): Identity | undefined {
   return { ...own, origin: flags.whenEmpty === "added" ? "joined" : "founder" };
 }
 
-/** A member can't tell a lost majority from one that starts slowly. So the flag works only if it is new, or comes with a new token. */
+/**
+ * Whether `--force-new-cluster` is only left over from an earlier start, and must be ignored. A member can't tell a lost majority from one
+ * that starts slowly. So the flag works only if the last start didn't have it, or if it comes with a new token.
+ */
 function isLeftInPlace({ flags }: Facts, identity: Identity, retirement: Retirement | undefined): boolean {
   // The flags of a raft-node name the new cluster. If its data were retired in that cluster, it has been forced before.
   if (flags.givenIds !== undefined) return retirement !== undefined;
@@ -59,7 +86,8 @@ function force(facts: Facts, identity: Identity): Step {
   // A raft-node gets the new id by a flag, and its log knows whether the work is done.
   if (flags.givenIds !== undefined) {
     const { clusterId, memberId } = identity;
-    // Flags that are left in place force an older disk to the same id again, so each forcing draws a mark.
+    // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random mark tells the two clusters
+    // apart.
     const mark = lineageMarkOf(new Map([[memberId, drawn.directoryId]]));
     const isDue = (folder.clusterId ?? clusterId) !== clusterId;
     const lineage = isDue ? { clusterId, mark, ancestors: [] } : lineageOf(record, clusterId);
@@ -103,8 +131,9 @@ function force(facts: Facts, identity: Identity): Step {
 }
 
 /**
- * An ancestor that was known only from a backup stands for every cluster with its id, and etcd's restore brings that id back. Data that
- * were taken over just now are there on purpose, so only a person may end one of the two clusters.
+ * Protects data that were just taken over from etcd against being retired. A recovered cluster that knew its ancestor only from a backup
+ * claims to replace every cluster with that id, and etcd's restore brings that id back. But these data are here on purpose. So the record
+ * notes the rivalry, and only a person may end one of the two clusters.
  */
 export function noteRival({ flags, folder: { record }, heard }: Facts): Step | undefined {
   const { identity } = record;
@@ -121,7 +150,8 @@ export function noteRival({ flags, folder: { record }, heard }: Facts): Step | u
  * Two brokers of one name don't connect, so only a call at the original's address finds it.
  */
 function refuseClone({ flags, folder, heard, network }: Facts, identity: Identity): Step | undefined {
-  // A copy with another name is found later, when it claims its id. The copy of an only member takes no vote away.
+  // A copy under another name is found later, when it claims its member id. A copy of a cluster's only member has no peers that could make
+  // the original retire.
   const isHarmful = flags.hasOwnBroker && flags.name === identity.name && identity.peers.length > 0;
   if (!isHarmful || network !== undefined) return undefined;
   const own = [...flags.peerUrls, ...(folder.record.peerUrls ?? [])];
@@ -223,7 +253,7 @@ function mend(facts: Facts, identity: Identity, retirement: Retirement | undefin
       `Cannot heal: ${verdict.why}. ${fence?.explanation ?? `Its data are kept: ${why}.`}`,
     );
   if (verdict.kind !== "granted") return verdict;
-  // This note stays behind when the data go.
+  // The record stays when the data are set aside. `hasRun` tells later starts that the empty folder means lost data.
   if (flags.givenIds === undefined && !identity.hasRun)
     return { kind: "write", record: { ...record, identity: { ...identity, hasRun: true } } };
   return { kind: "set-aside", part: "data", note: `healing: the old data are set aside: ${why}` };

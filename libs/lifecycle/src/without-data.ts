@@ -69,7 +69,10 @@ export function decideTakeover(facts: Facts, etcd: NonNullable<Folder["etcd"]>):
   return connectTo({ cluster, brokerCluster: cluster, ancestors: [], peers: etcd.peers }, network) ?? step;
 }
 
-/** Nobody listens at the addresses of `--join` if the brokers run by themselves, so only the name finds the cluster. */
+/**
+ * Waits for a member to answer at the brokers of `--nats-url`. With such brokers no member listens at the addresses of `--join`, so the
+ * cluster can be found only by its name.
+ */
 function awaitAtBrokers({ flags, elapsedMs }: Facts): Step {
   if (elapsedMs < flags.joinWaitMs) return { kind: "wait" };
   return refuse(
@@ -79,7 +82,10 @@ function awaitAtBrokers({ flags, elapsedMs }: Facts): Step {
   );
 }
 
-/** A raft-node that a person has added keeps its flags, so an empty directory may also mean that it has lost its data. */
+/**
+ * Decides for a raft-node that a person has added. Its flags stay the same at later starts. So an empty directory may mean its first start
+ * or lost data, and the other members must tell which.
+ */
 function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): Step {
   const { flags, folder, heard, drawn } = facts;
   const { memberId, clusterId } = ids;
@@ -227,7 +233,8 @@ function joinAsFounder(
   const self = founder ?? list.members.find((member) => hasOwnUrls(facts, member));
   if (self === undefined || self.clientUrls.length > 0 || (founder !== undefined && hasLost))
     return applyOrRefuse(facts, self);
-  // As founders, two empty members could elect each other, although the third has restored data.
+  // This founder has never run, but it starts as a joining member. If two empty members started as founders, they could elect one of
+  // themselves, although the third founder has restored data.
   return begin(facts, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
 }
 

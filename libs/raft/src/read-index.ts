@@ -1,3 +1,20 @@
+/**
+ * Linearizable reads at the leader, by the ReadIndex method (thesis §6.4).
+ *
+ * A read must see every write that was acknowledged before the read began. The leader can't simply answer from its state, because another
+ * leader may have been elected without its knowledge, and may have committed newer writes.
+ *
+ * So the leader notes its commit index, and sends a numbered round of heartbeats. If a quorum answers, no newer leader had committed
+ * anything when the round began. The noted index is then the *read index*: any state that has applied it may answer the read.
+ *
+ * Only a round that *began after* the arrival of a read proves this. There is one round for reads at a time, and all reads that arrive
+ * meanwhile share the next one. For example, a read that arrives while round 8 is under way isn't confirmed by the answers to round 8, even
+ * if they arrive after it. It waits for the next round.
+ *
+ * Rounds have the leader's own numbers, which rise within a term. etcd's Raft marks the heartbeats with an id that the requester has made.
+ * If such an id is repeated, a late answer to an old request can confirm a new one. The thesis has two more ways: writing each read to the
+ * log, which costs a sync, and a lease for the leader, which is safe only as long as the clocks are.
+ */
 import type { LogIndex, MemberId } from "./types";
 
 /** A read that another member forwarded. `id` is that member's own number for it. */
@@ -18,13 +35,7 @@ interface Round {
   readonly reads: ReadBatch;
 }
 
-/**
- * Linearizable reads at the leader (thesis §6.4). A read may be served at the commit index of its arrival, once a
- * quorum has confirmed the leader by answering a round that *began after* the arrival.
- *
- * There is one round at a time; reads that arrive meanwhile join the next one. Rounds have the leader's own numbers,
- * never an id made by the requester: with repeated ids, a late answer to an old request could confirm a new one.
- */
+/** The reads that wait at the leader: those of the round under way, and those for the next round. */
 export class ReadIndexQueue {
   readonly #pendingMax: number;
   #own: number[] = [];

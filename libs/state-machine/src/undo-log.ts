@@ -1,16 +1,28 @@
+/**
+ * Lets an entry be written in several steps, and still take effect as a whole or not at all.
+ *
+ * Usually one batch of the store holds all changes of an entry together with the applied index, so a crash can't leave half an entry. But
+ * an entry of a few bytes can delete a million keys, and its changes may not fit into memory. They must be written in steps.
+ *
+ * Each step therefore includes an *undo row* in the column `meta`, with the former value of every row that the step changes. The last batch
+ * stores the applied position and deletes the undo rows. After a crash before that batch, the steps are undone, the last one first, and the
+ * entry is applied again from its beginning. The first step also sets the store's format to `UNFINISHED_FORMAT`, so that a build that can't
+ * undo steps refuses the store.
+ *
+ * The other way is to continue the entry after a crash where it stopped. Then other code would have to know positions inside an entry.
+ * After the undo, the state is that between two entries, as after any other crash.
+ *
+ * An undo row:
+ *
+ *    key    "undo", the number of the step (4 bytes, big endian)
+ *    value  for each changed row: its column (1 byte), the length of its key (varint), the key,
+ *           the length of its former value plus 1 (varint; 0: the row is new), the former value
+ */
 import { EMPTY_BYTES, invariant, utf8, writeUint32 } from "@quorate/base";
 import { ByteReader, ByteWriter } from "@quorate/mvcc";
 import type { StateBatch, StateColumn, StateView } from "./columns";
 import { loadFormat, storeFormat, UNFINISHED_FORMAT } from "./meta-rows";
 
-/*
- * An entry that changes more than fits into memory is written in steps. Each step has a row in `meta` that undoes it. The last batch
- * stores the applied position and deletes these rows. After a crash before it, the steps are undone and the entry is applied again.
- *
- *   key    "undo", the number of the step (4 bytes, big endian)
- *   value  for each changed row: its column (1 byte), the length of its key (varint), the key,
- *          the length of its former value plus 1 (varint; 0: the row is new), the former value
- */
 const UNDO = utf8("undo");
 const AFTER_UNDO = utf8("undp");
 /** Undo rows name a column by its position here. */

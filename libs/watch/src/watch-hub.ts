@@ -1,3 +1,27 @@
+/**
+ * Matches events to all watchers of a fan-out.
+ *
+ * Each watcher must get every event of its keys, once and in order. But subscribers read at different speeds, a watcher may start in the
+ * past, and the feed of events from the raft-node may have gaps. Waiting for the slowest subscriber would hold up all others. Queueing its
+ * events would take memory without a limit.
+ *
+ * So the hub keeps a position for each watcher, the revision `next`, and reads events again when a watcher needs them. As in etcd, a
+ * watcher is *synced* if it has been sent everything, and new events are matched to synced watchers at once. A watcher is *unsynced* if it
+ * starts in the past, if its stream had no room for an event, or if the feed had a gap. It is then served from `next` on: from the *window*
+ * of recent events in memory, or from history that the owner reads from a raft-node. Clients take turns at both sources.
+ *
+ * For example, a stream is full when revision 100 arrives, so its watcher becomes unsynced with `next` = 100. When the subscriber
+ * acknowledges, the feed is at 180, and the window begins at 150. The watcher gets the older revisions from history and the rest from the
+ * window, and is synced again.
+ *
+ * etcd has a third group, the victims, for which it keeps the events that could not be sent. The hub has none, so a slow subscriber takes
+ * memory only for its unacknowledged deliveries.
+ *
+ * A subscriber may have seen a newer revision than the feed has brought. Its watchers wait until the feed reaches that revision.
+ *
+ * Events are delivered in whole revisions. Only a revision that is too large for one message is sent in parts, to one watcher of a stream
+ * at a time. So a subscriber never keeps more than one incomplete revision.
+ */
 import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { CatchUpTurns } from "./catch-up-turns";
@@ -62,20 +86,7 @@ export interface HistoryChunk extends HistoryQuery {
   readonly events: readonly WatchEvent[];
 }
 
-/**
- * Matches events to all watchers of a fan-out. The owner passes events in and takes deliveries out.
- *
- * A watcher is *synced* if it has been sent everything. New events are matched to synced watchers at once. A watcher is
- * *unsynced* if it starts in the past, if its stream had no room for an event, or if the feed had a gap. It is then served from
- * its `next` revision on: from the window of recent events, or from history that the owner reads from a raft node. So a slow
- * subscriber doesn't hold up others, and only its unacknowledged deliveries take memory. Clients take turns at both sources.
- *
- * A subscriber may have seen a newer revision than the feed has brought. Its watchers wait until the feed reaches that
- * revision.
- *
- * Events are delivered in whole revisions. Only a revision that is too large for one message is sent in parts, to one watcher
- * of a stream at a time. So a subscriber never keeps more than one incomplete revision.
- */
+/** The streams and watchers of a fan-out. The hub does no I/O: its owner passes events in and takes deliveries out. */
 export class WatchHub {
   readonly #streams = new Map<StreamId, HubStream>();
   readonly #synced = new WatcherIndex<Watcher>();

@@ -1,3 +1,22 @@
+/**
+ * Serves one NATS client without a secret at a member's entrance, the port that stands between such clients and the broker.
+ *
+ * Through the broker, a request and its answer would cross six sockets, often only to reach the gateway in this very process. A subject
+ * that keeps calls at the client's own member would gain little, because they would still cross the broker. So this connection reads the
+ * NATS protocol itself. If the gateway of this process takes a request, it gets it directly, and the connection writes the answers to the
+ * client's socket as the broker would. That takes two sockets. All else is passed on to the broker.
+ *
+ * The client must not notice the short way, which takes care in three places:
+ *
+ * - Order. A request must not overtake what the client has sent through the broker before. For example, a client subscribes to the events
+ *   of a key and then puts the key. The put waits until the broker has answered a ping that was sent behind the subscription.
+ * - Answers. The short way is taken only if the reply subject matches one plain inbox subscription of this client. Copies for several
+ *   subscriptions, and queue groups, are left to the broker.
+ * - Liveness. The broker ends a connection from which it hears nothing, and it doesn't hear requests that take the short way. So this
+ *   connection sends it a `PONG` from time to time.
+ *
+ * Clients with a secret always go through the broker, because only the broker checks their logins.
+ */
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
 import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
@@ -58,10 +77,7 @@ const MESSAGE_END = utf8(LINE_END);
 const PONG = `PONG${LINE_END}`;
 const TOO_LATE = "the rest of a message did not arrive in time";
 
-/**
- * Serves a client without a secret. Its requests go to the gateway of this process, and all else goes to the broker. Through the broker, a
- * request and its answer would cross four more sockets, only to come back to this thread or to go to another member.
- */
+/** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
   readonly #toBroker: NatsPipe;
   readonly #toClient: NatsPipe;
@@ -176,7 +192,7 @@ export class ApplicationConnection {
 
   #brokerLine(text: string): number {
     if (text === PONG) this.#unansweredPings -= 1;
-    // The client's own pong would wait behind its message.
+    // While the client's message waits here, its pong would be stuck behind that message. So the broker's ping is answered for it.
     if (this.#upload.isWaiting && text === `PING${LINE_END}`) this.dependencies.broker.write(PONG);
     // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
     if (this.#isBrokerBehind && this.#message?.sid !== undefined && this.#unansweredPings === 0) {

@@ -1,3 +1,23 @@
+/**
+ * Commits a transaction, and finds out what became of it if the answer is lost.
+ *
+ * Without an answer, a transaction may have taken effect, may have been dropped, or may still be on its way. Sending it again could apply
+ * it twice. Reading its keys doesn't settle the question: others may have changed them since, and the transaction may arrive just after the
+ * read. The cluster could recognize repeated requests by an id, but every member would have to store these ids, and etcd's API has none.
+ *
+ * So the transaction also writes a *marker*, a key of this client, on the condition that the marker is unchanged. After a lost answer, the
+ * client sends a second transaction with the same condition. With a marker that was last changed at revision 7:
+ *
+ *    first    if (the caller's conditions, and marker at 7)  then (the caller's writes, and put marker = "ID")
+ *    second   if (marker at 7)                               then (put marker = "not ID")   else (get marker)
+ *
+ * At most one of the two can succeed. If the second does, the first has had no effect and never will. If the second finds "ID", the first
+ * took effect, at the marker's mod revision. The second transaction changes none of the caller's keys, so it can be repeated until it is
+ * answered.
+ *
+ * If somebody else has deleted or changed the marker, the outcome stays unknown. A marker that didn't exist before needs one more check:
+ * see `findInHistory`.
+ */
 import { type Clock, BackOff } from "@quorate/base";
 import { AccessError } from "../calls/access-error";
 import { QuorateError } from "../errors";
@@ -54,10 +74,7 @@ const ANSWER_MS = 1000;
 const ANSWER_MS_MAX = 8000;
 
 /**
- * Commits a transaction, and finds out what became of it if the answer is lost.
- *
- * The transaction also writes a marker, on the condition that the marker is unchanged. After a lost answer, a second write with
- * the same condition competes with the first: whichever took effect, the other one never will.
+ * Commits a transaction together with a marker, and returns what became of it.
  *
  * @throws {QuorateError} `definite`: the cluster refused it. `unknown`: it was not decided in time.
  */
@@ -188,7 +205,10 @@ async function findInHistory(
   throw new QuorateError("CANCELLED", "context canceled", "unknown");
 }
 
-/** Markers have the same keys in all namespaces, where they would be in the way. */
+/**
+ * Returns the condition and the operations for a marker. Its key lies outside of all namespaces, so that it doesn't show up among the
+ * caller's keys.
+ */
 function markerSteps({ key, lease, revision }: Marker): {
   readonly isUnchanged: Condition;
   readonly put: (attempt: string) => Operation;

@@ -5,7 +5,7 @@ const CHUNK_BYTES = 256 * 1024;
 /** The largest row that is kept, key included. Copying a larger one takes as long as a lookup. */
 export const CACHED_ROW_BYTES_MAX = 16 * 1024;
 const LENGTH_BYTES = 4;
-/** In place of the length of a row that was taken. */
+/** Stored in place of a row's length after `take` has removed the row. No real row is this long. */
 const TAKEN = CHUNK_BYTES;
 /** Heap bytes of a name besides its characters. */
 const NAME_BYTES = 64;

@@ -101,7 +101,10 @@ export class Runs {
     this.#bytes -= bytes;
   }
 
-  /** Otherwise a range whose keys come and go, such as a queue, would begin with more and more empty runs. */
+  /**
+   * Joins an empty run to the run before it. Otherwise a range whose keys come and go, such as a queue, would begin with more and more
+   * empty runs.
+   */
   #joinToPrevious(empty: KeptRun): void {
     const previous = this.#runs[this.#indexAfter(empty.from) - 2];
     if (previous?.to === undefined || !equalBytes(previous.to, empty.from)) return;

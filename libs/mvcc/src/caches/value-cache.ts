@@ -12,7 +12,9 @@ type Name = number | string;
 interface KeptRow {
   readonly name: Name;
   readonly row: Uint8Array;
-  /** It was read again since it last joined the queue. Then it joins once more instead of being dropped. */
+  /**
+   * True if the row was read since it was last put into `#ages`. When it is the oldest, it is then queued again instead of being dropped.
+   */
   isUsed: boolean;
 }
 
@@ -49,7 +51,7 @@ export class ValueCache implements ReadView {
 
   getLastingEvents(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | undefined {
     if (this.bytesMax === 0) return undefined;
-    // Those that are too large for the cache belong to the engine.
+    // A row that is too large for the cache still lies in the engine's memory, which the next call reuses. So it is copied.
     return this.getMany("event", keys).map((row) =>
       row !== undefined && row.length > CACHED_ROW_BYTES_MAX ? copyOf(row) : row,
     );
@@ -78,7 +80,7 @@ export class ValueCache implements ReadView {
     if (row === undefined || row.length > CACHED_ROW_BYTES_MAX) return row;
     const known = this.#use(name); // one call may ask for a row twice
     if (known !== undefined) return known;
-    // A copy in Node's pool would keep 64 KiB alive.
+    // The copy gets memory of its own. A slice of Node's buffer pool would keep 64 KiB alive for as long as the row is cached.
     const kept = { name, row: new Uint8Array(row), isUsed: false };
     this.#rows.set(name, kept);
     this.#ages.push(kept);

@@ -23,7 +23,7 @@ export class RemovedKeys {
   /** The deletion that isn't finished. */
   #names: string[] = [];
   #liveBytes: number[] = [];
-  /** Keys that have an entry of their own by now. */
+  /** The deleted keys that a later command of the batch has touched. Each of them has got a `LatestEntry`. */
   readonly #recalled = new Set<string>();
   /** The revision that deleted each key. Filled only when a key between the bounds is looked up. After most large deletions none is. */
   readonly #mains = new Map<string, Revision>();

@@ -56,7 +56,8 @@ export class CountedView implements ReadView {
   }
 
   scan(column: MvccColumn, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator {
-    // RocksDB passes deleted keys one by one, for as long as it keeps their tombstones.
+    // A forward scan skips the segments at its start that the counts show to be empty. RocksDB would step over each deleted key there, for
+    // as long as it keeps the tombstones.
     const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
     return this.view.scan(column, maySkip ? this.#present.startOf(from, to) : from, to, options);
   }

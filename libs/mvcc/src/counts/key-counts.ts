@@ -1,3 +1,23 @@
+/**
+ * Counts the keys of a range without reading all of them each time.
+ *
+ * The answer to a range has the number of all its keys, even if a limit lets it return only a few. A client that lists a million keys in
+ * pages of 500 gets such a count with each page. etcd counts in its index, which holds every key in memory. Here the keys are on disk, and
+ * scanning the rest of the range for each page would take time in the square of the range's size.
+ *
+ * So the key space is divided at some keys, the *borders*, into *segments* of about 512 keys. The number of keys and bytes in each segment
+ * is remembered, and each write updates its segment. A count adds up whole segments, and reads keys only near its two ends:
+ *
+ *    borders   a         f         m         t
+ *    keys      |   512   |   530   |   498   |
+ *
+ * To count from "c" to "t", the keys from "c" to "f" are read, and 530 and 498 are added. "c" then becomes a border, so the same count
+ * needs no read the next time. A short range is simply read, and gets borders only if it is counted often.
+ *
+ * The counts are only in memory, because storing them would add a write to every put. So they must be made again after a start. `refine`
+ * does that in small steps, and also divides segments that have grown. If the segments need too much memory, neighbours are joined. Counts
+ * stay exact then, but read more keys.
+ */
 import { binaryString, bytesOfBinaryString, compareBytes, EMPTY_BYTES } from "@quorate/base";
 import { CountedSegments, type Amount, type Place, type Segment } from "./counted-segments";
 import { isBefore } from "../model/key-range";
@@ -32,15 +52,15 @@ const GROWTH_MAX = 4;
 const ADDED_KEYS_MAX = 100_000;
 /** Longer keys are not used as borders, so that many borders fit into memory. */
 const BORDER_BYTES_MAX = 1024;
-/** A short range gets borders after so many counts, because reading it may pass any number of keys that were deleted. */
+/**
+ * A short range gets borders once it has been counted this often. It has few keys, but each scan of it may have to skip any number of
+ * deleted ones.
+ */
 const SHORT_COUNTS_MAX = 8;
 /** Short ranges whose counts are remembered. */
 const SHORT_RANGES_MAX = 1024;
 
-/**
- * Counts keys without reading all of them each time: it remembers the number of keys between some borders. A range that was counted
- * before needs no reads. Another range needs reads only near its two ends.
- */
+/** The counts of one set of keys: the current ones, or those at one past revision. */
 export class KeyCounts {
   readonly #open: OpenKeys;
   readonly #segments: CountedSegments;
@@ -154,7 +174,8 @@ export class KeyCounts {
   }
 
   /**
-   * Does a step of `refine` in the segment around `border`. Otherwise a new border there could take any number of reads.
+   * Does a step of `refine` in the segment around `border`, if that segment has grown large. Setting a border reads the rest of its segment
+   * at once, which could otherwise be any number of keys.
    *
    * @returns False if there was nothing to do.
    */

@@ -25,7 +25,10 @@ const SLASH = 0x2f;
 const PAGE_PARTS_MAX = 200;
 /** A page ends early if its names are this long together. */
 const PAGE_BYTES_MAX = 128 * 1024;
-/** Evenly spaced samples of the bytes. A part with more than one such share can't lie between two of them. */
+/**
+ * The number of keys that are sampled, at equal distances in bytes. A part that is larger than this distance contains one of them, so no
+ * large part is missed.
+ */
 const SAMPLES = 32;
 const STEP_ROWS = 250;
 /** Opening an iterator takes about as long as reading this many rows. */

@@ -89,7 +89,8 @@ export function compactEvents(
         const version = versions.take(events, at, supersededValueOf(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
-        // The event counts for the rows that it tells. Otherwise compaction of small values would fall behind their writes.
+        // Rows that the event names without a lookup are covered by its own unit of work. If they counted extra, the compaction of small
+        // values would fall behind their writes.
         if (version.readBytes > 0) work += version.rows.length - 1 + workToRead(version.readBytes);
       }
       skip = 0;

@@ -97,7 +97,10 @@ export class EventRecorder {
     this.#sub = sub;
   }
 
-  /** A row has no gaps, because it holds only the revision of its first event. */
+  /**
+   * Whether an event directly follows the last one. Only then may it go into the same row, because a row stores only the revision of its
+   * first event.
+   */
   #isNext(main: Revision, sub: number): boolean {
     return main === this.#main ? sub === this.#sub + 1 : main === this.#main + 1 && sub === 0;
   }

@@ -29,8 +29,8 @@ export interface SupersededRows {
 const NO_ROWS: SupersededRows = { rows: [], bytes: 0, readBytes: 0 };
 
 /**
- * Finds the rows of the versions that events superseded, for compaction. Most events tell them and their size. Otherwise the
- * row in `history` must be read, many with one call.
+ * Finds the rows of the versions that events superseded, for compaction. For most events, the keys and sizes of these rows follow from the
+ * event itself. For the others the row in `history` must be read, and many such rows are read with one call.
  */
 export class SupersededVersions {
   /** Versions that have been looked up, by key in `history`. */

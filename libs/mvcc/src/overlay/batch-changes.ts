@@ -183,7 +183,7 @@ export class BatchChanges {
     return this.#separate.size === 0 ? undefined : this.#separate.get(binaryString(key))?.row;
   }
 
-  /** Only the value at the end of the row is real. */
+  /** Makes a stand-in for the event row of a large value that this batch has put. Only the value at its end is filled in. */
   #valueRow(key: Uint8Array): Uint8Array | undefined {
     const value = this.#largeValues.get(mainOfEventRowKey(key))?.[subOfEventRowKey(key)];
     if (value === undefined) return undefined;

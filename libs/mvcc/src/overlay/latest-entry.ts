@@ -22,7 +22,7 @@ export class LatestEntry implements ChangedLatestRow {
   supersededRow: Uint8Array | undefined;
   /** The last row of `history` with a separate value that this batch has put. */
   separate: SeparateRow | undefined;
-  /** The batch has the deletion of the stored row already. */
+  /** True if a large deletion has already put the deletion of the stored row into the engine's batch. */
   isWritten = false;
 
   constructor(

@@ -15,7 +15,10 @@ const SCANNED_PART = 1 / 16;
 /** The rows that are read at most to find the last keys of a range. */
 const LAST_ROWS_MAX = 10_000;
 
-/** Limits the key-values that some commands read for their answers at once. What exceeds the room becomes an `UnreadRange`. */
+/**
+ * Limits the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its answers. This limit is the
+ * *room*. A range that exceeds it becomes an `UnreadRange`, and is read later.
+ */
 export class AnswerRoom {
   /** The bytes of the key-values that were measured so far, also of those that did not fit. */
   askedBytes = 0;

@@ -1,3 +1,22 @@
+/**
+ * Reads the key-values of an answer that is too large for memory, while the answer is being sent.
+ *
+ * A transaction of 100 bytes may return a gigabyte. etcd builds the whole response in memory. Here that would break the member's memory
+ * limit, and would hold up the entries behind the transaction until all is read.
+ *
+ * But the store keeps old versions, so the key-values can be read later. The response gets only an `UnreadRange`: the request, and the
+ * revision at which to read it. This file turns that note into chunks of key-values. Each chunk opens a new scan, so the store may go on
+ * changing in between, as long as that revision's history is kept. The range is read twice: `measure` finds the size, which gRPC must send
+ * first, and `read` yields the contents.
+ *
+ * Two cases need more than a scan at one revision:
+ *
+ * - A range in a transaction sees the earlier operations of that transaction, but not the later ones. No revision shows that state. So the
+ *   range is read at the revision before the transaction, and the keys that were `changed` so far are taken from the next revision. If the
+ *   transaction changes a key twice, the note itself holds the versions in between (`interim`).
+ * - A sorted range may not fit into memory either. It is then read in several passes, and each pass selects the next key-values in the sort
+ *   order, as many as fit. The time grows with the square of the range's size.
+ */
 import { compareBytes } from "@quorate/base";
 import { isSingleKey, rangeContains } from "../model/key-range";
 import { openStoredVersions } from "./open-versions";

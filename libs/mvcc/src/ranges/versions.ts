@@ -101,8 +101,9 @@ export class CurrentVersions implements Versions {
   }
 
   /**
-   * A count from a new key has to read the keys near it. When the first keys of a range are requested again and again, as those of a
-   * queue are, its start stays while they change. So the count begins at the start.
+   * Counts with the view's remembered counts. A count that begins at a new key must read the keys near it. The first keys of a range may be
+   * requested again and again while they change, as in a queue, but the start of the range stays the same. So the count begins at that
+   * start, and not at the last key that was read.
    */
   #countInView(options: CountOptions): KeyCount | undefined {
     if (this.#passed > 0 && this.#passed <= RECOUNTED_MAX) {

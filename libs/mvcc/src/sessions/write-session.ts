@@ -124,7 +124,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #changes = 0;
   /** Hears of the changes from now on. */
   sizes: KeySizes | undefined;
-  /** The values that puts have kept since the owner of the session last unset this. */
+  /** The values that puts with `ignore_value` have written again. They collect here until the owner of the session unsets this field. */
   keptValues: KeptValue[] | undefined;
   /** The memory of the changes since the last step, without their events. */
   #changedBytes = 0;

@@ -17,7 +17,7 @@ export interface KeyChangedTwice {
 export class RunningTxn {
   /** The number of puts that have run. */
   puts = 0;
-  /** Most transactions are never divided, so this is found out only when it is needed. */
+  /** Computed only when it is needed, because most transactions are not written in steps. */
   #changedTwice: readonly KeyChangedTwice[] | undefined;
 
   constructor(

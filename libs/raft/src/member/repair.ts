@@ -1,19 +1,29 @@
+/**
+ * Repair mode keeps a member safe after its disk has lost log entries that it may have acknowledged.
+ *
+ * Raft assumes that a synced entry is never lost. Suppose that A and B hold entry 7, so it is committed, while C lags behind. Now A fails,
+ * and B restarts with a damaged log that ends at entry 6. By Raft's rules B would vote for C, and C would lead without a committed entry.
+ *
+ * But B can know what it has lost. Its anchor or its applied state shows at the start that the log was longer, or a heartbeat shows it
+ * later. So B remembers the newest lost entry as `until`. Until its durable log reaches that entry again, the member
+ *
+ * - votes only for candidates whose log reaches at least `until`: they hold the lost entries, if those were committed;
+ * - does not campaign, since it would lead without the lost entries;
+ * - answers no linearizable reads: its applied state may be ahead of its log;
+ * - appends and acknowledges entries as usual, since new entries are on its disk.
+ *
+ * Logs are compared by term first, as in an election. So an entry of a later term also ends the repair, even at a lower index.
+ *
+ * The simpler way is to refuse the start and have the member replaced. That copies the whole state for a few lost entries, and needs a
+ * majority without this member. In repair mode the leader just sends the entries again.
+ *
+ * If all members that held an entry have lost it, no leader can be elected. The cluster halts instead of losing data.
+ */
 import { invariant } from "@quorate/base";
 import { isAtLeast } from "../log/entry-order";
 import type { EntryId, LogIndex } from "../types";
 
-/**
- * Repair mode: the disk has lost entries that this member may have acknowledged. `until` is the newest one known to be
- * lost. Other members may have counted this member when they committed these entries. So until its log is as complete
- * as before, the member
- *
- * - votes only for candidates whose log reaches at least `until`: they hold the lost entries, if those were committed;
- * - does not campaign, since it would lead without the lost entries;
- * - answers no reads: its applied state may be ahead of its log;
- * - appends and acknowledges entries as usual, since new entries are on its disk.
- *
- * If all members that held an entry have lost it, no leader can be elected. The cluster halts instead of losing data.
- */
+/** Remembers the newest entry that the log has lost, until the log has reached it again. */
 export class Repair {
   /** The applied index. Entries up to it were committed, and may be among the lost ones. */
   readonly #applied: LogIndex;

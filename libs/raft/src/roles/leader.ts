@@ -1,3 +1,23 @@
+/**
+ * The leader of Raft. It appends commands to the log, replicates them, decides which entries are committed, and confirms reads.
+ *
+ * The Raft paper describes a leader that acts on each input: it appends a command, writes it to disk, and sends it to each follower. Done
+ * literally, that costs a sync and a message to each follower for every proposal. So the methods that take an input mostly just change the
+ * state. The messages are made in `flush`, which runs once after all inputs of a turn of the event loop. For example, ten proposals and
+ * five reads in one turn can share one append and one heartbeat to each follower.
+ *
+ * The leader doesn't wait for its own disk either. It sends entries while it is still writing them (thesis §10.2.1). So it counts itself
+ * towards a majority only up to `log.durable`, and the end of its own write (`persisted`) may commit entries, just as a follower's answer
+ * may.
+ *
+ * A leader can be deposed without hearing of it. To find out whether it still leads, it numbers its heartbeats. Each number is a *round*,
+ * and followers repeat it in their answers. An answer counts for the time at which its round was sent, not for the time at which the answer
+ * arrives, because a delayed answer says nothing about the present. Rounds confirm reads (see `read-index.ts`). They also make the leader
+ * step down if a majority has answered no round of the last election timeout.
+ *
+ * A new leader doesn't know which entries are committed until it has committed one of its own term. From then on it is *established*.
+ * Before that it confirms no read, changes no configuration, and doesn't transfer its leadership.
+ */
 import { EMPTY_BYTES, invariant } from "@quorate/base";
 import { isVoter } from "@quorate/quorum";
 import { isJoint, isSafeStep } from "../configuration/change";
@@ -15,7 +35,7 @@ import type { RaftMember } from "../member/member";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 
-/** Appends commands to the log, replicates them, decides which entries are committed, and confirms reads. */
+/** The behaviour of a member during one term in which it leads. */
 export class LeaderRole implements RoleBehaviour {
   readonly role = "leader";
   readonly #member: RaftMember;
@@ -71,8 +91,8 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   /**
-   * The leader knows which entries are committed only after it has committed one of its own term (thesis §6.4,
-   * §3.6.2).
+   * Appends an empty entry, because a leader knows which entries are committed only after it has committed one of its own term (thesis
+   * §6.4, §3.6.2).
    */
   enter(): void {
     this.#append("empty", EMPTY_BYTES);

@@ -1,3 +1,19 @@
+/**
+ * Limits the memory that a gateway uses for large answers.
+ *
+ * A large answer is joined from slices, and its size is known only when it is complete. So its memory can't be reserved in advance. Giving
+ * memory to whoever asks, until none is left, ends in a deadlock: with a budget of 100 MiB, two answers of 80 MiB get 50 MiB each, and each
+ * waits for the other. Joining only one answer at a time avoids that, but makes every answer wait for the largest.
+ *
+ * So one incomplete answer is the *first*. It may grow to the whole budget, and therefore always ends. The incomplete answers *behind* it
+ * share a part of the budget, by default a quarter, and then wait. If the first answer needs their memory as well, the youngest one that
+ * waits *gives way*: it loses its memory, and must be read again. In the example, the second answer stops at 25 MiB, and gives way when the
+ * first grows beyond 75 MiB. The small share limits how much work is lost like this.
+ *
+ * A complete answer holds its memory until it is sent. It never gives way, and nobody has to give way while such memory will still be
+ * freed. *Short* answers have a small allowance on top of the budget, so that they don't wait for *long* ones. Among the answers that wait,
+ * clients take turns by bytes.
+ */
 import { invariant } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { Share } from "@quorate/protocol";
@@ -13,12 +29,15 @@ const FREE_BYTES_MAX = 2 * 1024 * 1024;
 /** The same while the process is short of memory. */
 const SHORT_FREE_BYTES_MAX = 16 * 1024;
 
-/** Short answers don't wait for long ones. Each may have this part of the budget, and all together that part on top of it. */
+/** An answer is short up to the part `each` of the budget. All short answers together may take the part `all`, on top of the budget. */
 const SHORT_PART = { each: 1 / 32, all: 1 / 8 };
 
 export interface AnswerBudgetOptions {
   readonly bytesMax: number;
-  /** The part of the budget for incomplete answers behind the first one. They may lose it, so it limits lost work. Default: a quarter. */
+  /**
+   * The part of the budget for the incomplete answers behind the first one. They may have to give way, so a small part loses less work.
+   * Default: a quarter.
+   */
   readonly behindPart?: number;
 }
 
@@ -39,12 +58,7 @@ interface MemoryRequest {
   readonly settled: (refusal: AnswerRefusal | undefined) => void;
 }
 
-/**
- * Limits the memory for large answers, whose size is known only when they are complete. Clients take turns by bytes.
- *
- * One incomplete answer is the *first*: it may grow to the whole budget, so it always ends. Those *behind* it share a part of the
- * budget, and then wait. They give way only if the first needs their memory as well.
- */
+/** Hands out the memory for large answers. Each answer asks for it through an {@link AnswerClaim}. */
 export class AnswerBudget {
   readonly #queue = new FairQueue<Holder>();
   #first: Holder | undefined;
@@ -137,7 +151,7 @@ export class AnswerBudget {
     this.#serve();
   }
 
-  /** An answer that gets memory may ask for more at once. The loop that runs serves that too. */
+  /** Gives memory to waiting answers. Their callbacks may ask for more and so call this again. The loop that already runs serves them. */
   #serve(): void {
     if (this.#isServing) return;
     this.#isServing = true;
@@ -202,7 +216,10 @@ export class AnswerBudget {
     return own + bytes <= eachMax && this.#shortBytes + bytes <= bytesMax * SHORT_PART.all;
   }
 
-  /** An answer above the budget must be alone. While memory is short, a new one also waits until most complete ones are sent. */
+  /**
+   * Whether the first answer may take `bytes` more. An answer that exceeds the budget fits only if no other long answer holds memory. While
+   * the process is short of memory, a new answer also waits until most complete answers are sent.
+   */
   #fitsFirst(own: number, bytes: number): boolean {
     const { bytesMax } = this.options;
     if (this.#longBytes === 0) return true;

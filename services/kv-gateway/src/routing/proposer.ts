@@ -1,3 +1,25 @@
+/**
+ * Sends the writes of a gateway to the leader, in batches. A batch has the calls of one turn of the event loop, or those that arrived while
+ * too many batches were in flight. It becomes one log entry.
+ *
+ * The hard part is a change of the leader. Clients should notice as little of it as possible, so the proposer sends their writes again. But
+ * the obvious rule, to repeat a batch until it is answered, loses updates. Suppose that `put x=1` is applied and its answer is lost.
+ * Another client then writes `x=2`, and the repeated put sets x back to 1. Members could recognize a repeated write by an id (thesis §6.3),
+ * but each of them would have to store the ids, and etcd's clients send none.
+ *
+ * So the proposer tells a batch that certainly had no effect from one whose outcome is unknown:
+ *
+ * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't connected. Without an answer it
+ *   fails with an unknown outcome and is never sent again.
+ * - A batch names the leader's term, and is accepted only in that term. So a copy that the broker delivers after a change of the leader has
+ *   no effect.
+ * - A leader that restarted during its term can't refuse a batch: the broker may have delivered the same batch before the restart. So the
+ *   outcome is unknown.
+ *
+ * Sending again could also reverse the order of a connection's writes, because several batches are in flight at once. So new batches wait a
+ * moment for those that will probably be refused. And a call is not sent again after a later write of its connection to the same key that
+ * may have taken effect. Such a call is *overtaken*, and fails instead.
+ */
 import {
   assertNever,
   EMPTY_BYTES,
@@ -48,21 +70,13 @@ interface Batch {
   doubtedAt: Instant | undefined;
 }
 
-/** New batches wait this many milliseconds for a batch that will probably be refused. A former leader that still runs answers sooner. */
+/**
+ * New batches wait at most this many milliseconds for a batch that will probably be refused, so that its calls keep their order when they
+ * are sent again. A former leader that still runs refuses sooner.
+ */
 const REFUSAL_MS_MAX = 250;
 
-/**
- * Sends writes to the leader in batches. A batch has the calls of one turn of the event loop, or those that arrived while too
- * many batches were in flight.
- *
- * Invariants:
- * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't connected. Without
- *   an answer it fails with an unknown outcome and is never sent again.
- * - A leader that restarted during its term can't refuse a batch: the broker may have delivered the same batch before the
- *   restart. So the outcome is unknown.
- * - A batch names its term. So a copy that the broker delivers late has no effect.
- * - A call is not sent again after a later write of its connection to the same key that may have taken effect. It fails instead.
- */
+/** The queue of writes, and the batches of them that are in flight. */
 export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #backOff: BackOff;
 
@@ -146,7 +160,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     return refusal === undefined;
   };
 
-  /** Marks the open calls that a batch has passed, once that batch has or may have taken effect. */
+  /** Called when a batch has or may have taken effect. Marks the earlier, unanswered calls that must not be sent again after it. */
   #overtake({ calls }: Batch): void {
     const { returned } = this.queue;
     if (returned.length > 0) markOvertaken(returned, calls);

@@ -1,13 +1,25 @@
+/**
+ * Lets the members of a stopped etcd cluster choose the *source*: the member whose data the new cluster continues.
+ *
+ * The logs of etcd's members may end at different entries, and the source must have every committed one. The rule of a Raft election finds
+ * such a member: it is the one with the newest log among a majority (thesis §3.6.1).
+ *
+ * But it isn't enough that each member applies this rule to the members that it reaches. Suppose that A has the newest log, and B the
+ * second newest. A and C reach each other, and choose A. Then A crashes, and B and C choose B. There would be two clusters with different
+ * data.
+ *
+ * So the choice is one instance of Paxos (Lamport, "Paxos Made Simple"), which never changes a value once it is chosen. A proposer first
+ * gets promises from a majority, and then asks them to accept its choice. If one of the promises reports an accepted choice, the proposer
+ * must repeat the latest such choice. Only otherwise does the rule of the newest log decide. In the example, C has accepted A, so the
+ * second ballot chooses A again.
+ *
+ * The last change of members in etcd's log may be uncommitted. So a majority is needed in each configuration that may still be in force.
+ * docs/internals/data-of-etcd.md describes the steps before and after the ballot.
+ */
 import { maxOf } from "@quorate/base";
 import type { EtcdEntryId } from "@quorate/etcd-data";
 import { compareLogEnds } from "@quorate/lifecycle";
 import { includesMajority } from "@quorate/quorum";
-
-/*
- * The members of a stopped etcd cluster choose the one whose data the new cluster continues. They do it with one instance of Paxos
- * (Lamport, "Paxos Made Simple"), because the choice must never change afterwards. The rule for a free choice is that of a Raft election:
- * the member with the newest log among a majority has every committed entry. docs/internals/data-of-etcd.md has the reasons.
- */
 
 /** Numbers of different proposers are never equal. */
 export interface Ballot {
@@ -128,7 +140,8 @@ export async function proposeSource(
   reports: readonly Report[],
   ask: (question: BallotQuestion) => Promise<readonly Report[]>,
 ): Promise<Choice | undefined> {
-  // One member proposes, so that ballots rarely compete: the newest one, or the lowest one to complete an earlier ballot.
+  // Only one member proposes, so that ballots rarely compete. It is the member with the newest log. If a choice was accepted in an earlier
+  // ballot, it is the member with the lowest id.
   const isInterrupted = reports.some(({ acceptor }) => acceptor.accepted !== undefined);
   const ids = reports.map(({ memberId }) => memberId);
   const next = isInterrupted

@@ -1,3 +1,25 @@
+/**
+ * Applies committed entries to the state, and survives an entry that can't be applied.
+ *
+ * All members apply the same entries with the same code. So a request that meets a bug throws on every member. The usual answer to an
+ * exception is to end the process. Here that would end all members one after another, and again at each restart, because the entry stays in
+ * the log. A member can't just skip the entry either: another member may have applied it and answered the client, and their states would
+ * then differ.
+ *
+ * So a member leaves out a request only if the log says that all members do so:
+ *
+ * 1. The half-applied changes are dropped, all cached state is read again, and the entries are tried one by one.
+ * 2. If an entry fails again, this member is *held* at it. It applies nothing more, but still votes and stores the log. It gets a report
+ *    into the log that names the failing requests.
+ * 3. If another member has applied the entry, this member gets a snapshot of that member's state.
+ * 4. If all members have reported the entry, the reported requests are *void*, and all members apply the rest. The reports stand behind the
+ *    held entry in the log, so a held member reads ahead without applying. An operator can decide for members that are down.
+ *
+ * A report is a promise that this member hasn't applied the entry. The `HoldMark` keeps that promise across a restart: the member doesn't
+ * try the entry again before the log has decided.
+ *
+ * Errors of the disk or the memory are not the fault of a request, and still end the process.
+ */
 import { type ActorRef, type Clock, invariant, asError } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
@@ -38,7 +60,7 @@ export interface EntryApplierOptions extends ApplyMemory {
   readonly memberId: MemberId;
   /** An operator has decided to void the failing requests of this entry, on behalf of the members that can't be asked. */
   readonly voidEntry?: number | undefined;
-  /** Entries up to this index may have been applied before a power loss that took the end of the state. */
+  /** Entries up to this index may have been applied already, although the state lacks them: a power loss can undo its last writes. */
   readonly mayHaveAppliedUpTo: number;
 }
 
@@ -72,16 +94,7 @@ export const BATCH_COST_MAX = { rows: 10_000, bytes: 16 * 1024 * 1024 } as const
 
 const NOTHING_DECIDED: Decision = { index: 0, voided: new Set() };
 
-/**
- * Applies committed entries. Keeps an exception in one of them from ending all members one after another:
- * 1. The half-applied changes of the entry are dropped, all cached state is read again, and the entry is tried once
- *    more.
- * 2. If it fails again, this member is held at the entry. It still votes and stores the log, and gets a report on the
- *    entry into the log.
- * 3. If another member has applied the entry, this member gets the state of that one.
- * 4. If all members have reported the entry, the log decides which of its requests are void, and all members apply the
- *    rest.
- */
+/** Applies committed entries in batches, or holds this member at an entry that fails. */
 export class EntryApplier {
   #batch: KeyValueBatch<StateColumn>;
   readonly #steps: ApplySteps;
@@ -154,7 +167,10 @@ export class EntryApplier {
       this.dependencies.reports.tell({ kind: "apply-retried", index, why: before.message });
   }
 
-  /** An entry that has ended several processes isn't tried again, unless all members leave out some of its requests. */
+  /**
+   * Returns an error for an entry that has crashed the process several times. Such an entry is tried again only after some of its requests
+   * were voided.
+   */
   #deadly(message: ApplyMessage): DeadlyEntryError | undefined {
     const { crashes } = this.dependencies;
     const { index, commands } = this.#committed(message.entries[0]!);

@@ -45,7 +45,10 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
     this.#release();
   }
 
-  /** Raft acts on other entries than commands only once they are applied. */
+  /**
+   * Only commands that this member needn't answer may wait. Other entries, such as a change of members, take effect in Raft only once they
+   * are applied.
+   */
   #canWait({ answered, entries }: ApplyMessage): boolean {
     return answered.length === 0 && !this.#isWatched && entries.every(({ type }) => type === "command");
   }

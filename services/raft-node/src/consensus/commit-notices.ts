@@ -56,7 +56,8 @@ export class CommitNotices {
   }
 
   #noteEntries(now: Instant): void {
-    // One long pause ends the waiting, and the next dozen frequent writes begin it again.
+    // Notices wait only while the average gap is short. A gap counts only up to a limit, so one long pause ends the waiting, but about a
+    // dozen frequent writes bring it back.
     const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.holdMs);
     this.#gapMs += (gapMs - this.#gapMs) / 8;
     this.#entriesSentAt = now;

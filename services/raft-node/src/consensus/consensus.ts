@@ -278,7 +278,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         ...options,
         clusterId: start.identity.clusterId,
         founders: foundersOf(start, options.members),
-        // The same time as for a dead leader, because a leader whose disk can't sync is no better.
+        // A leader whose disk can't sync is no better than a dead one. So it is replaced after the same time, an election timeout.
         diskStallTicks: options.raft.electionTimeoutTicks,
       },
       {

@@ -40,9 +40,9 @@ class Speed {
 }
 
 /**
- * A linearizable read needs a heartbeat round, and the round needs a majority, not everybody. So only as many members as are
- * needed get it at once: those that answer quickest. The others get it if these take long, or if they have had no heartbeat for a
- * while. To Raft, a heartbeat that was held or dropped looks like a late or lost message.
+ * Saves heartbeats while linearizable reads are frequent. Each such read needs a round of heartbeats, but only a majority must answer it.
+ * So the round goes at once only to the quickest followers that make a majority with the leader. The other followers get it if those take
+ * long, or if they have had no heartbeat for a while. To Raft, a heartbeat that was held or dropped looks like a late or lost message.
  */
 export class HeartbeatSaver {
   readonly #speeds = new Map<MemberId, Speed>();

@@ -18,8 +18,8 @@ interface Followed {
 /** A heartbeat counts as late after this many heartbeat intervals. */
 const LATE = 1.5;
 /**
- * The first voter waits until the others have noticed the loss too. Each further one waits until the one before it
- * should have won.
+ * Voters campaign one after another. The first waits this long, so that the others have noticed the loss too. Each further voter waits
+ * until the one before it should have won.
  */
 const FIRST_CAMPAIGN_MS = 10;
 const NEXT_CAMPAIGN_MS = 40;

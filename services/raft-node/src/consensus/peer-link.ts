@@ -39,7 +39,10 @@ export interface PeerLinkDependencies {
   readonly toldRemoved: (by: MemberId) => void;
   /** The cluster of `by` is at a version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
-  /** `by` knows another start of this member, which is not an earlier one. So this disk has forgotten what that start promised. */
+  /**
+   * The member `by` knows a later start of this member, or a different start with the same number. So this member's disk has gone back in
+   * time, and has forgotten the votes and entries of that start.
+   */
   readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
   readonly heard: (from: MemberId, messages: readonly Message[]) => void;
@@ -248,7 +251,8 @@ export class PeerLink {
       return undefined;
     }
     if (incarnation === seen.incarnation && bootNonce === seen.bootNonce) return undefined;
-    // The envelope may only be late. If its sender runs, it must learn why nobody hears it.
+    // The envelope is not from the newest known start of its sender. It may just be late. But if that process still runs, it must learn why
+    // its messages are dropped, so it is told which start this member knows.
     const knownStart = { incarnation: seen.incarnation, bootNonce: seen.bootNonce };
     if (envelope.knownStart === undefined) this.#publish(envelope.from, [], undefined, { knownStart });
     return incarnation < seen.incarnation
@@ -259,7 +263,7 @@ export class PeerLink {
   #compareStart({ from, mark }: PeerEnvelope, known: NonNullable<PeerEnvelope["knownStart"]>): void {
     const { incarnation, bootNonce } = this.options;
     const isOwn = known.incarnation === incarnation && known.bootNonce === bootNonce;
-    // A sender without this member's mark may remember the member of the same id in a cluster from before a restore.
+    // Only a sender with this cluster's mark is believed. Another one may remember a member with the same id from before a restore.
     const isSure = mark === (this.options.mark ?? mark);
     if (known.incarnation >= incarnation && !isOwn && isSure) this.dependencies.rolledBack?.(from);
   }

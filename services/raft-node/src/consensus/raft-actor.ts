@@ -279,7 +279,8 @@ export class RaftActor implements Actor<RaftMessage> {
 
   #read(message: Extract<RaftMessage, { kind: "read" }>): void {
     const { serializable, minRevision = 0, request, requester } = message;
-    // The gateway may have answered from a member that is ahead of this one. The read index includes all that it has seen.
+    // A serializable read must not show an older revision than its gateway has already answered with (`minRevision`). If this member is
+    // behind that revision, the read asks for a read index like a linearizable one.
     if (serializable && minRevision <= this.#position.revision)
       return this.#reads.serializable(request, requester, this.#leadership.term);
     const id = this.#reads.open(request, requester);

@@ -16,12 +16,15 @@ interface Reading extends Requester {
   readonly minIndex: LogIndex;
 }
 
-/** A read whose answer is made while the majority is asked. */
+/** A read that the applier already answers while the leader's heartbeat round is still under way. */
 interface EarlyRead {
   readonly id: number;
-  /** The id for the applier. A new question gets another one, because two threads may answer the first. */
+  /**
+   * The id under which the applier was asked for the early answer. It differs from `id`, under which the applier may be asked again. Two
+   * threads may answer the early question, and the second of these answers must not pass for the new one.
+   */
   readonly question: number;
-  /** With the last entry that its state includes. */
+  /** The early answer, and the applied index of the state from which it was read. */
   answer: { readonly bytes: Uint8Array; readonly index: number } | undefined;
 }
 
@@ -37,8 +40,8 @@ export interface ReadCounts {
 const SLOW_MS = 500;
 
 /**
- * Read requests that wait for their answer. A read needs an index at which it is linearizable, and an answer of the applier from a state
- * that includes it. The answer of a single read is made meanwhile, which saves the time of the applier.
+ * Read requests that wait for their answer. A linearizable read needs a read index from Raft, and then an answer from a state that has
+ * applied that index. If only one read waits, the applier answers it while Raft is still confirming the index, so the two waits overlap.
  */
 export class Reads {
   readonly counts: ReadCounts = { slow: 0, failed: 0 };
@@ -73,7 +76,8 @@ export class Reads {
   }
 
   /**
-   * Lets the applier answer a read now. If an entry up to the read index is missing in its state then, it is asked again.
+   * Lets the applier answer a read before its read index is known. If that answer turns out to be from a state before the read index, the
+   * applier is asked again.
    *
    * @param id The only read that waits.
    */

@@ -14,12 +14,13 @@ import type { LeaderRefusal } from "@quorate/wire";
 const LEARNER_READY_SHARE = 0.9;
 
 /**
- * The strict reconfiguration check: whether the voters after `change` have a healthy majority. A member that was just
- * added counts as down, so an unhealthy cluster gets no further voter. All members find errors in the change itself
- * when they apply it.
+ * The strict reconfiguration check: whether the voters after `change` have a healthy majority. A member that was just added counts as down,
+ * so an unhealthy cluster gets no further voter. A change that is invalid in itself passes here, because every member refuses it when it
+ * applies the entry.
  *
  * @param status The status of the leader.
- * @param started The members that have published their client URLs. A new leader has not heard those that are down.
+ * @param started The members that have published their client URLs, which proves that they have run. A new leader can't tell that from its
+ *   own contacts if such a member is down.
  * @returns The reason to refuse the change, or `undefined`.
  */
 export function judgeReconfiguration(

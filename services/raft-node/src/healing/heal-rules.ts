@@ -1,3 +1,25 @@
+/**
+ * The rules by which the leader replaces lost members, and lets others join or leave.
+ *
+ * A member that has lost its data has forgotten its votes and the entries that it acknowledged. So it must not come back under its id. With
+ * etcd, an operator removes the member and adds a new one. A program that did the same would be dangerous: it may take a member for lost
+ * that is only cut off, and between the two changes the cluster has a voter less.
+ *
+ * So healing never takes a voter away without putting another in its place, in the same change. The number of voters changes only if a
+ * member joins or leaves, or a person changes it. A replacement has these steps:
+ *
+ * 1. An empty process, the *applicant*, asks for admission with a new id.
+ * 2. The leader waits until no member has heard the old member of that name or peer URL for `lostAfterMs`.
+ * 3. The applicant is admitted as a learner, with a note of the voter that it `replaces`.
+ * 4. When the learner has kept up for `stableAfterMs`, one joint change gives it the vote and removes the old voter. If that voter answers
+ *    again before, it stays.
+ *
+ * A *spare* is a learner that waits to take the place of any voter that stays silent. No step is taken unless a majority of the voters is
+ * healthy and has equal hashes.
+ *
+ * The rules are pure: the leader tells them what it knows, and proposes the step that they return. The progress of a healing is stored in
+ * the replicated membership, not in the leader's memory. So a new leader continues it, and only starts the waiting times again.
+ */
 import { hexId } from "@quorate/base";
 import { compareCopies, type Copy, type Verdict } from "@quorate/lifecycle";
 import { isMajority } from "@quorate/quorum";
@@ -12,13 +34,6 @@ import {
 } from "@quorate/state-machine";
 import type { Applicant, HealRequest, SurveyReport } from "./heal-messages";
 
-/*
- * The rules of healing. They are pure: the leader tells them what it knows, and proposes the step that they return.
- *
- * Healing never takes a voter away without putting another in its place, in the same change. So the number of voters is the size of
- * the cluster, and only a member that joins or leaves, or a person, changes it.
- */
-
 /** Times are in milliseconds. */
 export interface HealLimits {
   /** How long nobody must have heard a member before a process of its name or at its peer URL may replace it. */
@@ -29,7 +44,7 @@ export interface HealLimits {
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
   readonly perHourMax: number;
-  /** Only a member's successor gets in. */
+  /** If set, an applicant is admitted only in place of a member that it was before. Nobody can add itself as a further member. */
   readonly admitsNoOthers?: boolean;
 }
 
@@ -162,7 +177,8 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
     );
   for (const self of selves) {
     const { silentMs, stableMs } = healthOf(self.id);
-    // If it waited, it would take the member's place at its next restart.
+    // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it
+    // would take that member's place as soon as the member restarts.
     const runs = stableMs >= limits.lostAfterMs;
     if (runs && isStranger(self, name)) return refused(sameUrl(self));
     if (runs && self.peerUrls.join() !== peerUrls.join())
@@ -251,7 +267,7 @@ function newPlace(applicant: Applicant, situation: Situation): Place | string {
   const { departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return `the cluster has ${LEARNERS_MAX} learners already`;
-  // A spare has its vote now. As one more voter it would enlarge the cluster.
+  // If a spare has replaced a silent voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
   const wasDisplaced = departures?.findLast((one) => one.name === name)?.why === "silent";
   if (wasDisplaced || wish === "spare") return { standing: "spare" };
   const doubtful = mayReplace(applicant) ? doubtfulVoter(situation) : undefined;
@@ -271,7 +287,10 @@ function doubtfulVoter(situation: Situation): MemberId | undefined {
     .sort((a, b) => (healthOf(b).silentMs ?? -1) - (healthOf(a).silentMs ?? -1))[0];
 }
 
-/** A lost member can't say that it has been upgraded, so the version would never rise. */
+/**
+ * Raises the cluster version to the one that healing needs, without waiting for the `lost` members. Usually all members must report the new
+ * version, but a lost member never will.
+ */
 function raiseVersion(lost: readonly ClusterMember[], situation: Situation): Step | Wait {
   const { membership, healthOf } = situation;
   const old = membership.members.find((member) => {
@@ -296,7 +315,7 @@ function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait
   const { membership, healthOf, limits } = situation;
   const replaced = membership.members.find(({ id }) => id === learner.replaces);
   const isSpare = learner.standing === "spare";
-  // The rule for spares decides about this place.
+  // `judgeVoter` decides when a spare takes the place of a silent voter.
   if (isSpare && replaced !== undefined && !answers(replaced.id, situation)) return undefined;
   const voter = isSpare ? undefined : replaced;
   const { stableMs, silentMs = 0 } = healthOf(learner.id);
@@ -338,7 +357,8 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
   const spare = spares.find(({ id }) => healthOf(id).stableMs >= limits.stableAfterMs);
   if (spare === undefined) return wait(`${label(voter)} is silent, and no spare is stable`);
   const text = `${isJoining(spare) ? "" : "the spare "}${label(spare)} becomes a voter in place of ${label(voter)}, which is silent`;
-  // A voter that keeps losing its disk is what a spare is for, so only earlier spares count.
+  // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often to be healed again must still
+  // be replaced by a spare.
   return (
     overLimit(voter, ["silent"], situation) ?? {
       kind: "step",
@@ -355,7 +375,7 @@ function judgeLeaving(
   const { membership, limits, now } = situation;
   const member = membership.members.find((one) => one.id === id)!;
   const leaving = label(member);
-  // A learner costs no majority, so the cluster can wait for it.
+  // A joining member may be silent because it is still starting. It has no vote yet, so waiting longer for it does no harm.
   const patienceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTING_MS : 0);
   if (ifSilent === true && !isSilentFor(id, patienceMs, situation))
     return wait(`${leaving} leaves the cluster once it is silent`);

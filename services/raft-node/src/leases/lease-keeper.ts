@@ -1,3 +1,26 @@
+/**
+ * Decides on the leader when leases expire, and answers renewals and other queries about them.
+ *
+ * A lease must not end before the time that its last renewal has promised, because its holder may rely on a lock until then. Writing each
+ * renewal to the log would ensure that, but would cost a write on every member for each renewal. So, as in etcd, the deadlines exist only
+ * in the leader's memory. This leaves two dangers: a deposed leader may still answer, and a new leader doesn't know what the old one has
+ * promised. These rules meet them:
+ *
+ * - A renewal is confirmed only after a quorum has answered a round of heartbeats that began after the request arrived. An expiry is
+ *   proposed only after a round that began after the deadline. So a leader that was deposed while its process was paused does neither.
+ * - A renewal is confirmed within an election timeout of its arrival, or not at all. A new leader gives each lease its full TTL plus an
+ *   election timeout, which is more than such a confirmation promises.
+ * - Every entry names the term in which it was proposed, and has no effect in another term.
+ * - When the leadership ends, all leases are forgotten before any other message is handled.
+ *
+ * If each new leader began with the full TTL, a long lease might never expire. So the leader regularly writes the remaining time of long
+ * leases to the log, as a *checkpoint*, and the next leader starts from that. A renewal of such a lease must first clear the checkpoint
+ * with another entry.
+ *
+ * A renewal waits until the entries that were committed before it are applied, because one of them may revoke the lease. But a large
+ * deletion can keep the applier busy for longer than a TTL. So after `RENEWAL_WAIT_MS`, a renewal is answered ahead of the unapplied
+ * entries that can't change its answer.
+ */
 import { type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
 import { Lessor, LESSOR_DEFAULTS, type LeaseId, type LeaseRecord, type LeaseView } from "@quorate/lease";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
@@ -80,17 +103,7 @@ interface Reset {
   readonly waiters: LeaseWaiter[];
 }
 
-/**
- * The leases of the cluster, on the leader. It decides when they expire, and answers queries about them.
- * - It confirms a renewal only after a quorum has answered a round that began after the request. It proposes an expiry
- *   only after a round that began after the deadline. So a leader that lost its leadership while its process was paused
- *   does neither.
- * - It confirms a renewal within an election timeout of its arrival, or not at all. A new leader gives every lease its
- *   full TTL plus an election timeout, which is more than this confirmation promises.
- * - A renewal passes unapplied entries that can't change its answer, so that a large deletion lets no lease expire.
- * - Every entry names the term in which it was proposed, and has no effect in another term.
- * - When the leadership ends, all leases are forgotten before any other message is handled.
- */
+/** The leases of the cluster with their deadlines. It holds none while this member doesn't lead. */
 export class LeaseKeeper {
   readonly #lessor: Lessor;
   readonly #encoder: ResponseEncoder;
@@ -122,7 +135,10 @@ export class LeaseKeeper {
     this.#position = dependencies.position;
   }
 
-  /** Runs at once, in the turn of the caller. It can't be an actor with a mailbox, because it must know of the end of a leadership before anything else happens. */
+  /**
+   * Runs at once, in the turn of the caller. The keeper can't be an actor with a mailbox, because it must know of the end of a leadership
+   * before anything else happens.
+   */
   handle(message: LessorMessage): void {
     switch (message.kind) {
       case "tick":
@@ -171,7 +187,10 @@ export class LeaseKeeper {
     for (const batch of [...this.#batches]) this.#refuse(batch, "not-confirmed");
   }
 
-  /** Later changes come with `applied`, because the applier reports in order. */
+  /**
+   * Starts the deadlines of a new leader from the applier's list of leases. No change is missed: the applier reports in order, so later
+   * changes come with `applied`.
+   */
   #promote(term: Term, leases: readonly LeaseRecord[]): void {
     if (term !== this.#leading || this.#lessor.primary) return;
     this.#lessor.promote(leases, this.dependencies.clock.now());
@@ -216,7 +235,10 @@ export class LeaseKeeper {
     });
   }
 
-  /** An unapplied entry may grant an unknown lease, and may change the keys of any lease. */
+  /**
+   * Whether a batch may be answered ahead of the unapplied entries. A query for an unknown lease must wait, because one of these entries
+   * may grant it. So must a query for the keys of a lease, because the entries may change them.
+   */
   #canPass({ queries, index }: LeaseQueryBatch): boolean {
     return queries.every(
       (query) =>

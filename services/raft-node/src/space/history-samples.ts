@@ -46,7 +46,10 @@ export interface HistoryFacts {
 export const COMPACTED_FROM = 0.75;
 /** A compaction frees this part of the quota more than it must, so that compactions are rare. */
 const STEP = 0.05;
-/** A compaction takes time. So it begins earlier by the writes of the last second, up to this part of the quota. */
+/**
+ * Writes go on while a compaction runs. So the bytes written in the last `ms` are added to the size of the store, which starts the
+ * compaction earlier. They count up to the part `partMax` of the quota.
+ */
 const LEAD = { ms: 1000, partMax: 0.15 };
 const SAMPLES_MAX = 1024;
 
@@ -56,7 +59,7 @@ export function spaceCompaction(
   { quotaBytes, keptMs }: SpacePolicy,
 ): Revision | undefined {
   const { samples, present, storedBytes, compactRevision, freedRevision, reliefRevision } = facts;
-  // Nobody knows how much a compaction frees until it is done.
+  // The last compaction is still deleting rows. Only when it is done does the size of the store show whether another one is needed.
   if (freedRevision < compactRevision) return undefined;
   const leadBytes = Math.min(writtenSince(facts, present.at - LEAD.ms), LEAD.partMax * quotaBytes);
   const excessBytes = storedBytes + leadBytes - COMPACTED_FROM * quotaBytes;
@@ -81,7 +84,7 @@ export function keptBytesOf(facts: HistoryFacts, { keptMs }: SpacePolicy): numbe
   return facts.storedBytes - Math.max(0, historyBytesOf(facts) - youngBytes);
 }
 
-/** Returns the time from which a compaction can free a step. */
+/** Returns the time at which enough history will be old enough for a compaction to free the part `STEP` of the quota. */
 export function nextRoomAt(facts: HistoryFacts, { quotaBytes, keptMs }: SpacePolicy): number {
   const wantedBytes = writtenUpTo(facts, facts.freedRevision) + STEP * quotaBytes;
   return (facts.samples.find(({ writtenBytes }) => writtenBytes >= wantedBytes) ?? facts.present).at + keptMs;
@@ -107,7 +110,10 @@ export function firstSamples(size: StoreSize, ages: readonly RevisionAge[], now:
     : samples;
 }
 
-/** Adds a sample and drops those that nothing needs. If there are too many, the closest ones go. */
+/**
+ * Adds a sample, and drops those of history that is already deleted. If there are still too many, it drops the one whose neighbours are
+ * closest in time.
+ */
 export function withSample(
   samples: readonly HistorySample[],
   sample: HistorySample,
@@ -116,7 +122,8 @@ export function withSample(
   const first = samples.findLastIndex(({ revision }) => revision <= freedRevision);
   const kept = [...samples.slice(Math.max(0, first)), sample];
   if (kept.length <= SAMPLES_MAX) return kept;
-  // A gap in time delays a compaction. The newest gaps matter most, so a gap counts relative to its age.
+  // Dropping a sample leaves a gap in which the age of revisions is unknown, and that can delay a compaction. Gaps among recent samples
+  // matter most, so the length of a gap is divided by its age.
   const lossAt = (at: number): number =>
     (kept[at + 1]!.at - kept[at - 1]!.at) / (1 + sample.at - kept[at - 1]!.at);
   let least = 1;
@@ -124,7 +131,7 @@ export function withSample(
   return kept.toSpliced(least, 1);
 }
 
-/** What was there before the first sample doesn't count. */
+/** Estimates the bytes written since `time`. If that is before the first sample, only the bytes since that sample count. */
 function writtenSince({ samples, present }: HistoryFacts, time: number): number {
   const before = samples.findLast(({ at }) => at <= time) ?? samples[0] ?? present;
   return present.writtenBytes - before.writtenBytes;
@@ -136,7 +143,7 @@ function writtenUpTo(facts: HistoryFacts, revision: Revision): number {
 
 type Axis = "revision" | "writtenBytes";
 
-/** The revisions between two samples are taken to be equally large. */
+/** Converts a revision to the bytes written up to it, or the reverse. All revisions between two samples are taken to be equally large. */
 function interpolate({ samples, present }: HistoryFacts, given: Axis, value: number, wanted: Axis): number {
   const next = samples.findIndex((sample) => sample[given] >= value);
   const [from, to] = next === -1 ? [samples.at(-1), present] : [samples[next - 1], samples[next]!];

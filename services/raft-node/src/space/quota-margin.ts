@@ -21,9 +21,11 @@ export interface LeaderState {
 }
 
 /**
- * Lets the workers of a queue write while NOSPACE is active. The leader rewrites the proposal: it deactivates the alarm before each
- * marked request, and activates the alarm again after it. An entry is applied as a whole, so no client sees the alarm missing, and members
- * of earlier builds need no new rule.
+ * Lets the workers of a queue write while NOSPACE is active, because a queue that has filled the store can shrink only through their
+ * writes. The client library marks their requests.
+ *
+ * The leader rewrites the proposal: it deactivates the alarm before each marked request, and activates the alarm again after it. An entry
+ * is applied as a whole, so no client sees the alarm missing, and members of earlier builds need no new rule.
  */
 export class QuotaMargin {
   #term: Term | undefined;
@@ -32,7 +34,10 @@ export class QuotaMargin {
   /** Until this index is applied, the applied alarms may differ from those at the end of the log. */
   #alarmsKnownFrom = 0;
 
-  /** @param bytes The margin is open from `min` to `max` stored bytes. An alarm below `min` may be an operator's, and must stop workers too. */
+  /**
+   * @param bytes Workers may pass the alarm while the store holds from `min` to `max` bytes. An alarm in a smaller store may have been
+   *   raised by an operator, and must stop the workers too.
+   */
   constructor(private readonly bytes: { readonly min: number; readonly max: number }) {}
 
   /** Must see every proposal. @returns The entry to propose, which is `proposed` unless a request may use the margin. */

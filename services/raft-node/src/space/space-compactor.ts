@@ -1,3 +1,20 @@
+/**
+ * The mode "space" of automatic compaction: it keeps as much history as fits into the quota.
+ *
+ * etcd's modes keep the history of a fixed time, or a fixed number of revisions. Neither looks at its size. So a burst of writes can fill
+ * the store and raise the alarm NOSPACE, while a quiet store drops history for which it has room.
+ *
+ * This mode compacts when the store nears three quarters of its quota, and only as far as needed. It never compacts history that is younger
+ * than `keptMs`. For that it must know how old a revision is, and how many bytes a compaction up to it would free. The store knows neither.
+ * So every member takes *samples* of the time, the revision and the bytes written so far, and a new leader has them at once.
+ * `history-samples.ts` estimates from them. For example, if 300 MiB must be freed, the leader compacts up to the revision by which 300 MiB
+ * had been written since the last compacted revision. The estimate may be wrong, so the next compaction waits until the rows of this one
+ * are deleted.
+ *
+ * Young history alone can still fill the store, and then only refusing writes helps. The leader tells the gateways how much room is left,
+ * and each of them refuses the clients that write most (see the gateway's `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's
+ * own check behind theirs.
+ */
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Logger } from "@quorate/service";
@@ -24,7 +41,7 @@ export interface SpaceCompactorDependencies {
   readonly view: () => NodeView;
   /** The bytes of the current keys and values; 0 while they are not counted. */
   readonly liveBytes: () => number;
-  /** The ages that the timeline has at the start. */
+  /** How old some past revisions are, as the member's timeline knows it at the start. */
   readonly historyAges: readonly RevisionAge[];
   /** Called on every member when the room has changed noticeably. The leader tells the gateways. */
   readonly roomChanged: (room: () => Room) => void;
@@ -36,36 +53,38 @@ type Proposal = Extract<RaftMessage, { kind: "propose" }>;
 
 /** A sample is taken after this part of the quota was written, or this part of the kept time has passed. */
 const SAMPLE_EVERY = { quotaPart: 1 / 256, keptPart: 1 / 20 };
-/** Gateways hear of a change by this part of the free space. */
+/** The gateways are told again when the free space or the history has changed by this part of the free space. */
 const TOLD_PART = 1 / 16;
 /** A compaction without an answer, or one that failed, is proposed again after this time. */
 const REPEAT_MS = 2000;
-/** Deleting that makes no progress for this long has failed. The next compaction starts it again. */
+/** A physical compaction that makes no progress for this long counts as failed. The next compaction starts it again. */
 const STALLED_MS = 60_000;
 const LOG_EVERY_MS = 10 * 60_000;
-/** The second half of the reserve is for proposals that take at most this part of the free space. */
+/**
+ * The leader lets a proposal into the second half of the reserve (see `reserveBytesOf`) if it takes at most this part of the free space.
+ */
 const SMALL_PART = 1 / 64;
-/** Proposals that are smaller than this part of the free space are not counted on their way. */
+/** A proposal that is smaller than this part of the free space is admitted without a check, and isn't counted in `#pending`. */
 const COUNTED_PART = 1 / 4096;
 
-/**
- * The mode "space" of automatic compaction. Every member takes samples, so that a new leader knows how old the history is.
- * Only the leader compacts.
- */
+/** Runs on every member and takes samples. Only on the leader does it propose compactions. */
 export class SpaceCompactor {
   #samples: HistorySample[];
   #size: StoreSize;
   #writtenBytes: number;
   #freedRevision: Revision;
   #freedAt: number;
-  /** The stored bytes when it last looked. */
+  /** The size of the store at the last call of `look`. */
   #lookedAtBytes = 0;
   #told: { readonly room: Omit<Room, "waitMs">; readonly roomAt: number } | undefined;
   #proposed = { revision: 0, at: -Infinity };
   readonly #loggedAt = { success: -Infinity, failure: -Infinity };
   /** The cost of the proposals that are not applied yet. */
   #pending = { term: 0, bytes: 0 };
-  /** The cost of those that are answered, while the applier's report of the new size is still to come. */
+  /**
+   * The cost of the proposals that are answered, but not yet part of `#size`: the applier reports the answers before the new size.
+   * `undefined` except between these two reports.
+   */
   #answeredBytes: number | undefined;
 
   constructor(
@@ -130,8 +149,8 @@ export class SpaceCompactor {
   }
 
   /**
-   * Gateways refuse the clients that fill the store with history. But each knows only its own writes, and those of earlier builds
-   * refuse nobody. So the leader refuses a whole proposal before history would raise the alarm.
+   * Checks a proposal of a gateway. Gateways refuse the clients that fill the store with history. But each gateway knows only its own
+   * writes, and gateways of earlier builds refuse nobody. So the leader refuses a whole proposal before history would raise NOSPACE.
    *
    * @returns The proposal to go on with; `undefined` if it must be refused.
    */

@@ -3,11 +3,11 @@ interface Level {
   readonly bytes: number;
 }
 
-/** The pace is that of the last twentieth of the quota, or of the last hour if that took longer. */
+/** The rate of growth is measured over the time in which the store last changed by `quotaPart` of the quota, but over `msMax` at most. */
 const PACE = { quotaPart: 0.05, msMax: 3_600_000 };
-/** A level is kept if it differs by this part of the quota from the last one, or after this time. */
+/** The size of the store is recorded when it differs from the last recorded size by `quotaPart` of the quota, or after `ms`. */
 const KEPT_EVERY = { quotaPart: 0.01, ms: 10_000 };
-/** A store that is no larger than this long ago has stopped growing. */
+/** A store has stopped growing if it is no larger than it was this many milliseconds ago. */
 const STILL_MS = 5 * 60_000;
 const LEVELS_MAX = 1024;
 

@@ -18,7 +18,7 @@ interface Store {
 
 /** A store can fill between two ticks. So it is also looked at after a change by this part of the quota. */
 const LOOK_EVERY_PART = 0.01;
-/** Clients count as compacting for this long after a compaction. */
+/** Without automatic compaction, the status says for this long after a compaction that clients compact the store. */
 const COMPACTING_MS = 3_600_000;
 
 /** Follows the size of the store: warns before it is full, and keeps its history within the quota in the mode "space". */
@@ -95,7 +95,7 @@ export class Space {
     this.#changed(condition);
   }
 
-  /** Returns the way to the applier, on which the written keys are sampled. */
+  /** Wraps the applier's address, so that the keys of committed entries are sampled for {@link growingPrefix}. */
   sampling(applier: ActorRef<ApplierMessage>): ActorRef<ApplierMessage> {
     return {
       tell: (message) => {
@@ -105,7 +105,7 @@ export class Space {
     };
   }
 
-  /** Returns the way to Raft for the requests of gateways. See {@link SpaceCompactor.admit}. */
+  /** Wraps Raft's address, so that each proposal of a gateway must pass {@link SpaceCompactor.admit}. */
   guarding(raft: ActorRef<RaftMessage>): ActorRef<RaftMessage> {
     const compactor = this.#compactor;
     if (compactor === undefined) return raft;
@@ -123,7 +123,7 @@ export class Space {
     };
   }
 
-  /** History that the mode "space" may compact doesn't fill the store. */
+  /** The bytes that the forecast and the warnings go by. In the mode "space" they exclude the history that may be compacted when needed. */
   get #keptBytes(): number {
     return this.#compactor?.keptBytes ?? this.#storedBytes;
   }

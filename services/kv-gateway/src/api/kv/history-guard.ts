@@ -1,3 +1,26 @@
+/**
+ * Refuses the clients that would fill the store with history, in the compaction mode "space".
+ *
+ * That mode never compacts history that is younger than a set time. So a client that rewrites one large value in a loop can fill the store,
+ * although the current keys are small. etcd's way is to take all writes until the quota is reached, and then to raise the alarm NOSPACE.
+ * That stops the writes of all clients because of one.
+ *
+ * Instead, the last 15% of the space for history is a *reserve* for the clients that write little. The guard counts what each client has
+ * written lately under each prefix. Once the free space has shrunk to the reserve, it refuses more and more writes:
+ *
+ * 1. First those of a client that has lately written more under the same prefix than is still free.
+ * 2. If the space goes on shrinking, also those of a client that spreads such a flood over many prefixes, or of a host that spreads it over
+ *    many connections.
+ * 3. Whoever the client is, a write above a size limit that falls steeply as the reserve is used up.
+ *
+ * In the code, `depth` is the part of the reserve that would be left after a write: 1 at the edge of the reserve, and 0 in a full store. If
+ * the current keys fill the store and there is little history, the guard refuses nobody: waiting wouldn't help, so NOSPACE is the right
+ * answer.
+ *
+ * The gateway learns the free space from the leader's notices, which are always a little behind. A burst could fill the store between two
+ * of them. So the guard subtracts the writes that it has let pass, until a notice includes them. It doesn't know the writes of other
+ * gateways. The leader guards the second half of the reserve against their sum.
+ */
 import { Deque, type Clock } from "@quorate/base";
 import { durationText } from "@quorate/inspection";
 import { hasMarginMark, isUser, shareOfSender, type Share } from "@quorate/protocol";
@@ -11,17 +34,17 @@ import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
 import type { KnownRoom, LeaderTracker } from "../../routing/leader-tracker";
 import { RecentWrites, type Written } from "./recent-writes";
 
-/** The largest write at the edge of the reserve. Deeper in it, the limit falls steeply. */
+/** The size limit for a write when the free space has just shrunk to the reserve. It falls steeply as the reserve is used up. */
 const RESERVE_WRITE_BYTES = 2 * 1024 * 1024;
-/** The limit never falls below this size, unless that is more than this part of the free space. */
+/** The size limit for a write never falls below `bytes`, or below the part `partMax` of the free space if that is less. */
 const TINY = { bytes: 1024, partMax: 1 / 256 };
 /** With less than this part of the reserve left, the first refusals were not enough. */
 const SHRINKING_DEPTH = 0.8;
-/** Shorter times would forget a client between two of its bursts. */
+/** The shortest period for which a client's writes are remembered. A shorter one would forget a client between two of its bursts. */
 const RECENT_MS_MIN = 10_000;
 /** The leader reports only large changes. So an answered write is pending until the leader's report, but no longer than this. */
 const UNCOUNTED_MS_MAX = 1000;
-/** A write that is smaller than this part of the free space can't matter in that time. */
+/** A write that is smaller than this part of the free space stops being pending with its answer. It is too small to matter. */
 const UNCOUNTED_PART_MIN = 2 ** -16;
 /** With less free space, a few batches of writes with `ignore_value` could fill the store. */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
@@ -29,18 +52,18 @@ const RETRY_MS_MIN = 100;
 /** With depth 2, each resource of Kubernetes has its own prefix. */
 const PREFIX_DEPTH = 2;
 
-/**
- * In the mode "space", refuses those who would fill the store with history that is too young to be compacted. So the alarm NOSPACE,
- * which stops everybody, is not raised.
- */
+/** Checks each write that may add data against the room that the leader has last reported. */
 export class HistoryGuard {
   readonly #recent = new RecentWrites();
-  /** The same for the hosts of clients without a user. */
+  /** Like `#recent`, but by host instead of by client. Only clients without a user are counted here. */
   readonly #recentOfHosts = new RecentWrites();
   readonly #prefixes = new PrefixNames(PREFIX_DEPTH);
-  /** The space for the writes that the leader's figures lack: those on their way, and those in `#uncountedWrites`. */
+  /**
+   * The estimated bytes of the writes that this gateway has let pass, but that the leader's last report of the free space doesn't include
+   * yet. These are the unanswered writes, and those in `#uncountedWrites`.
+   */
   #pendingBytes = 0;
-  /** Answered writes, oldest first. An answer is faster than the leader's notice. */
+  /** The answered writes that the leader's last report doesn't include, oldest first. An answer arrives sooner than the next report. */
   readonly #uncountedWrites = new Deque<{
     readonly bytes: number;
     readonly revision: number;
@@ -74,7 +97,7 @@ export class HistoryGuard {
     // The leader refuses pending writes that would take the second half of the reserve.
     const leftBytes =
       Math.max(room.freeBytes - this.#pendingBytes, Math.min(room.freeBytes, reserveBytes / 2)) - bytes;
-    // Nobody is counted until history takes half of its space.
+    // The writes of each client are counted only once history takes more than half of the space that it may have.
     if (historyBytes > leftBytes) {
       const [client, host] = writerOf(shareOf(context));
       const prefix = this.#prefixes.of(call.key);
@@ -144,19 +167,23 @@ export class HistoryGuard {
   }
 }
 
-/** A host may run many programs, so each of its services or connections is blamed on its own. A user has no host. */
+/**
+ * Returns the names under which a write is counted. A client with a user is counted as that user alone. Otherwise each service or
+ * connection is a client, because a host may run many programs, and its host is counted separately.
+ */
 function writerOf([whole, part]: Share): readonly [client: string, host?: string] {
   return isUser(whole) ? [whole] : [part, whole];
 }
 
 /**
- * Decides who is refused once the reserve is reached.
+ * Whether a client has lately written more than is still free, so that this write is refused.
  *
  * @param depth The part of the reserve that would be left.
  */
 function isLargeWriter(written: Written, bytes: number, leftBytes: number, depth: number): boolean {
   if (written.prefixBytes + bytes > leftBytes) return true;
-  // The reserve goes on shrinking if a client spreads its writes over many prefixes.
+  // A client may spread its writes over many prefixes, so that none stands out. Its total counts then, but it is refused only under the
+  // prefixes that get at least half of its average.
   const isUsualPrefix = 2 * (written.prefixBytes + bytes) * written.prefixes >= written.clientBytes;
   return depth < SHRINKING_DEPTH && written.clientBytes > leftBytes && isUsualPrefix;
 }

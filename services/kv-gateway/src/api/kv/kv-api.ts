@@ -35,7 +35,10 @@ import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesMany } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
-/** The cost that is assumed for an operation whose work its request doesn't show. So one batch takes at most 16 of them. */
+/**
+ * The cost that is assumed for an operation whose work can't be told from the size of its request, such as a put with `ignore_value`. One
+ * batch takes at most 16 of them.
+ */
 const ASSUMED_COST = BATCH_COST.max / 16;
 
 /** The readers for the two kinds of consistency. */
@@ -47,7 +50,7 @@ export interface ReaderPair {
 export interface KvReaders extends ReaderPair {
   /** Used for ranges that may be large, because calls in the same batch wait for the whole answer. */
   readonly long: ReaderPair;
-  /** Used for reads that a member has put off, because they take several steps. */
+  /** Used for reads that a member didn't answer at the first attempt, because it must read them in several steps. */
   readonly stepped: ReaderPair;
   /** Used for reads that may lag, so that they share no batch with those that wait for a member to catch up. */
   readonly lagging: ReaderPair;
@@ -208,7 +211,8 @@ export class KvApi implements SliceReader {
     call.assumedCost = ASSUMED_COST * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));
     if (touchesMany(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
     if (keptValues > 0) {
-      // Only the answers tell how much such writes store. So each is checked as late as possible: when it is sent.
+      // A put with `ignore_value` stores a value again whose size only the answer tells. So its limits are checked as late as possible,
+      // when it is sent and the answers to earlier such puts have been counted.
       call.lastCheck = () => this.#refusalOf(call, context, addsData);
       const isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
       if (isNearLimit) call.assumedCostUnlessCheap = BATCH_COST.max; // a batch of such writes could pass the limit

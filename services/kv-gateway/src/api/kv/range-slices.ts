@@ -117,7 +117,8 @@ export class RangeSlices implements Abandonable {
       return this.#fail(definite("internal", error.message));
     }
     this.#take(page, outcome.next);
-    // A member in this process uses the memory for the next slice. As garbage it would add up to the size of the range.
+    // Gives the slice's buffer back, so that a member in this process can use it for the next slice. Left to the garbage collector, the
+    // buffers would add up to the size of the range.
     returnMemory(outcome.bytes);
   }
 

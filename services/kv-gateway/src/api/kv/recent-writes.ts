@@ -14,7 +14,7 @@ type Period = Map<
   { bytes: number; readonly byPrefix: Map<string, { bytes: number; writes: number }> }
 >;
 
-/** Pairs of client and prefix in one period. More begin the next period early. */
+/** The most pairs of client and prefix that one period holds. At this number the next period begins early, which bounds the memory. */
 const ENTRIES_MAX = 10_000;
 
 /** Counts the bytes that each client has written under each prefix, in the present period and the one before it. */

@@ -39,9 +39,12 @@ const STANDSTILL_MS = 1000;
 const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
- * Runs a Range call. Usually one request to a node is enough. An answer in slices is joined here, within the memory for large
- * answers. If the caller takes parts, its connection gets half of this memory at most, because it may read slowly. An answer beyond that is read
- * again by one member and passed on in parts, which is slower. So is one that waits behind clients that read slowly.
+ * Runs a Range call. Usually one request to a member is enough. A larger answer comes in *slices*, each the answer to a request of its own.
+ * They are joined here, within the gateway's memory for large answers.
+ *
+ * Some callers can also take an answer in *parts*, which are passed on without being joined. That is slower, because one member must read
+ * the whole range again. It is done in two cases: if the caller's connection would hold more than half of the memory, or if the answer
+ * waits for memory that slow readers hold.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
@@ -53,7 +56,7 @@ export class UnaryRange implements Abandonable {
   #deadline: Timer | undefined;
   /** True after a node has put off a sorted range, because it takes several steps. */
   #needsSteps = false;
-  /** False also after a member of an earlier build has sent a slice instead of parts. */
+  /** True while the answer may still be requested in parts. That is tried only once, because a member of an earlier build sends none. */
   #takesParts: boolean;
   #standstill: Timer | undefined;
 
@@ -105,7 +108,7 @@ export class UnaryRange implements Abandonable {
       serializable: request.serializable,
       long: isLongRange(request),
       needsSteps: this.#needsSteps,
-      // While others wait, the answer will probably be dropped.
+      // While other answers wait for memory, this slice will probably be dropped and read again. So a small one is requested.
       takesLarge: this.#reserved !== undefined || !answers.hasWaiting,
     };
     return kv.slice(bytes, options, context, (outcome) => {
@@ -134,7 +137,8 @@ export class UnaryRange implements Abandonable {
       }
       const isAllowed = length <= bytesMaxOf(context, answers);
       if (isAllowed && this.#reserved === undefined && !answers.hasRoom(length, outcome.next === undefined)) {
-        // An answer that waited would take the memory that it waits for. So it is dropped, and read again in its turn.
+        // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is dropped, and read again once
+        // its memory is reserved.
         returnMemory(outcome.bytes);
         this.#reserved = answers.open(shareOf(context));
         return this.#reserved.reserve(length, askAgain);
@@ -203,7 +207,8 @@ export class UnaryRange implements Abandonable {
     this.#running = { abandon: () => claim.release() };
     const settled = (refusal: AnswerRefusal | undefined): void => {
       if (refusal === undefined) return answerHolding(kept, claim, done);
-      // It has grown since it reserved its memory, and has lost that. It is complete, so it only waits again.
+      // The answer is larger than its reservation, and had to give that up while it waited for the rest. It is complete, so it needn't be
+      // read again. It only waits for memory once more.
       if (refusal === "gave-way") return claim.takeAll(kept.length, () => answerHolding(kept, claim, done));
       claim.release();
       fail(done, refusal);
@@ -229,7 +234,7 @@ class LargeRange implements Abandonable {
   #length = 0;
   #slices: RangeSlices;
   #attempts = 1;
-  /** True if this attempt has waited for others. A compaction meanwhile doesn't count against it. */
+  /** True if this attempt has waited for memory. If its revision is compacted, it then doesn't count towards `ATTEMPTS_MAX`. */
   #hasWaited = false;
   #over = false;
 
@@ -316,7 +321,8 @@ class LargeRange implements Abandonable {
   #succeed(): void {
     this.#over = true;
     const bytes = new Uint8Array(this.#buffer, 0, this.#length);
-    // The next answer takes its place at once, and the garbage collector may come much later.
+    // The buffer is freed as soon as it is sent. The next answer gets its share of the budget at once, and the garbage collector may come
+    // much later.
     lendMemory(bytes, (memory) => memory.resize(0));
     answerHolding(bytes, this.#claim, this.dependencies.done);
   }
