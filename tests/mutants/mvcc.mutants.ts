@@ -194,7 +194,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     file: "services/raft-node/src/space/space-alarm.ts",
     find: "if (alarms.length === 0) return;",
     replace: "if (alarms.length >= 0) return;",
-    suites: ["simulation", "unit:raft-node/quota"],
+    suites: ["simulation", "unit:raft-node/space-alarm"],
   },
   {
     name: "alarm-decided-by-each-member",

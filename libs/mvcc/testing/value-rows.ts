@@ -1,4 +1,4 @@
-import { isEndRowKey, modOfClusterKey } from "../src/rows/history-row";
+import { isEndRowKey, modOfHistoryKey } from "../src/rows/history-row";
 import { versionInHistory, versionInLatest } from "../src/rows/stored-version";
 import { UnreadValue } from "../src/model/unread-value";
 import type { StoredVersion } from "../src/model/types";
@@ -16,5 +16,5 @@ export function referredEventRow(
 }
 
 function pastVersion(key: Uint8Array, row: Uint8Array): StoredVersion | undefined {
-  return isEndRowKey(key) ? undefined : versionInHistory(key, modOfClusterKey(key), row);
+  return isEndRowKey(key) ? undefined : versionInHistory(key, modOfHistoryKey(key), row);
 }

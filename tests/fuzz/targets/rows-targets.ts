@@ -10,8 +10,8 @@ import { ByteWriter } from "../../../libs/mvcc/src/rows/byte-writer";
 import { decodeEventRow, encodeEvent, eventRow, eventRowKey } from "../../../libs/mvcc/src/rows/event-row";
 import {
   historyKey,
-  modOfClusterKey,
-  prefixOfClusterKey,
+  modOfHistoryKey,
+  prefixOfHistoryKey,
   userKeyOfPrefix,
 } from "../../../libs/mvcc/src/rows/history-row";
 import { recordOf } from "../../../libs/state-machine/src/lease-rows";
@@ -200,7 +200,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
     decode: (input) => historyKey(input, 7 as Revision),
     declares: [],
     encode: (row) =>
-      modOfClusterKey(row) === 7 ? userKeyOfPrefix(prefixOfClusterKey(row)) : new Uint8Array(0),
+      modOfHistoryKey(row) === 7 ? userKeyOfPrefix(prefixOfHistoryKey(row)) : new Uint8Array(0),
     seeds: () => [utf8("a\0b"), Uint8Array.of(0, 0xff, 0, 1)],
     dictionary: [Uint8Array.of(0, 0xff), Uint8Array.of(0, 1)],
   }),

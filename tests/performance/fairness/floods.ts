@@ -33,7 +33,7 @@ export const FLOODS = {
       return () => calls.call("kv.put", request);
     },
   },
-  watches: { callers: 50, prepare: clusterWatches },
+  watches: { callers: 50, prepare: historyWatches },
   lists: lists(50, PAGE.keys, PAGE.valueBytes),
   leases: {
     callers: 300,
@@ -82,7 +82,7 @@ function lists(callers: number, keys: number, valueBytes: number): Flood {
 }
 
 /** Each call is a new watcher that reads a page of events from the history. */
-async function clusterWatches(writer: Calls): Promise<CallerOf> {
+async function historyWatches(writer: Calls): Promise<CallerOf> {
   const prefix = `${FLOOD_PREFIX}history/`;
   const revision = await fill(writer, prefix, PAGE.keys, PAGE.valueBytes);
   const lastKey = Buffer.from(keyAt(prefix, PAGE.keys - 1));

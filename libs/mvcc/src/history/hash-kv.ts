@@ -3,7 +3,7 @@ import { ByteWriter } from "../rows/byte-writer";
 import { firstEventRow } from "./event-log";
 import { decodeEventRow } from "../rows/event-row";
 import { FixedValuesView } from "../rows/fixed-values-view";
-import { modOfClusterKey, prefixOfClusterKey, userKeyOfPrefix } from "../rows/history-row";
+import { modOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "../rows/history-row";
 import { isSeparate, modOfLatest } from "../rows/latest-row";
 import { writeStoredKeyValue, writeTombstone } from "../rows/stored-key-value";
 import { versionInHistory, versionInLatest, withValue } from "../rows/stored-version";
@@ -101,7 +101,7 @@ export class KeyValueHash implements HashRun {
   #hashKept(): number {
     const latest = this.#latestRow;
     const past = this.#historyRow;
-    const pastKey = past && userKeyOfPrefix(prefixOfClusterKey(past.key));
+    const pastKey = past && userKeyOfPrefix(prefixOfHistoryKey(past.key));
     const at = Math.min(this.#compactRevision, this.#upTo);
     if (latest !== undefined && (pastKey === undefined || compareBytes(latest.key, pastKey) < 0)) {
       // If the value is separate, the version is hashed with its row of `history`.
@@ -111,7 +111,7 @@ export class KeyValueHash implements HashRun {
       return work + workOf(latest);
     }
     const { key, value, superseding } = past!;
-    const mod = modOfClusterKey(key);
+    const mod = modOfHistoryKey(key);
     const isKept = mod <= at && superseding > this.#compactRevision;
     const work = isKept ? this.#addKept(versionInHistory(pastKey!, mod, value)) : 0;
     this.#historyRow = this.#history.next();

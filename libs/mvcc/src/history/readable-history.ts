@@ -1,8 +1,8 @@
 import { decodeEventRow, holdsValue } from "../rows/event-row";
 import {
   isEndRowKey,
-  modOfClusterKey,
-  prefixOfClusterKey,
+  modOfHistoryKey,
+  prefixOfHistoryKey,
   supersedingOf,
   supersedingOfEnd,
   userKeyOfPrefix,
@@ -44,11 +44,11 @@ export class KeptInHistory {
       return kept;
     }
     const before = this.end();
-    const mod = modOfClusterKey(rowKey);
+    const mod = modOfHistoryKey(rowKey);
     if (mod > compactRevision) return before;
     const superseding = supersedingOf(row);
     if (superseding !== 0 && superseding <= compactRevision) return before;
-    const kv = versionInHistory(userKeyOfPrefix(prefixOfClusterKey(rowKey)), mod, row);
+    const kv = versionInHistory(userKeyOfPrefix(prefixOfHistoryKey(rowKey)), mod, row);
     if (superseding !== 0) return [...before, kv];
     this.#open = kv;
     return before;

@@ -6,7 +6,7 @@ import {
   historyBytesOf,
   historyKey,
   isReferringHistory,
-  modOfClusterKey,
+  modOfHistoryKey,
   supersedingOf,
 } from "../rows/history-row";
 import { REFERENCE_BYTES, referenceOf } from "../rows/latest-row";
@@ -112,7 +112,7 @@ function rowsOf(key: Uint8Array, row: Uint8Array | undefined): SupersededRows {
   const bytes = key.length + row.length;
   if (isReferringHistory(row)) {
     const { sub, rowBytes } = referenceOf(row);
-    const eventKey = eventRowKey(modOfClusterKey(key), sub);
+    const eventKey = eventRowKey(modOfHistoryKey(key), sub);
     const rows = [["history", key] as const, ["event", eventKey] as const];
     return { rows, bytes: bytes + rowBytes, readBytes };
   }

@@ -1,5 +1,5 @@
 import { assertNever, binaryString, invariant } from "@quorate/base";
-import { encodeSeparateVersion, historyBytesOf, historyKey, valueOfCluster } from "../rows/history-row";
+import { encodeSeparateVersion, historyBytesOf, historyKey, valueOfHistory } from "../rows/history-row";
 import {
   encodeLatest,
   encodeReferringLatest,
@@ -73,7 +73,7 @@ export class BatchChanges {
       const row = encodeSeparateLatest(create, main, version, lease, value.length, ROWS);
       const separate = encodeSeparateVersion(create, version, lease, value, ROWS);
       this.#set(entry, main, row, separate);
-      return valueOfCluster(separate);
+      return valueOfHistory(separate);
     }
     const { supersededRevision, historyBytes, supersededValue } = entry;
     const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);

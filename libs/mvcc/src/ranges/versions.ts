@@ -4,8 +4,8 @@ import {
   historyKey,
   historyKeyOfPrefix,
   historyPrefix,
-  modOfClusterKey,
-  prefixOfClusterKey,
+  modOfHistoryKey,
+  prefixOfHistoryKey,
   userKeyOfPrefix,
 } from "../rows/history-row";
 import { isBefore, upperEndOf } from "../model/key-range";
@@ -53,7 +53,7 @@ export function versionAt(view: ReadView, key: Uint8Array, at: Revision): Stored
   });
   const row = rows.next();
   if (row === undefined || row.superseding <= at) return undefined;
-  return versionInHistory(key, modOfClusterKey(row.key), row.value);
+  return versionInHistory(key, modOfHistoryKey(row.key), row.value);
 }
 
 /** The versions in `latest`, read in one scan. */
@@ -177,7 +177,7 @@ export class PastVersions implements Versions {
       const latest = this.#latestRow;
       const past = this.#historyRow;
       if (latest === undefined && past === undefined) return undefined;
-      const prefix = past === undefined ? undefined : prefixOfClusterKey(past.key);
+      const prefix = past === undefined ? undefined : prefixOfHistoryKey(past.key);
       const pastKey = prefix === undefined ? undefined : userKeyOfPrefix(prefix);
       const order = latest === undefined ? 1 : pastKey === undefined ? -1 : compareBytes(latest.key, pastKey);
       // A separate value is only in `history`.
@@ -191,7 +191,7 @@ export class PastVersions implements Versions {
       if (!current && old === undefined) continue;
       this.#last = current ? latest.key : pastKey!;
       if (current) return versionInLatest(latest.key, latest.value);
-      return versionInHistory(pastKey!, modOfClusterKey(old!.key), old!.value);
+      return versionInHistory(pastKey!, modOfHistoryKey(old!.key), old!.value);
     }
   }
 
@@ -221,7 +221,7 @@ export class PastVersions implements Versions {
       // superseded.
       const candidate = this.#advance(
         prefix,
-        (row) => modOfClusterKey(row.key) <= this.#at,
+        (row) => modOfHistoryKey(row.key) <= this.#at,
         () => historyKeyOfPrefix(prefix, this.#at),
       );
       if (candidate !== undefined && candidate.superseding > this.#at) found = candidate;

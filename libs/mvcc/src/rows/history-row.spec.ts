@@ -6,8 +6,8 @@ import {
   historyKeyOfPrefix,
   historyPrefix,
   historyRowOf,
-  modOfClusterKey,
-  prefixOfClusterKey,
+  modOfHistoryKey,
+  prefixOfHistoryKey,
   supersedingOf,
   userKeyOfPrefix,
 } from "./history-row";
@@ -29,8 +29,8 @@ describe("a history key", () => {
     fc.assert(
       fc.property(keys, revisions, (key, mod) => {
         const row = historyKey(key, mod);
-        expect(Buffer.from(userKeyOfPrefix(prefixOfClusterKey(row)))).toEqual(Buffer.from(key));
-        expect(modOfClusterKey(row)).toBe(mod);
+        expect(Buffer.from(userKeyOfPrefix(prefixOfHistoryKey(row)))).toEqual(Buffer.from(key));
+        expect(modOfHistoryKey(row)).toBe(mod);
         expect(historyKeyOfPrefix(historyPrefix(key), mod)).toEqual(row);
       }),
     );

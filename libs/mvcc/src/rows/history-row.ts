@@ -66,11 +66,11 @@ export function historyAfterPrefix(prefix: Uint8Array): Uint8Array {
   return after;
 }
 
-export function prefixOfClusterKey(rowKey: Uint8Array): Uint8Array {
+export function prefixOfHistoryKey(rowKey: Uint8Array): Uint8Array {
   return rowKey.subarray(0, rowKey.length - REVISION_BYTES);
 }
 
-export function modOfClusterKey(rowKey: Uint8Array): Revision {
+export function modOfHistoryKey(rowKey: Uint8Array): Revision {
   return (Number.MAX_SAFE_INTEGER - readUint64(rowKey, rowKey.length - REVISION_BYTES)) as Revision;
 }
 
@@ -158,7 +158,7 @@ export function supersedingOf(row: Uint8Array): Revision {
 }
 
 /** A view into the row, not a copy. */
-export function valueOfCluster(row: Uint8Array): Uint8Array {
+export function valueOfHistory(row: Uint8Array): Uint8Array {
   return row.length === HISTORY_HEADER_BYTES ? EMPTY_BYTES : row.subarray(HISTORY_HEADER_BYTES);
 }
 
@@ -168,7 +168,7 @@ export function isReferringHistory(row: Uint8Array): boolean {
 }
 
 /** Everything except the value. */
-export function versionFieldsOfCluster(
+export function versionFieldsOfHistory(
   row: Uint8Array,
 ): Pick<KeyValue, "createRevision" | "version" | "lease"> {
   return {

@@ -1,6 +1,6 @@
 import { copyOf, EMPTY_BYTES, invariant } from "@quorate/base";
 import { eventRowKey } from "./event-row";
-import { historyKey, isReferringHistory, valueOfCluster, versionFieldsOfCluster } from "./history-row";
+import { historyKey, isReferringHistory, valueOfHistory, versionFieldsOfHistory } from "./history-row";
 import {
   createOfLatest,
   isReferring,
@@ -35,8 +35,8 @@ export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion
 
 /** The version in a row of `history`. The result refers to `key` and `row`. */
 export function versionInHistory(key: Uint8Array, modRevision: Revision, row: Uint8Array): StoredVersion {
-  const value = isReferringHistory(row) ? valueInEvent(modRevision, row) : valueOfCluster(row);
-  const { createRevision, version, lease } = versionFieldsOfCluster(row);
+  const value = isReferringHistory(row) ? valueInEvent(modRevision, row) : valueOfHistory(row);
+  const { createRevision, version, lease } = versionFieldsOfHistory(row);
   return { key, createRevision, modRevision, version, value, lease };
 }
 

@@ -7,8 +7,8 @@ import {
   historyKey,
   isReferringHistory,
   supersedingOf,
-  valueOfCluster,
-  versionFieldsOfCluster,
+  valueOfHistory,
+  versionFieldsOfHistory,
 } from "../rows/history-row";
 import {
   encodeLatest,
@@ -85,10 +85,10 @@ function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[],
 
 /** Makes the `latest` row of a version from its `history` row. */
 function latestRowOf(modRevision: Revision, row: Uint8Array, isSeparate: boolean): Uint8Array {
-  const fields = { modRevision, ...versionFieldsOfCluster(row) };
+  const fields = { modRevision, ...versionFieldsOfHistory(row) };
   if (isReferringHistory(row)) return encodeReferringLatest(fields, referenceOf(row), OWN_MEMORY);
   const { createRevision, version, lease } = fields;
-  const value = valueOfCluster(row);
+  const value = valueOfHistory(row);
   return isSeparate
     ? encodeSeparateLatest(createRevision, modRevision, version, lease, value.length, OWN_MEMORY)
     : encodeLatest(createRevision, modRevision, version, lease, value, OWN_MEMORY);
