@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { loadSync } from "@grpc/proto-loader";
@@ -18,6 +18,16 @@ describe("the folder proto", () => {
       "Range.path",
       "/etcdserverpb.KV/Range",
     );
+  });
+});
+
+describe("the client library", () => {
+  it("has nothing of the internal protocol, of Raft or of the state machine", () => {
+    const bundle = readFileSync(join(repositoryRoot, "libs/client/dist/package/index.js"), "utf8");
+    // The bundler names the file of each part.
+    const libraries = new Set(Array.from(bundle.matchAll(/^\/\/ libs\/([\w-]+)\//gm), ([, name]) => name));
+    expect(libraries).toContain("protocol");
+    expect(["wire", "raft", "state-machine"].filter((name) => libraries.has(name))).toEqual([]);
   });
 });
 

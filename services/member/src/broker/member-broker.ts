@@ -27,6 +27,7 @@ import { StoredMemberError } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import type { ShortWay } from "@quorate/transport";
 import { writeBrokerConfig } from "../folder/broker-files";
+import { serverNameOf, type BrokerTitle } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
@@ -43,8 +44,7 @@ export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
-  /** Added to the broker's own name, which other members see before they connect. */
-  readonly tag: string;
+  readonly title: Omit<BrokerTitle, "member">;
   readonly logger: Logger;
   /** Called when the certificate of a member or an application is revoked. */
   readonly revoked: () => void;
@@ -74,7 +74,7 @@ export async function startMemberBroker(
   const config = writeBrokerConfig(
     settings.dataDir,
     {
-      name: options.name + dependencies.tag,
+      name: serverNameOf({ ...dependencies.title, member: options.name }),
       cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
       advertisedUrl: entrance?.advertisedUrl,

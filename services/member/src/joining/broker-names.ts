@@ -6,6 +6,7 @@ import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
 const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
+const LAST_ETCD_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
 /** What follows the member's name in that of its broker. */
 const TAGS = new RegExp(`(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`);
 
@@ -20,12 +21,36 @@ export function brokerNameOf(brokerCluster: string): BrokerName | undefined {
   return cluster === undefined ? undefined : { cluster, brokerCluster };
 }
 
+/** What a member tells through the name of its broker. That name is all that a broker tells a peer which it keeps out. */
+export interface BrokerTitle {
+  readonly member: string;
+  /** The clusters that the member's cluster replaces. */
+  readonly ancestors: readonly Ancestor[];
+  /** Set while the member takes over this cluster of etcd. */
+  readonly etcdClusterId?: bigint | undefined;
+}
+
+export function serverNameOf({ member, ancestors, etcdClusterId }: BrokerTitle): string {
+  return (
+    member + ancestorsTag(ancestors) + (etcdClusterId === undefined ? "" : `.etcd-${hexId(etcdClusterId)}.`)
+  );
+}
+
+/** The reverse of {@link serverNameOf}, for the name as a broker tells it. */
+export function titleIn(serverName: string): BrokerTitle {
+  const etcdId = LAST_ETCD_TAG.exec(serverName)?.[1];
+  return {
+    member: unescape(serverName.replace(TAGS, "")),
+    ancestors: ancestorsIn(serverName),
+    etcdClusterId: etcdId === undefined ? undefined : parseHexId(etcdId),
+  };
+}
+
 /**
- * Returns what a member of a recovered cluster adds to its broker's own name. That name is all that a broker tells a peer which it keeps
- * out. The first part has the ids of the ancestors, and earlier builds read it too. The second part, in version 1, has
- * their marks and forks, with 0 for what is unknown.
+ * The first part has the ids of the ancestors, and earlier builds read it too. The second part, in version 1, has their marks and forks,
+ * with 0 for what is unknown.
  */
-export function ancestorsTag(ancestors: readonly Ancestor[]): string {
+function ancestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
   const details = ancestors.map(({ mark = 0, fork }) =>
     [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0].join("-"),
@@ -34,7 +59,7 @@ export function ancestorsTag(ancestors: readonly Ancestor[]): string {
 }
 
 /** The reverse of `ancestorsTag`. */
-export function ancestorsIn(serverName: string): Ancestor[] {
+function ancestorsIn(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
   return (ids?.split("_") ?? []).map((id, at) => {
     const [mark = 0, term = 0, index = 0, revision = 0] =
@@ -45,14 +70,4 @@ export function ancestorsIn(serverName: string): Ancestor[] {
       fork: term > 0 ? { term, index, revision } : undefined,
     };
   });
-}
-
-/** Returns the member's name in the name of its broker. */
-export function memberNameIn(serverName: string): string {
-  return unescape(serverName.replace(TAGS, ""));
-}
-
-/** Returns what a broker's own name has if its member comes from this cluster of etcd. */
-export function etcdClusterTag(clusterId: bigint): string {
-  return `.etcd-${hexId(clusterId)}.`;
 }

@@ -1,19 +1,15 @@
 import { VirtualTime } from "@quorate/base";
 import { drawClusterId } from "@quorate/member-folder";
-import {
-  ancestorsIn,
-  ancestorsTag,
-  brokerClusterOf,
-  brokerNameOf,
-  etcdClusterTag,
-  memberNameIn,
-} from "./broker-names";
+import { brokerClusterOf, brokerNameOf, serverNameOf, titleIn } from "./broker-names";
 import { OtherNameError, SharedName } from "./shared-name";
 
 /** Returns the name to which a member of the etcd cluster 7 goes over: at once, and after three seconds. */
 async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPreferredName = false } = {}) {
   const clock = new VirtualTime();
-  const greeting = Promise.resolve({ cluster: peer, server: `m2${etcdClusterTag(clusterId)}` });
+  const greeting = Promise.resolve({
+    cluster: peer,
+    server: serverNameOf({ member: "m2", ancestors: [], etcdClusterId: clusterId }),
+  });
   using name = new SharedName(
     { cluster: own, clusterId: 7n, peerUrls: ["http://m2:2380"], gaveUpPreferredName },
     { greetings: { of: () => greeting }, clock },
@@ -65,20 +61,21 @@ describe("the name of a recovered member's broker", () => {
   ];
 
   it("carries the ancestors, and their ids where earlier builds look for them", () => {
-    const name = `m1${ancestorsTag(ancestors)}${etcdClusterTag(1n)}`;
-    expect(ancestorsIn(name)).toEqual(ancestors);
+    const name = serverNameOf({ member: "m1", ancestors, etcdClusterId: 1n });
+    expect(titleIn(`${name}-private`)).toEqual({ member: "m1", ancestors, etcdClusterId: 1n });
     expect(name).toContain(".after-a1_b2.");
   });
 
-  it.each(["", ancestorsTag(ancestors), etcdClusterTag(1n)])(
-    "begins with the member's name, before %p",
-    (tag) => {
-      expect(memberNameIn(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`)).toBe("ü.etcd-0.svc");
-    },
-  );
+  it.each(
+    [{ ancestors: [] }, { ancestors }, { ancestors: [], etcdClusterId: 1n }].map((title) =>
+      serverNameOf({ member: "", ...title }),
+    ),
+  )("begins with the member's name, before %p", (tag) => {
+    expect(titleIn(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`).member).toBe("ü.etcd-0.svc");
+  });
 
   it("is understood if an earlier build has made it", () => {
-    expect(ancestorsIn("m1.after-a1.-private")).toEqual([{ clusterId: 0xa1n }]);
-    expect(ancestorsIn("m1")).toEqual([]);
+    expect(titleIn("m1.after-a1.-private").ancestors).toEqual([{ clusterId: 0xa1n }]);
+    expect(titleIn("m1").ancestors).toEqual([]);
   });
 });

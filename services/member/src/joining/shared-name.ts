@@ -1,7 +1,7 @@
 import { pause, type Clock } from "@quorate/base";
 import type { Greetings } from "@quorate/broker";
 import { MEMBER_OPTIONS } from "../options/member-option-definitions";
-import { brokerNameOf, etcdClusterTag } from "./broker-names";
+import { brokerNameOf, titleIn } from "./broker-names";
 
 /** The members of a takeover go on under another name than this one has. It must begin again with that name. */
 export class OtherNameError extends Error {
@@ -69,7 +69,7 @@ export class SharedName implements Disposable {
       const greeting = await greetings.of(url, GREETING_MS);
       // Another cluster may have got the address of a lost member.
       const isFellow =
-        "server" in greeting && greeting.server.includes(etcdClusterTag(this.options.clusterId));
+        "server" in greeting && titleIn(greeting.server).etcdClusterId === this.options.clusterId;
       const cluster = isFellow ? brokerNameOf(greeting.cluster)?.cluster : undefined;
       if (cluster === undefined || cluster === this.options.cluster) this.#heard.delete(url);
       else if (this.#heard.get(url)?.cluster !== cluster)

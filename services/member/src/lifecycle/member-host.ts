@@ -49,7 +49,7 @@ import { NatsPorts } from "../broker/nats-port";
 import { isUsableUrl } from "../broker/peer-keeper";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
-import { ancestorsTag, brokerNameOf, etcdClusterTag } from "../joining/broker-names";
+import { brokerNameOf } from "../joining/broker-names";
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import { advertisedPeerUrls } from "../options/founder-check";
@@ -184,10 +184,10 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
       const etcdId =
         settings.dataDir === this.#root ? undefined : (this.#etcd ?? readMember(settings.dataDir))?.clusterId;
       const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
-      const tag = ancestorsTag(network.ancestors) + (isTakingOver ? etcdClusterTag(etcdId) : "");
+      const title = { ancestors: network.ancestors, etcdClusterId: isTakingOver ? etcdId : undefined };
       const options = { ...this.given, brokerCluster: network.brokerCluster };
       const peers = network.peers.filter(isUsableUrl);
-      this.broker = await startMemberBroker(options, { ...this.dependencies, settings, peers, tag });
+      this.broker = await startMemberBroker(options, { ...this.dependencies, settings, peers, title });
       await this.broker.listening();
       this.#natsPorts?.inUse();
       this.#brokerFiles = this.#brokerFilesNow();

@@ -2,7 +2,7 @@ import { messageOf, systemClock } from "@quorate/base";
 import { Greetings, type PeerOptions } from "@quorate/broker";
 import type { Answers, GreetingPurpose, NoGreeting } from "@quorate/lifecycle";
 import { isUsableUrl } from "../broker/peer-keeper";
-import { ancestorsIn, brokerNameOf, memberNameIn } from "../joining/broker-names";
+import { brokerNameOf, titleIn } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 
 type Heard = Answers["greetings"];
@@ -73,10 +73,11 @@ async function hear(
   const greeting = await greetings.of(url, WITHIN_MS[purpose], graceMs);
   const final = (problem: string): NoGreeting => ({ url, problem, isFinal: true });
   if ("server" in greeting) {
+    const { member, ancestors } = titleIn(greeting.server);
     if (greeting.isForClients) return final(`this is a broker's address for applications. ${PEER_URL}`);
     const name = brokerNameOf(greeting.cluster);
     return name
-      ? { url, ...name, name: memberNameIn(greeting.server), ancestors: ancestorsIn(greeting.server) }
+      ? { url, ...name, name: member, ancestors }
       : final(`it is no member of Quorate. ${PEER_URL}`);
   }
   const { code = "", reason = messageOf(greeting) } = greeting as { code?: string; reason?: string };
