@@ -6,7 +6,10 @@ const WAIT_SECONDS_MAX = 15 * 60;
 const PROBLEMS_MAX = 5;
 
 export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
-  const problems = queues.flatMap(({ name, dead, oldestSeconds = 0 }) => [
+  const worstFirst = queues.toSorted(
+    (a, b) => b.dead - a.dead || (b.oldestSeconds ?? 0) - (a.oldestSeconds ?? 0),
+  );
+  const found = worstFirst.flatMap(({ name, dead, oldestSeconds = 0 }) => [
     dead > 0 && {
       text: `${shortened(name)} has ${numberText(dead)} dead ${dead === 1 ? "job" : "jobs"}`,
       remedy:
@@ -17,8 +20,15 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
       remedy: "Start the workers of this queue, or more of them.",
     },
   ]);
-  return problems
-    .filter((problem) => problem !== false)
-    .slice(0, PROBLEMS_MAX)
-    .map((problem) => ({ subject: "queue", state: "warning", ...problem }));
+  const problems = found.filter((problem) => problem !== false);
+  const more = problems.length - PROBLEMS_MAX;
+  const rest = {
+    text: `queues have ${more} more ${more === 1 ? "problem" : "problems"} like these`,
+    remedy: "See `quorate queue list`.",
+  };
+  return [...problems.slice(0, PROBLEMS_MAX), ...(more > 0 ? [rest] : [])].map((problem) => ({
+    subject: "queue",
+    state: "warning",
+    ...problem,
+  }));
 }

@@ -1,3 +1,4 @@
+import { checkNoOptions } from "../calls/options";
 import { invalidArgument } from "../errors";
 import { everyKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
@@ -136,9 +137,14 @@ export class Bucket<S extends Schema> {
         const keyValue = await tx.get(this.prefix + key);
         return keyValue === undefined ? undefined : this.#codec.decode(keyValue);
       },
-      put: (key, value) =>
-        during(tx, async () => tx.put(this.prefix + key, await this.#codec.encode(key, value))),
-      delete: (key) => tx.delete(this.prefix + key),
+      put: (key, value, options?: unknown) => {
+        checkNoOptions("bucket.put", options);
+        return during(tx, async () => tx.put(this.prefix + key, await this.#codec.encode(key, value)));
+      },
+      delete: (key, options?: unknown) => {
+        checkNoOptions("bucket.delete", options);
+        tx.delete(this.prefix + key);
+      },
     };
   }
 

@@ -242,7 +242,13 @@ function refuseCondition(call: string, name: string, value: unknown): void {
   const plain = name.replaceAll("_", "");
   const isWhole =
     typeof value === "bigint" || /^\d+$/.test(typeof value === "object" ? "" : String(value as string));
-  if ((isWhole && NUMBER_CONDITION.test(plain)) || CONDITION.test(plain) || CONDITION_PREFIX.test(name))
+  const isValueToDelete = name === "value" && call.includes("delete");
+  if (
+    (isWhole && NUMBER_CONDITION.test(plain)) ||
+    CONDITION.test(plain) ||
+    CONDITION_PREFIX.test(name) ||
+    isValueToDelete
+  )
     throw invalidArgument(
       `${call} can't check the condition "${name}". Use create, update, delete(key, { revision }), or the conditions of txn()`,
     );

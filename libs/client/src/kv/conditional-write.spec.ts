@@ -42,7 +42,17 @@ describe("a conditional write", () => {
       (options: never) => client.deleteRange("c", options),
       (options: never) => client.transact((tx) => tx.put("c", "2", options)),
       (options: never) => client.transact((tx) => (tx.delete as (...given: unknown[]) => void)("c", options)),
+      ...(["put", "delete"] as const).map(
+        (call) => (options: never) =>
+          client.transact((tx) => {
+            const write = client.bucket("b/", { parse: Number }).in(tx)[call] as (
+              ...given: unknown[]
+            ) => unknown;
+            return call === "put" ? write("c", 2, options) : write("c", options);
+          }),
+      ),
     ];
+    await expect(bench.settled(client.delete("c", { value: "0" } as never))).rejects.toThrow("condition");
     for (const condition of [{ version: 7 }, { mod_revision: "7" }, { prevValue: "0" }, { ifMatch: "x" }])
       for (const write of writes)
         await expect(bench.settled<unknown>(write(condition as never))).rejects.toThrow(

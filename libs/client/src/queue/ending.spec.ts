@@ -122,6 +122,48 @@ describe("an attempt", () => {
     expect(await done(queue.get(id!))).toMatchObject({ state: "dead", reason: "its worker ended or froze" });
   });
 
+  it.each([0, 100])(
+    "of each good job costs a few releases, also behind 40 jobs that are always released for %d ms",
+    async (delayMs) => {
+      await add(60);
+      const releasesBefore: number[] = [];
+      let releases = 0;
+      const stop = new AbortController();
+      const handler = async (job: Job): Promise<void> => {
+        await new Promise<void>((resolve) => bench.time.setTimer(20, resolve));
+        if (Number(job.text) < 40) return ((releases += 1), job.release({ delayMs }));
+        if (releasesBefore.push(releases) === 20) stop.abort();
+      };
+      await done(queue.work(handler, { signal: stop.signal }));
+      expect(releasesBefore.at(-1)! - releasesBefore[0]!).toBeLessThanOrEqual(2 * 20);
+    },
+  );
+
+  it("is not used by a handler whose time ends while finish waits for the cluster", async () => {
+    const [id] = await add();
+    let calls = 0;
+    const handler = (job: Job): Promise<void> => {
+      if (++calls === 1) bench.network.disconnect("slow");
+      return job.finish((tx) => tx.put("result", ""));
+    };
+    void worker("slow", { ttlSeconds: 10 }).work(handler, { timeoutMs: 500, onError: () => undefined });
+    await bench.pass(2000);
+    bench.network.reconnect("slow");
+    await bench.pass(5000);
+    expect([await done(queue.get(id!)), bench.cluster.keys.includes("result")]).toEqual([undefined, true]);
+  });
+
+  it("is used by a timeout, even if the handler answers it with a release", async () => {
+    const [id] = await add();
+    const handler = (job: Job): Promise<void> => (
+      job.lost.addEventListener("abort", () => void job.release()),
+      hang()
+    );
+    void queue.work(handler, { timeoutMs: 100, onError: () => undefined });
+    await bench.pass(1000);
+    expect(await done(queue.get(id!))).toMatchObject({ state: "dead" });
+  });
+
   it("is used by a timeout inside the function of finish", async () => {
     const [id] = await add();
     const never = bench.client("other").queue("empty");

@@ -95,6 +95,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** See {@link workUntil}. */
   #stop: AbortSignal | undefined;
   #waitsForRoom = false;
+  #waitsForCluster = false;
   /** The last call of `finish`, or of another end. They take turns, so that none mistakes the effect of another for a loss. */
   #last: Promise<unknown> = Promise.resolve();
 
@@ -157,12 +158,15 @@ export class Job extends StoredJob implements AsyncDisposable {
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
       isCommitting = isRunning = false;
+      this.#waitsForCluster = true;
       // The transaction depends on this read, so it fails if the job is lost before it commits.
       if ((await tx.get(claim))?.modRevision !== this.fencingToken) throw this.#lose("its key was deleted");
       isRunning = true;
+      this.#waitsForCluster = false;
       // A function that hangs must not keep the job from its next attempt.
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
       isRunning = false;
+      this.#waitsForCluster = true;
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
       hasRoom = hasRoomFor(tx, notes.length);
@@ -172,15 +176,15 @@ export class Job extends StoredJob implements AsyncDisposable {
     };
     const hasOwnLimit = (options?.attemptsMax ?? options?.timeoutMs) !== undefined;
     return this.#inTurn(async () => {
-      this.#hasTriedToFinish = true;
+      this.#hasTriedToFinish = this.#waitsForCluster = true;
       const commit = (): Promise<unknown> => client.transact(finish, options);
-      const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit).catch(
-        (error: unknown) => {
+      const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit)
+        .catch((error: unknown) => {
           // A timeout inside `run` is the job's own failure.
           this.#outage = isTemporary(error) && !isRunning ? (error as QuorateError) : undefined;
           throw error;
-        },
-      );
+        })
+        .finally(() => (this.#waitsForCluster = false));
       this.#end("finished");
       // These keys mean nothing without their job, so it does no harm if they stay.
       if (!hasRoom) await this.#deleteUnlessNewer(notes).catch(() => undefined);
@@ -204,6 +208,8 @@ export class Job extends StoredJob implements AsyncDisposable {
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
     checkOptions("job.release", options);
+    // The handler's time is over. That is a failure, even if it releases the job in answer to `lost`.
+    if (this.#state === "held" && this.lost.aborted) return;
     this.#isReleased = true;
     if (!(await this.excuse(options.delayMs ?? 0)))
       throw new QuorateError(
@@ -253,6 +259,11 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** @internal True while a write waits for room in the store. It stays true if the signal has ended that wait. */
   get waitsForRoom(): boolean {
     return this.#waitsForRoom;
+  }
+
+  /** @internal True while `finish` waits for the cluster, and not for the caller's function. */
+  get waitsForCluster(): boolean {
+    return this.#waitsForCluster;
   }
 
   /** @internal Finishes the job unless the caller has finished it or given it back. */

@@ -5,7 +5,8 @@ import { messageOf } from "@quorate/base";
 export function reasonOf(thrown: unknown, textOf: (thrown: unknown) => unknown = messageOf): string {
   for (const way of [textOf, inspect]) {
     try {
-      return String(way(thrown));
+      const text = String(way(thrown));
+      if (text !== "[object Object]") return text;
     } catch {
       continue;
     }

@@ -16,6 +16,7 @@ import { IdleWait } from "./idle-wait";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
 import { CRASH_SUSPECT, keysRead } from "./queue-keys";
+import { ReleasedTurns } from "./released-turns";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 
@@ -63,11 +64,7 @@ export class Takers {
   /** The suspects that the last read found. They stand before the other ready jobs. */
   #suspectsReady = 0;
   #waitsForSuspect = false;
-  /**
-   * The last job that a handler of `work` has released since the last read. It keeps its place and its attempts, so a few such jobs at the
-   * front could occupy the worker for ever. The next read therefore prefers the jobs behind it.
-   */
-  #releasedId: string | undefined;
+  readonly #turns = new ReleasedTurns();
   /** When the cluster was last out of reach. */
   #outageAt = -Infinity;
   /** Set while abandoned jobs wait for the excuses of their workers. */
@@ -100,8 +97,7 @@ export class Takers {
 
   /** Called when `work` is done with a job. */
   workedOn(job: Job): void {
-    const { releasedId } = job;
-    if (releasedId !== undefined && releasedId > (this.#releasedId ?? "")) this.#releasedId = releasedId;
+    if (job.releasedId !== undefined) this.#turns.released(job.releasedId);
     if (this.#suspects.delete(job) && this.#waitsForSuspect) this.#round?.abort();
   }
 
@@ -178,20 +174,20 @@ export class Takers {
     return { ready: keysRead(answer.results[1]), revision: answer.revision, dueInMs };
   }
 
-  /** Puts the ready jobs behind the last released one in front of `ready`. */
+  /** Puts the ready jobs whose turn it is in front of `ready`. */
   async #inTurn(
     ready: readonly KeyValue[],
     limit: number,
     signal: AbortSignal,
   ): Promise<readonly KeyValue[]> {
     const { client, keys } = this.context;
-    const releasedId = this.#releasedId;
-    this.#releasedId = undefined;
-    if (releasedId === undefined || ready.length === 0) return ready;
-    const behind = between(keys.of("ready", `${releasedId}\0`), keys.all("ready").end!);
-    const { keyValues } = await client.range(behind, { limit, signal });
-    const ahead = new Set(keyValues.map(({ keyText }) => keyText));
-    return [...keyValues, ...ready.filter(({ keyText }) => !ahead.has(keyText))];
+    for (let after; ready.length > 0 && (after = this.#turns.next()) !== undefined;) {
+      const behind = between(keys.of("ready", `${after}\0`), keys.all("ready").end!);
+      const { keyValues } = await client.range(behind, { limit, signal });
+      const ahead = new Set(keyValues.map(({ keyText }) => keyText));
+      if (ahead.size > 0) return [...keyValues, ...ready.filter(({ keyText }) => !ahead.has(keyText))];
+    }
+    return ready;
   }
 
   /** Reads on while it finds only suspects, so that they hide no other job. */

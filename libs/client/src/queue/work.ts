@@ -27,6 +27,7 @@ export interface WorkOptions {
 
 /** With the default of five attempts, a job outlasts an outage of 85 s. */
 const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, maxMs: 900_000 };
+const WARNING_CHARACTERS_MAX = 1000;
 const GIVEN_DELAY_MS_MAX = 60_000;
 /** Failed jobs that a worker may hold until their retry while it works on others. It does so only if a quota has no room for the delay. */
 const DELAYED_MAX = 100;
@@ -48,7 +49,7 @@ export async function work(
 
   function warn(error: unknown, job: Job): void {
     process.emitWarning(
-      `Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${reasonOf(error, String)}`,
+      `Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${reasonOf(error, String).slice(0, WARNING_CHARACTERS_MAX)}`,
     );
   }
 
@@ -65,10 +66,10 @@ export async function work(
   /** Nothing can stop a handler whose time is over. But it can't finish its job, and the next job doesn't wait for it. */
   async function handleInTime(job: Job): Promise<void> {
     let timer: Timer | undefined;
-    // A handler that waits for room in the store isn't slow, so it gets its time again.
+    // A handler that waits for the cluster, or for room in the store, isn't slow, so it gets its time again.
     const limit = (ms: number): void => {
       timer = clock.setTimer(ms, () =>
-        job.waitsForRoom && !stop.signal.aborted ? limit(ms) : job.timeOut(ms),
+        job.waitsForCluster || (job.waitsForRoom && !stop.signal.aborted) ? limit(ms) : job.timeOut(ms),
       );
     };
     if (timeoutMs !== undefined) limit(timeoutMs);
