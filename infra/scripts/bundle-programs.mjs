@@ -70,7 +70,7 @@ function commitOfCheckout() {
   return spawnSync("git", describe, { cwd: root, encoding: "utf8" }).stdout?.trim() || "unknown";
 }
 
-const commit = commitOfCheckout();
+const commit = process.env.QUORATE_COMMIT || commitOfCheckout();
 
 /**
  * @param entryPoints Files of the workspace by their path in `outdir`, without the suffix.

@@ -125,7 +125,8 @@ describe("the process of a member", () => {
       const args = ["member", ...first.flags, ...nats, "--data-dir", dataDir];
       const { exitCode, stdout } = await run(COMMAND, args, { timeoutMs: WITHIN_MS });
       expect(exitCode).toBe(64);
-      const [line = "", ...more] = stdout.trim().split("\n");
+      const [version, line = "", ...more] = stdout.trim().split("\n");
+      expect(version).toMatch(/Quorate \d+\.\d+\.\d+\+[0-9a-f]{8}/);
       expect(more).toEqual([]);
       for (const flag of ["client-urls", "metrics-urls", "peer-urls", "nats-url"])
         expect(line).toMatch(new RegExp(`--listen-${flag}: \\S+ is taken by `));

@@ -25,6 +25,14 @@ export interface NodePart {
   readonly reports?: ReportHandlers;
 }
 
+type KindsHeardBy<Part> = Part extends { readonly reports: infer Handlers } ? keyof Handlers : never;
+type Unheard<Parts extends readonly NodePart[]> = Exclude<NodeReport["kind"], KindsHeardBy<Parts[number]>>;
+
+/** Lets the compiler name a kind of report for which none of the parts has a handler. */
+export type HearingAllReports<Parts extends readonly NodePart[]> = [Unheard<Parts>] extends [never]
+  ? Parts
+  : { readonly unheard: Unheard<Parts> };
+
 /** Calls the parts of a raft-node in their order. They stop in the reverse order. */
 export class NodeParts {
   /** By kind, because a report comes with each write. */

@@ -41,7 +41,7 @@ import type { RelayServer } from "./messages/relay-server";
 import { Healer } from "./healing/healer";
 import type { HealLimits } from "./healing/heal-rules";
 import { RemovalCheck } from "./healing/removal-check";
-import { NodeParts, type NodePart, type NodeReport } from "./node-parts";
+import { NodeParts, type NodePart, type NodeReport, type HearingAllReports } from "./node-parts";
 
 export interface RaftNodeOptions extends ConsensusOptions {
   /** How fast a snapshot is fetched. */
@@ -424,7 +424,7 @@ export class RaftNode {
     const toFetcher = this.#fetcher.report.bind(this.#fetcher);
     const toFailures = this.#applyFailures.report.bind(this.#applyFailures);
     const toLoop = (report: NodeReport & RaftMessage): void => consensus.tell(report);
-    return [
+    const parts = [
       { stop: () => this.#applier.stop() },
       { start: () => consensus.connect(), stop: () => consensus.stop() },
       { serve: () => this.#server.open(), stopServing: () => this.#server.close() },
@@ -546,7 +546,8 @@ export class RaftNode {
       },
       { start: () => this.#slowTicker.start(), stop: () => this.#slowTicker[Symbol.dispose]() },
       { start: () => compaction?.start(), stop: () => compaction?.[Symbol.dispose]() },
-    ];
+    ] satisfies NodePart[];
+    return parts satisfies HearingAllReports<typeof parts>;
   }
 
   #scrubbed({ database, rows, bytes, tookMs }: ScrubReport): void {

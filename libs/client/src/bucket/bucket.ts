@@ -137,10 +137,11 @@ export class Bucket<S extends Schema> {
         const keyValue = await tx.get(this.prefix + key);
         return keyValue === undefined ? undefined : this.#codec.decode(keyValue);
       },
-      put: (key, value, options?: unknown) => {
-        checkNoOptions("bucket.put", options);
-        return during(tx, async () => tx.put(this.prefix + key, await this.#codec.encode(key, value)));
-      },
+      put: (key, value, options?: unknown) =>
+        during(tx, async () => {
+          checkNoOptions("bucket.put", options);
+          tx.put(this.prefix + key, await this.#codec.encode(key, value));
+        }),
       delete: (key, options?: unknown) => {
         checkNoOptions("bucket.delete", options);
         tx.delete(this.prefix + key);

@@ -1,5 +1,7 @@
+import { refusalOf, type Refusal } from "@quorate/protocol";
 import { QuorateError, type Outcome, type QuorateErrorCode } from "../errors";
 import { quotaErrorOf } from "./quota-error";
+import { named } from "./refusals";
 
 /**
  * - `permission-denied`: the user may not do this
@@ -21,14 +23,19 @@ export class AccessError extends QuorateError {
   }
 }
 
-/** etcd tells these errors apart only by their texts, because they share their status codes with others. Only refusals by quotas are read elsewhere. */
-const ACCESS_REASONS: readonly (readonly [text: string, reason: AccessErrorReason])[] = [
-  ["etcdserver: permission denied", "permission-denied"],
-  ["authentication failed, ", "wrong-password"],
-  ["etcdserver: user name is empty", "user-needed"],
-  ["etcdserver: invalid auth token", "invalid-token"],
-  ["etcdserver: revision of auth store is old", "invalid-token"],
-];
+const ACCESS_REASONS: Partial<Record<Refusal, AccessErrorReason>> = {
+  "permission-denied": "permission-denied",
+  "authentication-failed": "wrong-password",
+  "no-password-user": "wrong-password",
+  "user-name-empty": "user-needed",
+  "invalid-auth-token": "invalid-token",
+  "auth-revision-old": "invalid-token",
+};
+
+function reasonOf(refusal: Refusal | undefined): AccessErrorReason | undefined {
+  return refusal && ACCESS_REASONS[refusal];
+}
+
 /** A part of the text of each other error that callers must tell apart. The first one that fits counts. */
 const FAILURE_TEXTS = {
   "auth-not-enabled": "etcdserver: authentication is not enabled",
@@ -71,7 +78,7 @@ export function failureOf(message: string): Failure | undefined {
 
 /** Returns why the cluster refuses a user, or `undefined` if the text is that of another error. */
 export function accessReasonOf(message: string): AccessErrorReason | undefined {
-  return ACCESS_REASONS.find(([text]) => message.includes(text))?.[1];
+  return reasonOf(refusalOf(undefined, message));
 }
 
 /** Returns whether a new login may help. Then the refused call had no effect. */
@@ -79,19 +86,20 @@ export function needsLogin(error: QuorateError): boolean {
   return error instanceof AccessError && (error.reason === "invalid-token" || error.reason === "user-needed");
 }
 
-/** Returns the error of a failed call. */
+/** Returns the error of a failed call. @param name What the gateway calls the failure. */
 export function callError(
   code: QuorateErrorCode,
   message: string,
   outcome: Outcome,
   options?: ErrorOptions,
+  name?: string,
 ): QuorateError {
   if (outcome === "definite") {
     // First, because the name of a prefix may hold the text of another error.
     const overQuota = code === "RESOURCE_EXHAUSTED" ? quotaErrorOf(message) : undefined;
     if (overQuota !== undefined) return overQuota;
-    const access = accessReasonOf(message);
+    const access = reasonOf(refusalOf(name, message));
     if (access !== undefined) return new AccessError(access, code, message, options);
   }
-  return new QuorateError(code, message, outcome, options);
+  return named(new QuorateError(code, message, outcome, options), name);
 }

@@ -3,7 +3,6 @@ import type { QuorateError, QuorateErrorCode } from "../errors";
 import { callError, needsLogin } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
 import type { ResponseHeader } from "../values/results";
-import { named } from "./refusals";
 
 export interface CallOptions {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
@@ -147,13 +146,13 @@ export class PendingCall<T> {
     else this.#logIn(login);
   }
 
-  #mayRenew({ code, message, unknownOutcome }: Extract<AttemptResult, { kind: "failed" }>): boolean {
+  #mayRenew({ code, message, unknownOutcome, name }: Extract<AttemptResult, { kind: "failed" }>): boolean {
     const { login } = this.#dependencies;
     return (
       login !== undefined &&
       !this.#hasRenewed &&
       !unknownOutcome &&
-      needsLogin(callError(code, message, "definite"))
+      needsLogin(callError(code, message, "definite", {}, name))
     );
   }
 
@@ -207,7 +206,7 @@ export class PendingCall<T> {
     if (this.#done) return;
     this.#finish();
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    this.#reject(named(callError(code, message, outcome, cause === undefined ? {} : { cause }), name));
+    this.#reject(callError(code, message, outcome, cause === undefined ? {} : { cause }, name));
   }
 
   #finish(): void {

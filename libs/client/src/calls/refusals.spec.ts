@@ -1,12 +1,12 @@
 import { callError } from "./access-error";
-import { isBusy, isExhaustedForNow, named } from "./refusals";
+import { isBusy, isExhaustedForNow } from "./refusals";
 
-const refused = (text: string, name?: string) =>
-  named(callError("RESOURCE_EXHAUSTED", text, "definite"), name);
+const refused = (text: string, name?: string) => callError("RESOURCE_EXHAUSTED", text, "definite", {}, name);
 
 describe("a refusal", () => {
   it("is known by its name, whatever its text says", () => {
     expect(isBusy(refused("reworded", "too-much-history"))).toBe(true);
+    expect(refused("reworded", "invalid-auth-token")).toMatchObject({ reason: "invalid-token" });
     expect(isExhaustedForNow(refused("reworded", "no-space"))).toBe(true);
     expect(isExhaustedForNow(refused("too many requests", "answer-too-large"))).toBe(false);
   });

@@ -139,19 +139,25 @@ describe("an attempt", () => {
     },
   );
 
-  it("is not used by a handler whose time ends while finish waits for the cluster", async () => {
-    const [id] = await add();
-    let calls = 0;
-    const handler = (job: Job): Promise<void> => {
-      if (++calls === 1) bench.network.disconnect("slow");
-      return job.finish((tx) => tx.put("result", ""));
-    };
-    void worker("slow", { ttlSeconds: 10 }).work(handler, { timeoutMs: 500, onError: () => undefined });
-    await bench.pass(2000);
-    bench.network.reconnect("slow");
-    await bench.pass(5000);
-    expect([await done(queue.get(id!)), bench.cluster.keys.includes("result")]).toEqual([undefined, true]);
-  });
+  it.each(["before", "inside"])(
+    "is not used by a handler whose time ends in an outage that begins %s finish",
+    async (when) => {
+      const [id] = await add();
+      const cutOff = jest.fn().mockImplementationOnce(() => bench.network.disconnect("slow"));
+      const handler = (job: Job): Promise<void> => {
+        if (when === "before") cutOff();
+        return job.finish(async (tx) => {
+          cutOff();
+          tx.put("result", (await tx.get("input"))?.text ?? "");
+        });
+      };
+      void worker("slow", { ttlSeconds: 10 }).work(handler, { timeoutMs: 500, onError: () => undefined });
+      await bench.pass(2000);
+      bench.network.reconnect("slow");
+      await bench.pass(5000);
+      expect([await done(queue.get(id!)), bench.cluster.keys.includes("result")]).toEqual([undefined, true]);
+    },
+  );
 
   it("is used by a timeout, even if the handler answers it with a release", async () => {
     const [id] = await add();

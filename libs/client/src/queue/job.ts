@@ -10,7 +10,7 @@ import type { Condition, TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
 import type { TransactOptions } from "../transact/transact";
-import { hasRoomFor, type Transaction } from "../transact/transaction-scope";
+import { hasRoomFor, type Transaction, isReading } from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
@@ -95,7 +95,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** See {@link workUntil}. */
   #stop: AbortSignal | undefined;
   #waitsForRoom = false;
-  #waitsForCluster = false;
+  /** Set during `finish`: its transaction while the function of the caller runs, and else "cluster". */
+  #finishWaitsFor: Transaction | "cluster" | undefined;
   /** The last call of `finish`, or of another end. They take turns, so that none mistakes the effect of another for a loss. */
   #last: Promise<unknown> = Promise.resolve();
 
@@ -158,15 +159,15 @@ export class Job extends StoredJob implements AsyncDisposable {
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
       isCommitting = isRunning = false;
-      this.#waitsForCluster = true;
+      this.#finishWaitsFor = "cluster";
       // The transaction depends on this read, so it fails if the job is lost before it commits.
       if ((await tx.get(claim))?.modRevision !== this.fencingToken) throw this.#lose("its key was deleted");
       isRunning = true;
-      this.#waitsForCluster = false;
+      this.#finishWaitsFor = tx;
       // A function that hangs must not keep the job from its next attempt.
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
       isRunning = false;
-      this.#waitsForCluster = true;
+      this.#finishWaitsFor = "cluster";
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
       hasRoom = hasRoomFor(tx, notes.length);
@@ -176,7 +177,8 @@ export class Job extends StoredJob implements AsyncDisposable {
     };
     const hasOwnLimit = (options?.attemptsMax ?? options?.timeoutMs) !== undefined;
     return this.#inTurn(async () => {
-      this.#hasTriedToFinish = this.#waitsForCluster = true;
+      this.#hasTriedToFinish = true;
+      this.#finishWaitsFor = "cluster";
       const commit = (): Promise<unknown> => client.transact(finish, options);
       const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit)
         .catch((error: unknown) => {
@@ -184,7 +186,7 @@ export class Job extends StoredJob implements AsyncDisposable {
           this.#outage = isTemporary(error) && !isRunning ? (error as QuorateError) : undefined;
           throw error;
         })
-        .finally(() => (this.#waitsForCluster = false));
+        .finally(() => (this.#finishWaitsFor = undefined));
       this.#end("finished");
       // These keys mean nothing without their job, so it does no harm if they stay.
       if (!hasRoom) await this.#deleteUnlessNewer(notes).catch(() => undefined);
@@ -197,6 +199,7 @@ export class Job extends StoredJob implements AsyncDisposable {
    * stopped, the call is free like `release`. Does nothing if the job isn't held any more.
    */
   async giveBack(): Promise<void> {
+    if (this.#isTimedOut) return;
     await (this.#stop?.aborted === true ? this.excuse(0) : this.fail("the job was given back", 0));
   }
 
@@ -208,8 +211,7 @@ export class Job extends StoredJob implements AsyncDisposable {
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
     checkOptions("job.release", options);
-    // The handler's time is over. That is a failure, even if it releases the job in answer to `lost`.
-    if (this.#state === "held" && this.lost.aborted) return;
+    if (this.#isTimedOut) return;
     this.#isReleased = true;
     if (!(await this.excuse(options.delayMs ?? 0)))
       throw new QuorateError(
@@ -261,9 +263,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#waitsForRoom;
   }
 
-  /** @internal True while `finish` waits for the cluster, and not for the caller's function. */
+  /** @internal True while `finish` waits for the cluster, also within the caller's function. */
   get waitsForCluster(): boolean {
-    return this.#waitsForCluster;
+    const waitsFor = this.#finishWaitsFor;
+    return waitsFor === "cluster" || (waitsFor !== undefined && isReading(waitsFor));
   }
 
   /** @internal Finishes the job unless the caller has finished it or given it back. */
@@ -300,6 +303,11 @@ export class Job extends StoredJob implements AsyncDisposable {
     const error = new ClaimLostError(this.#claimKey, `its handler took more than ${timeoutMs} ms`);
     if (this.#state === "held") this.#lost.abort(error);
     this.#timedOut.reject(error);
+  }
+
+  /** `work` then ends the attempt as a failure, even if the handler hands the job back in answer to `lost`. */
+  get #isTimedOut(): boolean {
+    return this.#state === "held" && this.lost.aborted;
   }
 
   /** Waits until the ending is written, or the lease is over. The write goes on after that. */

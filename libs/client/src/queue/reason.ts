@@ -5,8 +5,7 @@ import { messageOf } from "@quorate/base";
 export function reasonOf(thrown: unknown, textOf: (thrown: unknown) => unknown = messageOf): string {
   for (const way of [textOf, inspect]) {
     try {
-      const text = String(way(thrown));
-      if (text !== "[object Object]") return text;
+      return String(way(thrown));
     } catch {
       continue;
     }

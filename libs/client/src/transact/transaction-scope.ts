@@ -56,6 +56,10 @@ export class TransactionScope implements Transaction {
     this.#read = dependencies.read;
   }
 
+  get hasPendingSteps(): boolean {
+    return this.#pending > 0;
+  }
+
   get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
     checkNoOptions("tx.get", options);
     return this.during(() => this.#get(key));
@@ -229,4 +233,9 @@ export function hasRoomFor(tx: Transaction, writes: number): boolean {
 
 export function hasWritten(tx: Transaction, key: Bytes): boolean {
   return tx instanceof TransactionScope && tx.hasWritten(key);
+}
+
+/** Whether the function of a transaction waits for one of its reads. */
+export function isReading(tx: Transaction): boolean {
+  return tx instanceof TransactionScope && tx.hasPendingSteps;
 }

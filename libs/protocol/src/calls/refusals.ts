@@ -3,6 +3,12 @@
  * gateway also sends the name of each failure, so that no decision depends on a sentence.
  */
 const TEXTS = {
+  "permission-denied": "etcdserver: permission denied",
+  "authentication-failed": "authentication failed, ",
+  "no-password-user": "password was given for no password user",
+  "user-name-empty": "etcdserver: user name is empty",
+  "invalid-auth-token": "etcdserver: invalid auth token",
+  "auth-revision-old": "etcdserver: revision of auth store is old",
   "too-many-requests": "too many requests",
   "too-much-history": "Try again in",
   "no-space": "space exceeded",

@@ -128,16 +128,16 @@ export class ClusterBinding implements ClusterScope {
     for (const [key, { round }] of this.#heard)
       if (this.#round - round >= SILENT_ROUNDS) this.#heard.delete(key);
     const all = [...this.#heard.values()];
-    const clusterIdentity = (this.#clusterIdentity ??= onlyHistoryOf(this.#preferred(all)));
+    const clusterIdentity = (this.#clusterIdentity ??= onlyClusterOf(this.#preferred(all)));
     if (clusterIdentity === undefined)
       return this.#report(this.#preferred(all), "This process serves neither until one is left.");
     const own = all.filter(({ lineage }) => isSameCluster(lineage, clusterIdentity));
     const others = all.filter((heard) => heard.hasLeader && !own.includes(heard));
     this.#hasHadLeader ||= own.some(({ hasLeader }) => hasLeader);
-    const successor = onlyHistoryOf(others.filter(({ lineage }) => ancestorIn(lineage, clusterIdentity)));
+    const successor = onlyClusterOf(others.filter(({ lineage }) => ancestorIn(lineage, clusterIdentity)));
     // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one that has served.
     const mayLeave = own.length === 0 && (!this.#hasHadLeader || this.options.followsUnrelated === true);
-    const next = successor ?? (mayLeave && this.#round >= SILENT_ROUNDS ? onlyHistoryOf(others) : undefined);
+    const next = successor ?? (mayLeave && this.#round >= SILENT_ROUNDS ? onlyClusterOf(others) : undefined);
     const { replaced } = this.dependencies;
     if (this.#isReplaced) return;
     if (next !== undefined && replaced !== undefined) {
@@ -186,7 +186,7 @@ export class ClusterBinding implements ClusterScope {
 }
 
 /** Returns the cluster of these members, if they all have the same. */
-function onlyHistoryOf(members: readonly Heard[]): ClusterIdentity | undefined {
+function onlyClusterOf(members: readonly Heard[]): ClusterIdentity | undefined {
   // A lineage without a mark matches every mark, so it can't show that two others differ.
   const first = (members.find(({ lineage }) => lineage.mark !== undefined) ?? members[0])?.lineage;
   return first && members.every(({ lineage }) => isSameCluster(lineage, first)) ? first : undefined;

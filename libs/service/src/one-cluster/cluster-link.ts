@@ -28,7 +28,7 @@ const STAMP = "Quorate-History";
 const STAMP_FORM = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
 /** Raft's envelopes name their cluster themselves. Members that found a cluster or claim an id may have none yet. */
 const STAMPED = /^q\.[^.]+\.(?:node|watch|feed|snap|tokens|agent|ext)(?:\.|$)/;
-const NEEDS_HISTORY = /^q\.[^.]+\.(?:node|watch)\./;
+const NEEDS_CLUSTER = /^q\.[^.]+\.(?:node|watch|ext)\./;
 const LEADER = /^q\.[^.]+\.leader$/;
 
 /**
@@ -72,7 +72,7 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     headers: Headers | undefined,
     lasting?: boolean,
   ): boolean {
-    if (this.scope.isChoosing === true && NEEDS_HISTORY.test(subject)) return false;
+    if (this.scope.isChoosing === true && NEEDS_CLUSTER.test(subject)) return false;
     const stamp = this.#stampFor(subject);
     return this.link.send(subject, payload, reply, stamp ? { ...headers, ...stamp } : headers, lasting);
   }

@@ -159,7 +159,7 @@ export class HistoryCopy {
   /** @param next The revision with which reading goes on. */
   #see(store: EtcdStore, next: number): void {
     const before = this.#progress;
-    if (relationOf(before, store) === "other") throw new UnusableCopyError(OTHER_CLUSTER);
+    if (relationOf(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY);
     const { consistentIndex: index, compactRevision, finishedCompaction } = store;
     const isOvertaken = next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
     this.#change({ index, compactRevision, finishedCompaction, ...(isOvertaken && { gapBefore: next + 1 }) });
@@ -188,7 +188,7 @@ export class HistoryCopy {
   }
 }
 
-export const OTHER_CLUSTER = "they are of another history: etcd's data were restored or set back since";
+export const OTHER_HISTORY = "they are of another history: etcd's data were restored or set back since";
 
 /**
  * Compares etcd's database with a copy.

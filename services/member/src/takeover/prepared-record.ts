@@ -8,7 +8,7 @@ import { StorageCorruptionError, readJsonFile, StorageFormatError, writeJsonFile
 import * as z from "zod";
 import { INSIDE_ETCD } from "@quorate/member-folder";
 import type { EtcdFolder } from "./etcd-folder";
-import { OTHER_CLUSTER, relationOf, type CopyProgress } from "./history-copy";
+import { OTHER_HISTORY, relationOf, type CopyProgress } from "./history-copy";
 
 /** What `prepared.json` says about the copy in `state/` beside it. */
 export interface PreparedRecord {
@@ -126,7 +126,7 @@ function fileProblem(folder: string, { files, isClosed }: PreparedRecord): strin
 /** A restored cluster has the ids of the former one, so only its log or its rows tell it apart. */
 function historyProblem({ bookmark, progress }: PreparedRecord, etcd: EtcdFolder): string | undefined {
   const relation = etcd.withStore((store) => relationOf(progress, store));
-  if (relation === "other") return OTHER_CLUSTER;
+  if (relation === "other") return OTHER_HISTORY;
   if (etcd.hasBookmark(bookmark)) return undefined;
   if (!etcd.hasPurged(bookmark)) return "etcd's log does not go on from them: it was replaced since";
   return relation === "same"

@@ -198,6 +198,7 @@ describe("NatsApi", () => {
         "Nats-Service-Error": expect.stringMatching(
           /^quorate: kv.deleterange was carried out, but .* use limit/,
         ),
+        "Quorate-Error": "message-too-large",
         "Quorate-Outcome": "unknown",
       });
     });
@@ -288,6 +289,7 @@ describe("NatsApi", () => {
     expect(headers).toEqual({
       "Nats-Service-Error-Code": "14",
       "Nats-Service-Error": "etcdserver: request timed out",
+      "Quorate-Error": "timeout",
       "Quorate-Outcome": "unknown",
     });
   });
@@ -307,6 +309,7 @@ describe("NatsApi", () => {
     expect(answers[1]).toEqual({
       ok: false,
       code: 3,
+      name: "key-not-provided",
       message: "etcdserver: key is not provided",
       unknownOutcome: false,
     });

@@ -88,6 +88,7 @@ function overviewFromStatuses({ members, alarms }: ClusterFacts): Overview {
       role: shownRole(roleOfLearnerFlag(isLearner), status?.leaderId === id),
       state: status && {
         ...{ usedBytes: 0, quotaBytes: 0, clusterVersion: 0, ...status },
+        version: status.build ?? status.version,
         lagEntries: committed - status.appliedIndex,
         fault: status.leaderId === 0n ? "it sees no leader" : undefined,
       },
