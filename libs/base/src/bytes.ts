@@ -79,6 +79,8 @@ export function hexOf(bytes: Uint8Array): string {
 
 /** Smaller pieces cost more as objects than as bytes. */
 const SMALL_PIECE_BYTES = 1024;
+/** Joined pieces, whose memory has room behind them. Without that room, each further byte would copy the whole piece again. */
+const GROWING = new WeakSet<Uint8Array>();
 
 /**
  * Makes the last of `pieces` cheap to keep while the rest of a message is awaited. A sender chooses their sizes: a piece may be one
@@ -87,11 +89,25 @@ const SMALL_PIECE_BYTES = 1024;
 export function compactLast(pieces: Uint8Array[]): void {
   const [before, last] = [pieces.at(-2), pieces.at(-1)];
   if (last === undefined) return;
-  const joins = before !== undefined && before.length + last.length <= SMALL_PIECE_BYTES;
-  if (!joins && last.buffer.byteLength <= 8 * last.length) return;
-  const copied = pieces.splice(joins ? -2 : -1);
-  const copy = Buffer.allocUnsafeSlow(last.length + (joins ? before.length : 0));
-  copy.set(copied[0]!);
-  if (joins) copy.set(last, before.length);
-  pieces.push(copy);
+  if (before !== undefined && before.length + last.length <= SMALL_PIECE_BYTES) {
+    pieces.splice(-2, 2, joined(before, last));
+  } else if (last.buffer.byteLength > 8 * last.length) {
+    const copy = Buffer.allocUnsafeSlow(last.length);
+    copy.set(last);
+    pieces[pieces.length - 1] = copy;
+  }
+}
+
+function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+  const length = first.length + second.length;
+  const hasRoom = GROWING.delete(first) && length <= first.buffer.byteLength;
+  const whole = Buffer.from(
+    hasRoom ? first.buffer : new ArrayBuffer(Math.min(2 * length, SMALL_PIECE_BYTES)),
+    0,
+    length,
+  );
+  if (!hasRoom) whole.set(first);
+  whole.set(second, first.length);
+  GROWING.add(whole);
+  return whole;
 }
