@@ -14,6 +14,8 @@ export interface ConnectionFlags extends EndpointFlags {
   readonly password?: string;
   /** Set by commands that must also log in while there is no leader. */
   readonly healthIsEnough?: boolean;
+  /** Set by commands that use the overview only for advice. They go on if the broker keeps it from this user. */
+  readonly isOverviewOptional?: boolean;
 }
 
 export interface ClusterAddress {

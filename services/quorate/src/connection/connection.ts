@@ -207,7 +207,10 @@ async function connect(
         credentials,
         credentialsFile: brokerCredentials,
         tls: { trustedCaFile: brokerTrustedCaFile, certFile: brokerCertFile, keyFile: brokerKeyFile },
-        onDenied: (subject) => denied.notice(subject),
+        onDenied: (subject) => {
+          const isOptional = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
+          if (!isOptional) denied.notice(subject);
+        },
       });
     });
   } catch (cause) {

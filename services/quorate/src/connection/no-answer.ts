@@ -9,7 +9,7 @@ const STATUS_MS = 2000;
 
 /** Returns why a call had no answer in time, and what to do, after looking at the cluster once more. */
 export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string> {
-  const flags = { ...given, healthIsEnough: true };
+  const flags = { ...given, healthIsEnough: true, isOverviewOptional: true };
   const leaderId = await leaderOf(flags).catch((error: unknown) =>
     error instanceof AccessError ? "refused" : undefined,
   );

@@ -132,7 +132,8 @@ function unknownAdvice(
   if (silent.length === 0 && gateways.length > 0) return undefined;
   return {
     text: silent.length === 0 ? what : `${what} on ${silent.join(", ")}`,
-    remedy: "A member tells them a second after its start, unless it runs an earlier build.",
+    remedy:
+      "Gateways tell them a second after their start, unless they run an earlier build. A raft-node without a gateway tells none.",
   };
 }
 

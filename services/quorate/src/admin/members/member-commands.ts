@@ -163,7 +163,7 @@ export function statusCommand(): Command {
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const { status, advice } = await withClient(
-        { ...flags, healthIsEnough: true },
+        { ...flags, healthIsEnough: true, isOverviewOptional: true },
         async (client, reached) => {
           const own = await client.status();
           const { servers } = reached;
