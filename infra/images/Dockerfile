@@ -37,7 +37,7 @@ FROM ${BASE} AS build
 WORKDIR /src
 COPY . .
 # The sources come without .git, so `--build-arg QUORATE_COMMIT=...` tells the commit that the programs report.
-ARG QUORATE_COMMIT
+ARG QUORATE_COMMIT=unknown
 RUN npm run -s generate && node infra/images/bundle-programs.mjs /bundle
 
 FROM runtime

@@ -88,7 +88,7 @@ describe("the Dockerfile", () => {
   it("has a default for every argument", () => {
     const all = lines.filter((line) => line.startsWith("ARG "));
     expect(all).not.toEqual([]);
-    for (const line of all) expect(line).toMatch(/^ARG [A-Z]+=\S+$/);
+    for (const line of all) expect(line).toMatch(/^ARG [A-Z_]+=\S+$/);
   });
 
   it("runs no command before the stage that builds without a registry", () => {
