@@ -31,7 +31,7 @@ export class Denials {
     for (const end of [...waiting.ends]) end(refusal("PERMISSION_DENIED", message + more));
   };
 
-  /** Returns the requests of `transport`, which now end when the broker refuses them. PublicSubjects that have answered cost nothing. */
+  /** Returns the requests of `transport`, which now end when the broker refuses them. Subjects that have answered cost nothing. */
   guard(transport: Pick<Transport, "request">): Pick<Transport, "request"> {
     return {
       request: (subject, payload, options, callback) => {

@@ -29,7 +29,7 @@ export const HEALTH_IS_ENOUGH = "health";
 export const ANONYMOUS_INBOX = "_INBOX";
 
 /**
- * The broker's user for clients without credentials. Only a broker that keeps them apart lets them use the {@link Subjects.inbox} of this
+ * The broker's user for clients without credentials. Only a broker that keeps them apart lets them use the inbox of this
  * user, so no other broker of the cluster hears what goes there.
  */
 export const ANONYMOUS_USER = "anonymous";
