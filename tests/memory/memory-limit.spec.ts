@@ -98,12 +98,17 @@ describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => 
     await besideBystander("watches of the library", async () => {
       await using client = await QuorateClient.connect({ servers: cluster.planOf("m1").natsUrl });
       const watches = Array.from({ length: 40_000 }, (_, at) => client.watch(`key/${at}`));
-      const outcomes = await Promise.allSettled(watches.map(({ started }) => started));
-      const refusals = outcomes.flatMap((one) => (one.status === "rejected" ? [String(one.reason)] : []));
-      expect([...new Set(refusals)]).toEqual([expect.stringContaining("too many watchers and streams")]);
-      expect(watches.length - refusals.length).toBeGreaterThan(10_000);
-      await client.put("key/0", "value");
-      expect((await watches[0]!.next()).value).toMatchObject({ type: "put" });
+      // A stream whose heartbeats come late loses its place to a waiting one. So every watch may start once, and be refused only later.
+      const firsts = watches.map((watch) => watch.next());
+      const refusals = new Set<string>();
+      for (const first of firsts) first.catch((error: unknown) => refusals.add(String(error)));
+      await Promise.allSettled(watches.map(({ started }) => started));
+      await eventually("a refusal", { withinMs: 2 * WITHIN_MS }, () => refusals.size > 0);
+      expect([...refusals]).toEqual([expect.stringContaining("too many watchers and streams")]);
+      expect(watches.filter(({ isEnded }) => !isEnded).length).toBeGreaterThan(10_000);
+      const served = watches.findIndex(({ isEnded }) => !isEnded);
+      await client.put(`key/${served}`, "value");
+      expect((await firsts[served]!).value).toMatchObject({ type: "put" });
     });
   });
 
