@@ -23,21 +23,22 @@ interface Conventions {
   /** Puts the given words into the order that the commands need. */
   readonly arrange: (words: readonly string[]) => readonly string[];
   readonly usageExitCode: number;
+  /** What the command `version` prints. Default: the same as `--version`. */
+  readonly versionText?: string;
 }
 
 const OWN_CONVENTIONS: Conventions = {
   arrange: (words) => etcdctlWords(quorateWords(words, calledName())),
   usageExitCode: 2,
+  // `--version` stays the bare version, which scripts compare.
+  versionText: QUORATE_BUILD,
 };
 
 /** Runs the command line of this process, and reports its failure. */
-export function runProgram(
-  makeProgram: ProgramMaker,
-  { arrange, usageExitCode }: Conventions = OWN_CONVENTIONS,
-): void {
+export function runProgram(makeProgram: ProgramMaker, conventions: Conventions = OWN_CONVENTIONS): void {
   process.stdout.on("error", endForLostOutput);
-  void parseAndRun(makeProgram, arrange)
-    .catch((error: unknown) => reportFailure(error, usageExitCode))
+  void parseAndRun(makeProgram, conventions)
+    .catch((error: unknown) => reportFailure(error, conventions.usageExitCode))
     .then(endIfFailed);
 }
 
@@ -48,13 +49,12 @@ function endIfFailed(): void {
   setTimeout(end, LINGER_MS).unref();
 }
 
-async function parseAndRun(makeProgram: ProgramMaker, arrange: Conventions["arrange"]): Promise<void> {
+async function parseAndRun(makeProgram: ProgramMaker, { arrange, versionText }: Conventions): Promise<void> {
   const given = arrange(givenWords());
   // Other users of the machine can see the arguments of every process.
   if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
-  // `--version` stays the bare version, which scripts compare.
-  if (given[0] === "version") return console.log(QUORATE_BUILD);
   const program = makeProgram();
+  if (given[0] === "version") return console.log(versionText ?? program.version());
   program.hook("preAction", (_program, command) => {
     flags = command.opts<ConnectionFlags>();
   });
