@@ -7,6 +7,8 @@ export interface BrokerRoutes {
   readonly plan: Omit<RoutesPlan, "cluster">;
   /** Call this once the broker runs. */
   started(broker: RunningBroker): void;
+  /** Call this once the broker listens. */
+  listening?(): void;
   /** Lets the running broker connect to those of these peer URLs that are new to it. */
   connect(peerUrls: readonly string[]): void;
   close(): void;

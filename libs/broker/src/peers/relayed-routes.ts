@@ -62,6 +62,7 @@ export async function relayedRoutes(
     started: (running) => {
       broker = running;
     },
+    listening: () => ports[Symbol.dispose](),
     connect: (peerUrls) => peerUrls.forEach(connect),
     close: () => {
       ports[Symbol.dispose]();

@@ -116,6 +116,7 @@ export async function startMemberBroker(
     connect: (peerUrls) => routes.connect(peerUrls),
     listening: async () => {
       await broker.listening();
+      routes.listening?.();
       await entrance?.listen();
       for (const url of applicationUrls(options))
         logger.info("the broker serves applications", { url, admits: options.natsAdmits });
