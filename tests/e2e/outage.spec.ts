@@ -106,6 +106,7 @@ describe("the command line without a majority", () => {
       "quota set": ["k", "--keys", "1"],
       "quota remove": ["k"],
       "queue retry": ["q", "id"],
+      "queue delete-dead": ["q", "id"],
     };
     // The broker is a process of its own, which goes on taking requests.
     const [, broker] = /^listen: "(.*)"$/m.exec(
