@@ -53,6 +53,9 @@ export class PageServer implements AsyncDisposable {
 
   private constructor(handler: HttpHandler, tls: TlsOptions | undefined, logger: TlsDependencies["logger"]) {
     this.#http = createHttp1Server(LIMITS, handler);
+    // Node keeps track of connections only after "listening", and this server never listens. Without that it could neither end those that
+    // are late, nor close any.
+    this.#http.emit("listening");
     const opened = (socket: Socket): void => void this.#http.emit("connection", socket);
     if (tls !== undefined)
       this.#tls = new TlsTermination(
@@ -98,7 +101,7 @@ export class PageServer implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const listener of this.#listeners.splice(0)) listener.close();
-    this.#http.closeAllConnections();
+    this.#http.close().closeAllConnections();
   }
 
   async #listen(url: string): Promise<void> {
