@@ -5,7 +5,7 @@ import { run } from "../harness/child-process";
 import { etcdMethods, type CallError, type UnaryMethod } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
-import { MemoryLoad, takeTreeMemory } from "../harness/memory-load";
+import { MemoryLoad, takeTreeMemory, treeMemory } from "../harness/memory-load";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { SmallRequests } from "../harness/small-requests";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
@@ -13,6 +13,7 @@ import { TestAuthority, writePair } from "../harness/test-authority";
 
 const KIB = 1024;
 const LIMIT_MIB = 384;
+const SAMPLE_MS = 250;
 const WITHIN_MS = 120_000;
 
 // Goal: a member and its broker stay within --memory-limit, and serve every call. Method: one member with TLS and users gets loads with
@@ -62,10 +63,17 @@ describe("a member with a memory limit", () => {
   it(
     "serves many callers with large puts and lists within it, and gives the memory back",
     async () => {
-      await load.write("data/", 150, 1024 * KIB, 150);
-      await load.list("data/", { keys: 150, limit: 5, pages: 60, callers: 60 });
-      const { peak, anonymous } = memory();
-      expect(peak).toBeLessThan(LIMIT_MIB);
+      // The memory rises and falls during the load, and may be low just at its end. So the return counts from the median.
+      const samples: number[] = [];
+      const sampler = setInterval(() => samples.push(treeMemory(cluster.pidOf("m1")!).anonymous), SAMPLE_MS);
+      try {
+        await load.write("data/", 150, 1024 * KIB, 150);
+        await load.list("data/", { keys: 150, limit: 5, pages: 60, callers: 60 });
+      } finally {
+        clearInterval(sampler);
+      }
+      expect(memory().peak).toBeLessThan(LIMIT_MIB);
+      const anonymous = samples.sort((a, b) => a - b)[samples.length >> 1]!;
       expect(
         (
           await load.call(etcdMethods.range, {

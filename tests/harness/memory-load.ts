@@ -22,11 +22,14 @@ export interface TreeMemory {
 }
 
 export function takeTreeMemory(pid: number): TreeMemory {
-  const statuses = processTree(pid).map((one) => {
-    const status = readFileSync(`/proc/${one}/status`, "utf8");
-    writeFileSync(`/proc/${one}/clear_refs`, "5");
-    return status;
-  });
+  const found = treeMemory(pid);
+  for (const one of processTree(pid)) writeFileSync(`/proc/${one}/clear_refs`, "5");
+  return found;
+}
+
+/** Like `takeTreeMemory`, but the peaks stay. */
+export function treeMemory(pid: number): TreeMemory {
+  const statuses = processTree(pid).map((one) => readFileSync(`/proc/${one}/status`, "utf8"));
   const sum = (field: string): number =>
     statuses.reduce((all, status) => all + Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]), 0) /
     1024;
