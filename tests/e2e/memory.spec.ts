@@ -83,9 +83,10 @@ describe("a member with a memory limit", () => {
           })
         ).count.toString(),
       ).toBe("150");
+      // The member returns free pages for the last time a minute after it has become idle. The manual allows two minutes.
       await eventually(
         "memory to be returned",
-        { withinMs: 60_000 },
+        { withinMs: WITHIN_MS },
         () => memory().anonymous < anonymous - 20,
       );
     },
