@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { existsSync, readdirSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 
@@ -134,6 +134,80 @@ describe("quorate recover", () => {
         return answer.kvs && answer;
       });
       expect(Number(header?.revision)).toBeGreaterThan(BUMP);
+    },
+    240_000,
+  );
+
+  it.concurrent(
+    "takes data that were set aside, if the recovered member is lost before the others have fetched its data",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 3 });
+      const folder = (name: string): string => cluster.planOf(name).dataDir;
+      cluster.startFounders();
+      await cluster.leader();
+      await ask(cluster, "m2", "kv/put", KEY);
+      await Promise.all(cluster.founders.map((name) => cluster.stop(name)));
+      expect(await quorate("recover", "--data-dir", folder("m1"), "--use", "m1", "--yes")).toMatchObject({
+        exitCode: 0,
+      });
+      cluster.start("m1");
+      await eventually(
+        "the recovered member",
+        WITHIN,
+        async () => (await ask(cluster, "m1", "kv/range", KEY)).header,
+      );
+      cluster.start("m2");
+      await eventually("m2 to give way", WITHIN, () =>
+        existsSync(join(folder("m2"), "former-1/member/raft")),
+      );
+      await Promise.all([cluster.kill("m1"), cluster.kill("m2")]);
+      await cluster.wipe("m1");
+      // Whatever m2 had fetched by then is lost, too.
+      for (const name of ["member", "member.json"])
+        rmSync(join(folder("m2"), name), { recursive: true, force: true });
+
+      expect(await quorate("recover", "--data-dir", folder("m2"), "--yes")).toMatchObject({
+        exitCode: 0,
+        stdout: expect.stringMatching(/The copy of m2\/former-1 becomes.*all writes since an earlier/s),
+      });
+      cluster.start("m2");
+      await eventually("m2 to serve", WITHIN, async () => (await ask(cluster, "m2", "kv/range", KEY)).kvs);
+      cluster.start("m1");
+      cluster.start("m3");
+      for (const name of ["m1", "m3"])
+        await eventually(
+          `${name} to have the key`,
+          WITHIN,
+          async () => (await ask(cluster, name, "kv/range", KEY)).kvs,
+        );
+    },
+    240_000,
+  );
+
+  it.concurrent(
+    "names the revisions of each side if two copies of one member have both gone on",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 1 });
+      const { dataDir } = cluster.planOf("m1");
+      const [image, aside] = [`${dataDir}.image`, `${dataDir}.aside`];
+      const write = async (...keys: readonly string[]): Promise<void> => {
+        cluster.start("m1");
+        await cluster.leader();
+        for (const key of keys) await ask(cluster, "m1", "kv/put", { key: btoa(key) });
+        await cluster.stop("m1");
+      };
+      await write("shared");
+      cpSync(dataDir, image, { recursive: true });
+      await write("same", "a", "b");
+      renameSync(dataDir, aside);
+      renameSync(image, dataDir);
+      await write("same", "x", "y", "z");
+      renameSync(aside, join(dataDir, "former-1"));
+
+      const { stdout } = await quorate("recover", "--data-dir", dataDir, "--dry-run");
+      expect(stdout).toContain("LOST: what m1/former-1 has beyond this copy: revisions 4 to 5.");
+      expect(stdout).toContain("LOST: what m1 has beyond this copy: revisions 4 to 6.");
+      expect(stdout).not.toContain("loses nothing");
     },
     240_000,
   );

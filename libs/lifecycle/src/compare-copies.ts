@@ -1,4 +1,5 @@
 import { ancestorIn, isSameCluster, type Ancestor, type Lineage, type LogEnd } from "./lineage";
+import { endOf, partingOf, type RecentChanges } from "./recent-changes";
 
 /** The data of a member, or a backup. */
 export interface Copy {
@@ -6,7 +7,11 @@ export interface Copy {
   /** The last entry of its log. */
   readonly last: LogEnd;
   /** An entry that it knows to be committed. */
-  readonly committed?: (Pick<LogEnd, "index"> & Partial<LogEnd>) | undefined;
+  readonly committed?: (Pick<LogEnd, "index"> & Partial<LogEnd & { readonly revision: number }>) | undefined;
+  /** Only a stopped member's data can be read for them. */
+  readonly changes?: RecentChanges | undefined;
+  /** Its member has met a leader that lacks entries which it knows to be committed. */
+  readonly hasOwnWrites?: boolean | undefined;
   /** Whether its log certainly lacks an entry. Only an open log can tell; the others are judged by their ends. */
   readonly lacks?: (entry: LogEnd) => boolean;
 }
@@ -37,10 +42,17 @@ export function compareLogEnds(one: LogEnd, other: LogEnd): number {
 
 function compareLogs(one: Copy, other: Copy): Relation {
   const order = compareLogEnds(one.last, other.last);
-  if (order === 0) return "equal";
+  const parting = partingOf(one.changes, other.changes);
+  if (order === 0) return parting?.isConflict === true ? "diverged" : "equal";
   const [newer, older] = order > 0 ? [one, other] : [other, one];
-  // Raft rules this out. It happens if a disk went back in time, and its member helped to elect a leader.
-  if (lacksCommitted(newer, older)) return "diverged";
+  // Raft rules all of this out. It happens if a disk went back in time, and its member helped to elect a leader.
+  const hasOwnWrites = one.hasOwnWrites === true || other.hasOwnWrites === true;
+  const isContradicted =
+    parting === undefined
+      ? hasOwnWrites
+      : parting.revision < endOf(older.changes!) &&
+        (hasOwnWrites || parting.revision <= (older.committed?.revision ?? 0));
+  if (isContradicted || lacksCommitted(newer, older)) return "diverged";
   return order > 0 ? "ahead" : "behind";
 }
 

@@ -12,6 +12,8 @@ export type * from "./facts";
 export * from "./lineage";
 export * from "./judge-folder";
 export { leaderAmong } from "./leaders";
+export * from "./losses";
+export { FIRST_CHANGE, type RecentChanges } from "./recent-changes";
 export * from "./record";
 export * from "./recovery";
 export * from "./remedy";

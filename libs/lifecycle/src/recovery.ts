@@ -1,15 +1,22 @@
 import { type MemberRole, hasVote, includesMajority, type VoterSets } from "@quorate/quorum";
 import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
-import { ANCESTORS_MAX, isSameCluster, type Ancestor, type Fork, type Lineage } from "./lineage";
+import { ancestorIn, ANCESTORS_MAX, isSameCluster, type Ancestor, type Fork, type Lineage } from "./lineage";
+import type { Retirement } from "./record";
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */
 export interface FoundData extends Copy {
-  /** The member's name, or "backup". */
+  /** The member's name, "backup", or for data that were set aside the member's name and their directory. */
   readonly name: string;
-  /** `undefined` for a backup. */
+  /** `undefined` for a backup, and for data that were set aside: no member can vote with them. */
   readonly memberId?: bigint | undefined;
   readonly where: string;
   readonly revision: number;
+  /** A running member can't tell the revisions of the entries that it has not applied yet. */
+  readonly unappliedEntries?: number;
+  /** Set if its member must not vote with these data again. */
+  readonly retiredAs?: Retirement["cause"] | undefined;
+  /** Set for data that a member has given up, with the names that this member and its cluster had. */
+  readonly setAside?: { readonly directory: string; readonly name: string; readonly cluster: string };
   /** Set if its log may be longer. At its client address, a member of an earlier build tells only its term and its commit index. */
   readonly mayHaveMore?: boolean;
   /** Set for a member whose data directory is here. */
@@ -51,18 +58,32 @@ export interface Survey {
 export const BACKUP = "backup";
 
 /**
- * Returns the copies, the fullest first: by the rule of Raft's elections, so that it has every acknowledged write that any of them has.
- * Among equal ones, a folder on this machine comes first. A backup of an earlier cluster can't be compared, and comes last.
+ * Returns the copies, the fullest first. Within one cluster, that is the rule of Raft's elections, so that the first has every acknowledged
+ * write that any of them has. A recovered cluster comes before the one that it has replaced.
+ *
+ * Where the comparison gives no order, the members' own cluster comes first, and data that were set aside come last. Among equal copies, a
+ * folder on this machine comes first.
  */
 export function fullestFirst(copies: readonly FoundData[]): FoundData[] {
-  const own = copies.find(({ madeAt }) => madeAt === undefined)?.lineage;
+  const own = copies.find(({ madeAt, setAside }) => madeAt === undefined && setAside === undefined)?.lineage;
   const isOwn = ({ lineage }: FoundData): number => Number(own !== undefined && isSameCluster(lineage, own));
-  return copies.toSorted(
+  const isInUse = ({ setAside }: FoundData): number => Number(setAside === undefined);
+  const left = copies.toSorted(
     (a, b) =>
+      isInUse(b) - isInUse(a) ||
       isOwn(b) - isOwn(a) ||
       compareLogEnds(b.last, a.last) ||
       Number(b.folder !== undefined) - Number(a.folder !== undefined),
   );
+  // The comparison is only a partial order, so a sort can't use it.
+  return copies.map(() => {
+    const best = left.findIndex((copy) => !left.some((other) => surpasses(other, copy)));
+    return left.splice(Math.max(0, best), 1)[0]!;
+  });
+}
+
+function surpasses(one: FoundData, other: FoundData): boolean {
+  return ancestorIn(one.lineage, other.lineage) !== undefined || compareCopies(one, other) === "ahead";
 }
 
 /** Returns why the cluster must not be recovered, whatever copy is chosen. */
@@ -77,43 +98,15 @@ export function livingReason(survey: Survey): string | undefined {
 }
 
 /** Returns the names of the voters with these ids, if they are a majority. */
-function majorityAmong(ids: readonly (bigint | undefined)[], { members, joint }: Survey): string | undefined {
+export function majorityAmong(
+  ids: readonly (bigint | undefined)[],
+  { members, joint }: Survey,
+): string | undefined {
   const voters = members.filter(hasVote);
   const present = voters.filter(({ id }) => ids.includes(id));
   const groups = joint === undefined ? [voters.map(({ id }) => id)] : [joint.incoming, joint.outgoing];
   const isMajority = groups.every((group) => includesMajority(group, (id) => ids.includes(id)));
   return isMajority ? present.map(({ name }) => name).join(", ") : undefined;
-}
-
-/** Says what is lost, or may be, if `chosen` becomes the cluster. */
-export function lossLines(chosen: FoundData, survey: Survey): string[] {
-  const { copies, gaps } = survey;
-  const others = fullestFirst(copies).filter((copy) => copy !== chosen);
-  const fuller = others.filter((copy) => {
-    const relation = compareCopies(copy, chosen);
-    // A backup of an earlier cluster can't be compared with the members, and lacks all that they have written since.
-    return relation === "unrelated" ? copy.madeAt === undefined : ["ahead", "diverged"].includes(relation);
-  });
-  const unseen = [...gaps, ...others.filter((copy) => copy.mayHaveMore === true && !fuller.includes(copy))]
-    .map(({ name }) => name)
-    .filter((name) => name !== BACKUP);
-  const majority = majorityAmong(
-    copies.map(({ memberId }) => memberId),
-    survey,
-  );
-  return [
-    ...fuller.map(
-      ({ name, revision }) => `LOST: what ${name} has beyond this copy, up to revision ${revision}.`,
-    ),
-    ...(unseen.length > 0
-      ? [`May be lost: writes after revision ${chosen.revision} that only ${unseen.join(", ")} received.`]
-      : []),
-    ...(majority === undefined
-      ? []
-      : [
-          `Note: ${majority} ${majority.includes(", ") ? "are" : "is"} a majority. If you can start them, do that instead: it loses nothing.`,
-        ]),
-  ];
 }
 
 /**

@@ -23,7 +23,7 @@ export {
   readOrder,
   removeOrder,
   stage,
+  stageFrom,
   writeOrder,
   type RecoveryOrder,
 } from "./recovery/recovery-order";
-export { freeFormerName } from "./takeover/settle-folder";

@@ -2,6 +2,7 @@ import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { doctor, hasCopy, mayUpdate, recover } from "./commands";
 import { copyOf, emptyDisk, firstEntry, type Disk } from "./data";
 import { addedFlags, CLUSTER, FLAGS_CLUSTER_ID, forcingFlags, nodeFlags } from "./flags";
+import { checkLosses } from "./loss-check";
 import type { Machine } from "./machine";
 import type { World } from "./world";
 
@@ -35,6 +36,7 @@ export class Accidents {
     if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
       this.#snapshots.set(machine, copyOf(machine.disk));
     world.nodes.forEach(mayUpdate);
+    checkLosses(world.machines.filter(hasCopy));
     this.all[kind](machine);
     for (const node of world.nodes) if (node.isStalled && node.leader) doctor(node.leader);
   }

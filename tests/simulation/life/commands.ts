@@ -17,6 +17,7 @@ import type { NodeStatus } from "@quorate/wire";
 import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
 import type { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
 import { appliedOf, endOf, firstEntry, includes, lastOf, type Data } from "./data";
+import { foundIn } from "./loss-check";
 import type { Machine } from "./machine";
 import type { Node } from "./node";
 import { check } from "./violation";
@@ -145,13 +146,8 @@ function surveyFrom(machine: Machine): { survey: Survey; holders: Map<FoundData,
   return { holders, survey: { members, joint, copies, gaps, led, running: nodes.map(({ id }) => id) } };
 }
 
-function copyIn({ name, disk }: Machine, isHere: boolean): FoundData {
-  const data = disk.data!;
-  return {
-    ...{ name, memberId: data.memberId, where: "", lineage: { clusterId: data.clusterId, ancestors: [] } },
-    ...{ last: endOf(data), committed: { index: data.commit }, revision: lastOf(data).revision },
-    ...(isHere && { folder: name }),
-  };
+function copyIn(machine: Machine, isHere: boolean): FoundData {
+  return { ...foundIn(machine, machine.node ? "running" : "whole"), ...(isHere && { folder: machine.name }) };
 }
 
 function stage({ world, disk, name, url }: Machine, data: Data, { members }: Survey): void {

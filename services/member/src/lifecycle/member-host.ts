@@ -20,7 +20,8 @@ import {
   changeRecord,
   hasBegun,
   readNodeFolder,
-  asideNames,
+  formerNodeDirectories,
+  freeFormerName,
   moveInto,
   drawClusterId,
   etcdDirectory,
@@ -59,7 +60,7 @@ import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order"
 import { memberSettingsOf, type MemberSettings } from "../settings/service-options";
 import type { EtcdFolder } from "../takeover/etcd-folder";
 import { readEtcdFolder } from "../takeover/left-by-etcd";
-import { FORMER_PREFIX, freeFormerName, settleFolder, tryToMark } from "../takeover/settle-folder";
+import { settleFolder, tryToMark } from "../takeover/settle-folder";
 import { Takeover } from "../takeover/takeover";
 import { readTakeover } from "../takeover/takeover-record";
 import { flagsOf } from "./member-flags";
@@ -104,8 +105,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
 
   /** The directories of raft-nodes that were set aside in the folder. */
   get setAsideDirectories(): string[] {
-    const formers = asideNames(this.#root, FORMER_PREFIX).map((name) => join(this.#root, name));
-    return formers.flatMap((former) => [join(former, "member"), join(former, INSIDE_ETCD, "member")]);
+    return formerNodeDirectories(this.#root);
   }
 
   flags(): Flags {

@@ -2,12 +2,18 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import type { Identity, MemberRecord } from "@quorate/lifecycle";
-import { FOUNDING_FILE, hasBegun, RECORD_FILE, moveInto, foundedClusterId } from "@quorate/member-folder";
+import {
+  FOUNDING_FILE,
+  freeFormerName,
+  hasBegun,
+  RECORD_FILE,
+  moveInto,
+  foundedClusterId,
+} from "@quorate/member-folder";
 import { restoreMembers } from "@quorate/raft-node";
 import { namesIn, type Logger } from "@quorate/service";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf } from "../settings/service-options";
-import { freeFormerName } from "../takeover/settle-folder";
 import { openBackup } from "./open-backup";
 
 const STAGED = "initial-backup.new";

@@ -85,12 +85,20 @@ export function removeOrder(folder: string): void {
   syncDirectory(folder);
 }
 
+/** The copy from which a cluster is recovered. */
+interface Source {
+  readonly clusterId: bigint;
+  readonly fork: Fork;
+  /** Only for data that were set aside. The folder's record is about other data. */
+  readonly lineage?: Lineage | undefined;
+}
+
 /** Makes the data of the new cluster beside the former ones, which don't change. */
 export async function stage(
   folder: string,
   order: RecoveryOrder,
   state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected">,
-  source: { readonly clusterId: bigint; readonly fork: Fork },
+  source: Source,
 ): Promise<void> {
   const { name, peerUrls, cluster, formerIds, formerPeers } = order;
   const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
@@ -114,11 +122,7 @@ export async function stage(
   writeOrder(folder, { ...order, isStaged: true });
 }
 
-function recoveredLineage(
-  folder: string,
-  order: RecoveryOrder,
-  source: Parameters<typeof stage>[3],
-): Lineage {
+function recoveredLineage(folder: string, order: RecoveryOrder, source: Source): Lineage {
   const record = readMemberRecord(folder);
   // Only a member's folder knows a mark. A backup doesn't.
   const known = (clusterId: bigint): Lineage =>
@@ -128,7 +132,7 @@ function recoveredLineage(
   const others = order.formerIds.map((id) => known(parseHexId(id)));
   return {
     clusterId: parseHexId(order.clusterId),
-    ancestors: ancestorsOf(known(source.clusterId), source.fork, others),
+    ancestors: ancestorsOf(source.lineage ?? known(source.clusterId), source.fork, others),
   };
 }
 
@@ -191,19 +195,29 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
 
 async function stageOwnData(folder: string, nodeDir: string, order: RecoveryOrder): Promise<void> {
   try {
-    await using copy = await openMemberCopy(nodeDir, join(folder, SCRATCH));
-    const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
-    const fork = { ...copy.last, revision: copy.committed.revision };
-    await stage(
-      folder,
-      order,
-      { backups, revision: copy.position.revision },
-      { clusterId: copy.clusterId, fork },
-    );
+    await stageFrom(nodeDir, folder, order);
   } catch (error) {
     removeOrder(folder);
     throw error;
   }
+}
+
+/** Like {@link stage}, from the data in `nodeDir`, which no process uses. */
+export async function stageFrom(
+  nodeDir: string,
+  folder: string,
+  order: RecoveryOrder,
+  lineage?: Lineage,
+): Promise<void> {
+  await using copy = await openMemberCopy(nodeDir, join(folder, SCRATCH));
+  const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
+  const fork = { ...copy.last, revision: copy.committed.revision };
+  await stage(
+    folder,
+    order,
+    { backups, revision: copy.position.revision },
+    { clusterId: copy.identity.clusterId, fork, lineage },
+  );
 }
 
 function swap(folder: string, dataDir: string, aside: string): void {

@@ -7,7 +7,8 @@ import {
   hasBegun,
   LOG_DIRECTORY,
   asideNames,
-  freeAsideName,
+  FORMER_PREFIX,
+  freeFormerName,
   moveInto,
   StoredMemberError,
   MEMBER_FILE,
@@ -24,8 +25,6 @@ import { lockHolder } from "../folder/lock-holder";
 import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";
 import { readEtcdFolder } from "./left-by-etcd";
 import { takeoverMarkOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
-
-export const FORMER_PREFIX = "former-";
 
 interface Dependencies {
   readonly logger: Pick<Logger, "warn">;
@@ -172,11 +171,6 @@ function mustBeFree(dataDir: string): void {
 
 function freeName(folder: string): string {
   return join(folder, freeFormerName(folder));
-}
-
-/** Returns `former-N` with a higher number than all others. */
-export function freeFormerName(folder: string): string {
-  return freeAsideName(folder, FORMER_PREFIX);
 }
 
 function move(folder: string, from: string, to: string): void {

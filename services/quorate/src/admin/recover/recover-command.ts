@@ -15,17 +15,23 @@ import {
   becomeOwnerOf,
   carryOutOrder,
   defaultFolders,
-  freeFormerName,
   memberLogin,
   readOrder,
   removeOrder,
   stage,
+  stageFrom,
   writeOrder,
   type RecoveryOrder,
 } from "@quorate/member";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
-import { drawClusterId, ownDirectoryIn, readMember, readMemberRecord } from "@quorate/member-folder";
+import {
+  drawClusterId,
+  freeFormerName,
+  ownDirectoryIn,
+  readMember,
+  readMemberRecord,
+} from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";
@@ -35,7 +41,8 @@ import { membershipIn } from "../restore/former-members";
 import { countOf } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
-import { holderOf, named, survey, surveyLines, type SurveyAnswer } from "./survey";
+import { holderOf, survey, surveyLines } from "./survey";
+import { named, type SurveyAnswer } from "./survey-answer";
 import { shellWord } from "../../terminal/command-name";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir"> {
@@ -104,6 +111,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const folder = chosen.folder ?? folders[0]!;
   const order = orderFor(folder, found, {
     name: flags.name ?? process.env["ETCD_NAME"],
+    chosen,
     bump,
     backup: backup.point,
   });
@@ -127,7 +135,8 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const wasRunning = holderOf(folder) !== undefined;
   const source = { clusterId: chosen.lineage.clusterId, fork: { ...chosen.last, revision: chosen.revision } };
   if (chosen.folder === undefined) await stage(folder, order, backup.point!.state, source).catch(unchanged);
-  else writeOrder(folder, order);
+  else if (chosen.setAside === undefined) writeOrder(folder, order);
+  else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
   await finish(folder, order, wasRunning);
 }
 
@@ -189,6 +198,7 @@ async function findBackup(
       lineage: { clusterId, ancestors: [] },
       revision,
       last: { term, index },
+      committed: { index, revision },
       madeAt,
     };
     return { finding: { copy, members: members ?? [] }, point };
@@ -234,6 +244,7 @@ function orderFor(
   { members, copies }: Survey,
   given: {
     readonly name: string | undefined;
+    readonly chosen: FoundData;
     readonly bump: number;
     readonly backup: OpenRestorePoint | undefined;
   },
@@ -249,13 +260,17 @@ function orderFor(
     throw new CommandError(
       `${stored.name} has run without a broker of its own. Start it with --force-new-cluster and a new --initial-cluster-token instead.`,
     );
-  const name = stored?.name ?? given.name ?? (members.length === 1 ? members[0]!.name : undefined);
+  const { chosen } = given;
+  const owner = stored ?? chosen.setAside;
+  const name = owner?.name ?? given.name ?? (members.length === 1 ? members[0]!.name : undefined);
   const member = members.find((each) => each.name === name);
   if (member === undefined)
     throw usageError(
       `Say with --name which member runs in ${folder}: ${members.map((each) => each.name).join(", ")}.`,
     );
-  const formerIds = [...(stored ? [stored] : []), ...copies.map(({ lineage }) => lineage)].map(
+  // Other data that were set aside are of clusters that ended earlier. A restore may have brought such an id back on purpose.
+  const replaced = copies.filter((copy) => copy === chosen || copy.setAside === undefined);
+  const formerIds = [...(stored ? [stored] : []), ...replaced.map(({ lineage }) => lineage)].map(
     ({ clusterId }) => hexId(clusterId),
   );
   const formerPeers = [
@@ -265,7 +280,7 @@ function orderFor(
   return {
     name: member.name,
     peerUrls: member.peerUrls,
-    cluster: stored?.cluster ?? given.backup!.clusterOf,
+    cluster: owner?.cluster ?? given.backup!.clusterOf,
     memberId: hexId(stored?.memberId ?? randomBytes(8).readBigUInt64BE()),
     clusterId: hexId(drawClusterId(true)),
     formerIds: [...new Set(formerIds)],

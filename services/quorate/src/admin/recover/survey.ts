@@ -1,11 +1,23 @@
 import { connect } from "node:net";
 import { join } from "node:path";
 import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
-import { fullestFirst, type FoundData, type Gap, type KnownMember, type Survey } from "@quorate/lifecycle";
+import {
+  fullestFirst,
+  lineageOf,
+  type FoundData,
+  type KnownMember,
+  type MemberRecord,
+  type Survey,
+} from "@quorate/lifecycle";
 import { lockHolder, memberLogin } from "@quorate/member";
-import { ownDirectoryIn, readMember, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
-import { hasVote, roleIn } from "@quorate/quorum";
-import { openMemberCopy } from "@quorate/raft-node";
+import {
+  ownDirectoryIn,
+  readMember,
+  readMemberRecord,
+  hasBegun,
+  LOG_DIRECTORY,
+} from "@quorate/member-folder";
+import { hasVote } from "@quorate/quorum";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -14,18 +26,10 @@ import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "../backup/broker-connection";
 import { timeText } from "../restore/point-notes";
 import { runningCopy } from "../running-copy";
+import { readSetAside, readStopped } from "./stopped-copies";
+import { named, type SurveyAnswer } from "./survey-answer";
 
 const ANSWER_MS = 2000;
-
-/** The answer of one folder, member or store of backups. */
-export interface SurveyAnswer {
-  readonly copy?: FoundData;
-  readonly gap?: Gap;
-  readonly members?: readonly KnownMember[];
-  readonly joint?: Survey["joint"];
-  readonly isRunning?: boolean;
-  readonly hasLeader?: boolean;
-}
 
 /** Asks the folders, the members that their brokers reach, and then all others at their addresses. Nothing is changed. */
 export async function survey(
@@ -41,8 +45,11 @@ export async function survey(
       `These folders belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
         "recovered already, start the other members: they join it.",
     );
-  const [fullest] = fullestFirst(found.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])));
-  const { members = [], joint } = found.find(({ copy }) => copy !== undefined && copy === fullest) ?? backup;
+  const setAside: SurveyAnswer[] = [];
+  for (const folder of folders) pushAll(setAside, await readSetAside(folder));
+  // The newest list of members is that of data in use.
+  const { members = [], joint } =
+    fullestWithMembers(found) ?? fullestWithMembers([backup]) ?? fullestWithMembers(setAside) ?? {};
   // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
   const isFound = (member: KnownMember): boolean =>
     found.some((finding) => idOf(finding) === member.id) ||
@@ -62,11 +69,18 @@ export async function survey(
   return {
     members,
     joint,
-    copies: best.flatMap(({ copy }) => copy ?? []),
-    gaps: [...best.flatMap(({ gap }) => gap ?? []), ...replaced],
+    copies: [...best, ...setAside].flatMap(({ copy }) => copy ?? []),
+    gaps: [...[...best, ...setAside].flatMap(({ gap }) => gap ?? []), ...replaced],
     running: found.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
     led: found.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
+}
+
+function fullestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | undefined {
+  const [fullest] = fullestFirst(
+    answers.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])),
+  );
+  return fullest && answers.find(({ copy }) => copy === fullest);
 }
 
 export function surveyLines({ copies, gaps }: Survey): string[] {
@@ -97,7 +111,7 @@ async function askFolder(folder: string): Promise<SurveyAnswer[]> {
   const statuses = await askBroker(folder, memberId);
   if (statuses.length > 0)
     return statuses.map((status) =>
-      answerOfStatus(status, status.memberId === memberId ? folder : undefined),
+      answerOfStatus(status, readMemberRecord(folder), status.memberId === memberId ? folder : undefined),
     );
   const holder = holderOf(folder);
   if (holder !== undefined)
@@ -105,28 +119,8 @@ async function askFolder(folder: string): Promise<SurveyAnswer[]> {
       { gap: { name, memberId, why: `process ${holder} uses ${folder}, and doesn't answer`, mayRun: true } },
     ];
   try {
-    await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
-    const { clusterId, last, committed, position, membership } = copy;
-    const members = membership.members.map((member) =>
-      named({ ...member, role: roleIn(membership.configuration, member.id) }),
-    );
-    const where = `stopped, in ${folder}`;
-    return [
-      {
-        copy: {
-          name,
-          memberId,
-          where,
-          lineage: { clusterId, ancestors: [] },
-          revision: position.revision,
-          last,
-          committed,
-          folder,
-        },
-        members,
-        ...(membership.configuration.outgoing.length > 0 && { joint: membership.configuration }),
-      },
-    ];
+    const { copy, ...found } = await readStopped(nodeDir, folder, readMemberRecord(folder));
+    return [{ ...found, copy: { ...copy, name, memberId, where: `stopped, in ${folder}` } }];
   } catch (error) {
     return [{ gap: { name, memberId, why: `${folder} can't be used: ${messageOf(error)}` } }];
   }
@@ -150,7 +144,8 @@ async function askBroker(folder: string, self: bigint): Promise<NodeStatus[]> {
   return [...own, ...(await Promise.all(others.map(({ id }) => ask(id)))).flat()];
 }
 
-function answerOfStatus(status: NodeStatus, folder: string | undefined): SurveyAnswer {
+/** @param record That of the asked folder. Its broker reaches only members of its own cluster. */
+function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string | undefined): SurveyAnswer {
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(named);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
@@ -159,10 +154,11 @@ function answerOfStatus(status: NodeStatus, folder: string | undefined): SurveyA
     name,
     memberId,
     where,
-    lineage: { clusterId, ancestors: [] },
+    lineage: lineageOf(record, clusterId),
     revision,
+    unappliedEntries: index - status.appliedIndex,
     last: { term, index },
-    committed: { index: status.commitIndex },
+    committed: { index: status.commitIndex, revision },
     ...(folder !== undefined && { folder }),
   };
   // A member whose log has lost its end can't help to elect a leader.
@@ -178,10 +174,6 @@ function answerOfStatus(status: NodeStatus, folder: string | undefined): SurveyA
 /** Returns the process that has the member's log open. A member opens it after its broker has started. */
 export function holderOf(folder: string): number | undefined {
   return lockHolder(join(ownDirectoryIn(folder), "member", LOG_DIRECTORY, "LOCK"));
-}
-
-export function named(member: KnownMember): KnownMember {
-  return { ...member, name: member.name || hexId(member.id) };
 }
 
 async function askAddresses(
@@ -214,12 +206,14 @@ async function askAddresses(
       Promise.all([client.status(), client.inspection.overview().catch(() => undefined)]),
     );
     const { memberId, revision, leaderId } = status;
+    const running = runningCopy(status, overview);
     const copy = {
       name,
       memberId,
       revision,
       where: `running at ${endpoints}`,
-      ...runningCopy(status, overview),
+      ...running,
+      unappliedEntries: running.last.index - status.appliedIndex,
     };
     return { copy, isRunning: true, hasLeader: leaderId !== 0n };
   } catch (error) {

@@ -1,10 +1,16 @@
 import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { RecentChanges } from "@quorate/lifecycle";
 import { fenceOf, LOG_DIRECTORY } from "@quorate/member-folder";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { STATE_COLUMNS, type AppliedPosition, type Membership } from "@quorate/state-machine";
-import { StorageIdentityError, StorageLockedError, type LogStorage } from "@quorate/storage";
+import {
+  StorageIdentityError,
+  StorageLockedError,
+  type LogIdentity,
+  type LogStorage,
+} from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { encodeSnapshotRows } from "@quorate/wire";
 import { committedEntry } from "../../apply/committed-entries";
@@ -12,10 +18,11 @@ import type { AppliedState } from "../../disk/applied-state";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { endOf } from "../../log/log-end";
 import { ChunkRows } from "../../snapshots/chunk-rows";
+import { recentChangesIn } from "./recent-changes";
 
 /** All that a stopped member holds: its state, with every entry of its log applied. */
 export interface MemberCopy extends AsyncDisposable {
-  readonly clusterId: bigint;
+  readonly identity: LogIdentity;
   readonly last: EntryId;
   /** The last entry that the member knew to be committed, and its revision. */
   readonly committed: AppliedPosition;
@@ -23,6 +30,7 @@ export interface MemberCopy extends AsyncDisposable {
   readonly fromRevision: number | undefined;
   readonly position: AppliedPosition;
   readonly membership: Membership;
+  recentChanges(): RecentChanges;
   /** The rows, as in a full backup. */
   chunks(): AsyncIterable<Uint8Array>;
 }
@@ -61,12 +69,13 @@ export async function openMemberCopy(
   const { position, membership } = state.stateMachine;
   const owned = stack.move();
   return {
-    clusterId: log.start.identity.clusterId,
+    identity: log.start.identity,
     last: { term: position.term, index: position.index } as EntryId,
     committed,
     fromRevision: fromIndex === undefined ? undefined : firstRevision(fromIndex, log, position),
     position,
     membership,
+    recentChanges: () => recentChangesIn(state.store, position),
     chunks: () => chunksOf(state),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };

@@ -1,0 +1,19 @@
+import { join } from "node:path";
+import { INSIDE_ETCD } from "./member-directory";
+import { asideNames, freeAsideName } from "./node/aside";
+
+/** A whole member that gives way to a recovered or restored cluster is moved to `former-N` in its folder. */
+export const FORMER_PREFIX = "former-";
+
+/** Returns `former-N` with a higher number than all others. */
+export function freeFormerName(folder: string): string {
+  return freeAsideName(folder, FORMER_PREFIX);
+}
+
+/** Returns the places where the data of former members may be. Some of them don't exist. */
+export function formerNodeDirectories(folder: string): string[] {
+  return asideNames(folder, FORMER_PREFIX).flatMap((name) => [
+    join(folder, name, "member"),
+    join(folder, name, INSIDE_ETCD, "member"),
+  ]);
+}

@@ -1,0 +1,60 @@
+import { existsSync } from "node:fs";
+import { basename, join, relative } from "node:path";
+import { messageOf } from "@quorate/base";
+import { lineageOf, type FoundData, type MemberRecord } from "@quorate/lifecycle";
+import {
+  formerNodeDirectories,
+  hasBegun,
+  ownDirectoryIn,
+  readRecord,
+  setAsideIn,
+} from "@quorate/member-folder";
+import { roleIn } from "@quorate/quorum";
+import { openMemberCopy } from "@quorate/raft-node";
+import { named, type SurveyAnswer } from "./survey-answer";
+
+/** Reads data that no process uses, without changing them. @throws They are damaged, or of a newer build. */
+export async function readStopped(
+  nodeDir: string,
+  folder: string,
+  record: MemberRecord,
+): Promise<SurveyAnswer & { readonly copy: FoundData; readonly cluster: string }> {
+  await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
+  const { identity, last, committed, position, membership } = copy;
+  const { configuration } = membership;
+  const retirement = record.retirement?.clusterId === identity.clusterId ? record.retirement : undefined;
+  const { cause, kept } = retirement ?? {};
+  return {
+    copy: {
+      ...{ name: identity.memberName, where: nodeDir, folder, last, committed, revision: position.revision },
+      lineage: lineageOf(record, identity.clusterId),
+      changes: copy.recentChanges(),
+      retiredAs: cause,
+      // The kept writes of a replaced member are those that its successor lacks, not those that its own cluster lacks.
+      hasOwnWrites: cause === "diverged" || (cause !== "replaced" && kept !== undefined),
+    },
+    cluster: identity.clusterName,
+    members: membership.members.map((member) => named({ ...member, role: roleIn(configuration, member.id) })),
+    ...(configuration.outgoing.length > 0 && { joint: configuration }),
+  };
+}
+
+/** Reads the data that members have given up in this folder. They are all that is left if their replacement is lost too early. */
+export async function readSetAside(folder: string): Promise<SurveyAnswer[]> {
+  const nodeDirs = [join(ownDirectoryIn(folder), "member"), ...formerNodeDirectories(folder)];
+  const answers: SurveyAnswer[] = [];
+  for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(setAsideIn)]) {
+    const place = relative(folder, directory).replace(/\/member$/, "");
+    try {
+      if (!hasBegun(directory)) continue;
+      const { copy, cluster, ...found } = await readStopped(directory, folder, readRecord(directory));
+      const [name, setAside] = [`${copy.name}/${place}`, { directory, name: copy.name, cluster }];
+      answers.push({ ...found, copy: { ...copy, name, where: `set aside in ${directory}`, setAside } });
+    } catch (error) {
+      answers.push({
+        gap: { name: `${basename(folder)}/${place}`, why: `it can't be used: ${messageOf(error)}` },
+      });
+    }
+  }
+  return answers;
+}

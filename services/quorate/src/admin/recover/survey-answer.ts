@@ -1,0 +1,17 @@
+import { hexId } from "@quorate/base";
+import type { FoundData, Gap, KnownMember, Survey } from "@quorate/lifecycle";
+
+/** The answer of one folder, member or store of backups. */
+export interface SurveyAnswer {
+  readonly copy?: FoundData;
+  readonly gap?: Gap;
+  readonly members?: readonly KnownMember[];
+  readonly joint?: Survey["joint"];
+  readonly isRunning?: boolean;
+  readonly hasLeader?: boolean;
+}
+
+/** A member that has never started has no name yet. */
+export function named(member: KnownMember): KnownMember {
+  return { ...member, name: member.name || hexId(member.id) };
+}

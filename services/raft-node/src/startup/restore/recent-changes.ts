@@ -1,0 +1,22 @@
+import { crc32 } from "node:zlib";
+import { FIRST_CHANGE, type RecentChanges } from "@quorate/lifecycle";
+import { readEvents, type ReadView, type Revision } from "@quorate/mvcc";
+import type { AppliedPosition } from "@quorate/state-machine";
+
+/** Bounds the time for a store that is never compacted. */
+const REVISIONS_MAX = 100_000;
+
+/** Hashes the changes of each of the newest revisions. Only what clients see counts, because members store events in different ways. */
+export function recentChangesIn(
+  view: ReadView,
+  { revision, compactRevision }: AppliedPosition,
+): RecentChanges {
+  const fromRevision = Math.max(FIRST_CHANGE, compactRevision + 1, revision + 1 - REVISIONS_MAX);
+  const hashes = new Array<number>(revision + 1 - fromRevision).fill(0);
+  for (const { kind, main, kv } of readEvents(view, fromRevision as Revision)) {
+    const head = `${kind} ${kv.createRevision} ${kv.version} ${kv.lease} ${kv.key.length} ${kv.value.length}`;
+    const at = main - fromRevision;
+    hashes[at] = crc32(kv.value, crc32(kv.key, crc32(head, hashes[at])));
+  }
+  return { fromRevision, hashes };
+}
