@@ -67,6 +67,7 @@ export class Raft {
     switch (input.kind) {
       case "tick":
         this.#member.log.retryFetches();
+        this.#member.contradiction.tick(this.#role.leader !== undefined);
         this.#role.tick();
         this.#member.transfer.tick(this.#role.role === "leader");
         break;

@@ -10,6 +10,9 @@
  * its log, and throws a {@link DivergedError} at a conflict. The error has its own class so that the raft-node can tell it from a bug: the
  * member then retires its data, and keeps them for the operator.
  *
+ * That is the last resort. It is better if C is not elected at all, so {@link Contradiction} gives the other members time to elect one of
+ * themselves.
+ *
  * The check is incomplete for compacted entries, whose terms are gone. A conflict that it misses is left to the comparison of hashes
  * between members.
  */
@@ -46,4 +49,28 @@ export function expectNoConflict(log: RaftLog, entry: EntryId, isFirst = false):
  */
 export function lacks(log: RaftLog, entry: EntryId): boolean {
   return entry.index < log.compacted.index ? entry.term > log.compacted.term : !log.contains(entry);
+}
+
+/**
+ * Holds a candidate back if it lacks an entry that a voter knows to be committed. Under Raft's rules such a candidate could not win anyway.
+ * But after disks have gone back in time it may have the latest term, and all voters would have to retire once it leads them.
+ *
+ * It is not held back for ever. If no other leader appears, the members that agree are no majority. A retirement then tells the operator
+ * what is wrong, while a campaign that never ends would not.
+ */
+export class Contradiction {
+  /** The ticks since a voter first contradicted this member's log. */
+  #ticks: number | undefined;
+
+  constructor(private readonly patienceTicks: number) {}
+
+  /** Whether a pre-vote counts, if its sender knows `committed` to be committed. */
+  permits(log: RaftLog, committed: EntryId | undefined): boolean {
+    if (committed === undefined || !lacks(log, committed)) return true;
+    return (this.#ticks ??= 0) >= this.patienceTicks;
+  }
+
+  tick(hasLeader: boolean): void {
+    this.#ticks = hasLeader || this.#ticks === undefined ? undefined : this.#ticks + 1;
+  }
 }

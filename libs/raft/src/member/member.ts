@@ -2,6 +2,7 @@ import { invariant, type Prng } from "@quorate/base";
 import { isVoter } from "@quorate/quorum";
 import type { ChainHash } from "../chain-hash";
 import type { LogRestart, RaftEffect } from "../effect";
+import { Contradiction } from "../log/divergence";
 import { RaftLog } from "../log/raft-log";
 import type { Message } from "../message";
 import type { RaftOptions } from "../options";
@@ -13,6 +14,9 @@ import { ElectionTimer } from "./election-timer";
 import { Repair } from "./repair";
 import { LeadershipTransfer } from "./transfer";
 
+/** In election timeouts. A majority that runs needs one or two. */
+const CONTRADICTED_TIMEOUTS = 10;
+
 /** The state of a member that doesn't depend on its role: identity, term, vote, log and outgoing effects. */
 export class RaftMember {
   readonly options: RaftOptions;
@@ -21,6 +25,7 @@ export class RaftMember {
   readonly timer: ElectionTimer;
   readonly transfer: LeadershipTransfer;
   readonly repair: Repair;
+  readonly contradiction: Contradiction;
   /** False while the applied state is damaged or being replaced. The member then doesn't campaign. */
   stateIsWhole: boolean;
   /** How far the shell has read entries that can't be applied yet, and what it found. See the input `apply-paused`. */
@@ -56,6 +61,7 @@ export class RaftMember {
     };
     this.log = new RaftLog(logOptions, start, { persistence: this.#persistence });
     this.repair = new Repair(start.repairUntil, start.applied);
+    this.contradiction = new Contradiction(CONTRADICTED_TIMEOUTS * options.electionTimeoutTicks);
     this.stateIsWhole = start.applied >= start.compacted.index;
     this.#term = start.hardState.term;
     this.#vote = start.hardState.vote;

@@ -63,9 +63,11 @@ export class CandidateRole implements RoleBehaviour {
 
   receive(from: MemberId, message: Message): void {
     switch (message.kind) {
-      case "pre-vote-response":
-        if (this.role === "pre-candidate") this.#count(from, message.granted);
-        return;
+      case "pre-vote-response": {
+        if (this.role !== "pre-candidate") return;
+        const { log, contradiction } = this.#member;
+        return this.#count(from, message.granted && contradiction.permits(log, message.committed));
+      }
       case "vote-response":
         if (this.role === "candidate") this.#count(from, message.granted);
         return;
