@@ -185,6 +185,29 @@ describe("quorate recover", () => {
   );
 
   it.concurrent(
+    "prefers the backup of a recovered cluster to a disk from before that recovery",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 2 });
+      const folder = (name: string): string => cluster.planOf(name).dataDir;
+      const backups = join(folder("m1"), "../backups");
+      cluster.startFounders();
+      await cluster.leader();
+      await Promise.all(cluster.founders.map((name) => cluster.stop(name)));
+      expect(await quorate("recover", "--data-dir", folder("m1"), "--yes")).toMatchObject({ exitCode: 0 });
+      cluster.start("m1");
+      await eventually("a write", WITHIN, async () => (await ask(cluster, "m1", "kv/put", KEY)).header);
+      await quorate("backup", "now", "--data-dir", folder("m1"), "--target", backups);
+      await cluster.kill("m1");
+
+      const { stdout } = await quorate("recover", "--data-dir", folder("m2"), "--from", backups, "--yes");
+      expect(stdout).toContain("The backup becomes the cluster");
+      cluster.start("m2");
+      await eventually("the key", WITHIN, async () => (await ask(cluster, "m2", "kv/range", KEY)).kvs);
+    },
+    240_000,
+  );
+
+  it.concurrent(
     "names the revisions of each side if two copies of one member have both gone on",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 1 });

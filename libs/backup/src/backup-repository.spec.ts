@@ -48,6 +48,25 @@ describe.each([
     expect(await repository.find(manifest.id)).toEqual(manifest);
   });
 
+  it("keeps the ancestors of a recovered cluster beside its backup, and removes them with it", async () => {
+    const { store, repository, manifest: plain } = await build(key);
+    const ancestors = [{ clusterId: 0xb0n, mark: 7, fork: { term: 2, index: 9, revision: 4, at: NOON } }];
+    const manifest = await repository.write(
+      { ...headOf({ random: "00000002" }), ancestors },
+      chunksOf([]),
+      () => endOf(),
+    );
+    expect(await repository.ancestorsOf(manifest)).toEqual(ancestors);
+    expect(await repository.ancestorsOf(plain)).toEqual([]);
+    await store.write(`north/${plain.id}/ancestors`, store.read(`north/${manifest.id}/ancestors`));
+    expect(await repository.ancestorsOf(plain)).toEqual([]);
+
+    for (const one of [plain, manifest]) await repository.remove(one);
+    const left = [];
+    for await (const { name } of store.list("")) left.push(name);
+    expect(left).toEqual([]);
+  });
+
   it("can store an empty backup", async () => {
     const { repository, manifest } = await build(key, []);
     expect(await readAll(repository, manifest)).toEqual([]);

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { decodeAncestors, encodeAncestors, type BackupAncestor } from "./ancestors";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
@@ -43,6 +44,15 @@ export interface RepositoryContents {
   readonly problems: readonly RepositoryProblem[];
 }
 
+const PARTS = ["data", "ancestors", "manifest"] as const;
+type Part = (typeof PARTS)[number];
+
+interface StoredPart {
+  readonly id: string;
+  readonly name: string;
+  readonly modifiedAt: number;
+}
+
 /** Manifests that are read at the same time, because a remote store needs time for each. */
 const READS_AT_ONCE = 16;
 /** Unfinished data is deleted after this many milliseconds. */
@@ -67,7 +77,7 @@ export class BackupRepository {
    * @throws {BackupDamagedError} The data that was read back differs.
    */
   async write(
-    head: BackupHead,
+    { ancestors = [], ...head }: BackupHead & { readonly ancestors?: readonly BackupAncestor[] | undefined },
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void = () => undefined,
@@ -90,6 +100,8 @@ export class BackupRepository {
     if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, "its manifest is too large");
     decodeManifest(id, encoded, key);
     await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
+    if (ancestors.length > 0)
+      await store.write(this.#name(id, "ancestors"), once(encodeAncestors(id, ancestors, key)));
     await store.write(this.#name(id, "manifest"), once(encoded));
     return manifest;
   }
@@ -170,6 +182,16 @@ export class BackupRepository {
       throw new BackupDamagedError(id, "its data doesn't match its manifest");
   }
 
+  /** Returns the clusters that the backup's cluster has replaced. A backup of an earlier build names none. @throws {BlobStoreError} */
+  async ancestorsOf({ id }: Pick<Manifest, "id">): Promise<BackupAncestor[]> {
+    try {
+      return decodeAncestors(id, await this.#small(id, "ancestors"), this.options.key);
+    } catch (error) {
+      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return [];
+      throw error;
+    }
+  }
+
   /** Reads and checks the whole backup. @throws As {@link read}. */
   async verify(manifest: BackupRecord, progress?: (bytes: number) => void): Promise<void> {
     for await (const _chunk of this.read(manifest, progress));
@@ -180,6 +202,10 @@ export class BackupRepository {
     const { store } = this.dependencies;
     await store.delete(this.#name(id, "manifest"));
     await store.delete(this.#name(id, "data"));
+    // On a store with versions, each deletion would leave a marker, and few backups have this blob.
+    const name = this.#name(id, "ancestors");
+    for await (const blob of store.list(`${this.#folder}/${id}/`))
+      if (blob.name === name) await store.delete(name);
   }
 
   /**
@@ -190,13 +216,13 @@ export class BackupRepository {
    */
   async sweep(now: number): Promise<number> {
     const { store } = this.dependencies;
-    const { data, manifests, newestAt } = await this.#survey();
+    const { parts, manifests, newestAt } = await this.#survey();
     // The clocks of the store and this process may differ. Data is old only if both say so.
     const today = Math.min(now, newestAt);
     let swept = await store.sweep(ORPHAN_MS, this.#folder, (name) => this.#isOwn(name));
-    for (const [id, modifiedAt] of data) {
+    for (const { id, name, modifiedAt } of parts) {
       if (manifests.has(id) || today - modifiedAt < ORPHAN_MS) continue;
-      await store.delete(this.#name(id, "data"));
+      await store.delete(name);
       swept += 1;
     }
     return swept;
@@ -205,11 +231,11 @@ export class BackupRepository {
   /** Finds all backups and unfinished data with one listing of the store. */
   async #survey(): Promise<{
     readonly manifests: ReadonlySet<string>;
-    /** The time at which each was completed. */
-    readonly data: ReadonlyMap<string, number>;
+    /** The other blobs, each with the time at which it was completed. */
+    readonly parts: readonly StoredPart[];
     readonly newestAt: number;
   }> {
-    const data = new Map<string, number>();
+    const parts: StoredPart[] = [];
     const manifests = new Set<string>();
     let newestAt = 0;
     for await (const { name, modifiedAt } of this.dependencies.store.list(`${this.#folder}/`)) {
@@ -217,9 +243,9 @@ export class BackupRepository {
       if (rest.length > 0 || !isBackupId(id)) continue;
       newestAt = Math.max(newestAt, modifiedAt);
       if (part === "manifest") manifests.add(id);
-      else if (part === "data") data.set(id, modifiedAt);
+      else if (part !== undefined && this.#isOwn(name)) parts.push({ id, name, modifiedAt });
     }
-    return { manifests, data, newestAt };
+    return { manifests, parts, newestAt };
   }
 
   get #folder(): string {
@@ -229,23 +255,27 @@ export class BackupRepository {
   /** True for the blobs of a backup and their folder. */
   #isOwn(name: string): boolean {
     const [folder, id = "", part, ...rest] = name.split("/");
-    const isPart = part === undefined || part === "data" || part === "manifest";
+    const isPart = part === undefined || PARTS.includes(part as Part);
     return folder === this.#folder && isBackupId(id) && isPart && rest.length === 0;
   }
 
-  #name(id: string, part: "data" | "manifest"): string {
+  #name(id: string, part: Part): string {
     return `${this.#folder}/${id}/${part}`;
   }
 
-  async #manifest(id: string): Promise<Manifest> {
-    const parts: Uint8Array[] = [];
+  async #small(id: string, part: Exclude<Part, "data">): Promise<Uint8Array> {
+    const pieces: Uint8Array[] = [];
     let bytes = 0;
-    for await (const part of this.dependencies.store.read(this.#name(id, "manifest"))) {
-      bytes += part.length;
-      if (bytes > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, "its manifest is too large");
-      parts.push(part);
+    for await (const piece of this.dependencies.store.read(this.#name(id, part))) {
+      bytes += piece.length;
+      if (bytes > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, `its ${part} is too large`);
+      pieces.push(piece);
     }
-    const manifest = decodeManifest(id, Buffer.concat(parts), this.options.key);
+    return Buffer.concat(pieces);
+  }
+
+  async #manifest(id: string): Promise<Manifest> {
+    const manifest = decodeManifest(id, await this.#small(id, "manifest"), this.options.key);
     if (manifest.cluster !== this.options.cluster)
       throw new BackupDamagedError(id, `it is of the cluster "${manifest.cluster}"`);
     return manifest;

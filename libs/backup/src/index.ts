@@ -1,3 +1,4 @@
+export type { BackupAncestor } from "./ancestors";
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
 export { clockJumps, inOrder } from "./backup-order";

@@ -138,7 +138,16 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
     memberId: hexId(memberId),
     members: members.map((member) => ({ ...member, id: hexId(member.id) })),
   });
+  return sealed(body, key);
+}
+
+export function sealed(body: string, key: BackupKey | undefined): Uint8Array {
   return Buffer.from(`${body}\n${seal(body, key)}\n`);
+}
+
+export function isSealed(body: string, line: string, key: BackupKey | undefined): boolean {
+  const [found, expected] = [Buffer.from(line), Buffer.from(seal(body, key))];
+  return found.length === expected.length && timingSafeEqual(found, expected);
 }
 
 /**
@@ -163,7 +172,7 @@ export function decodeManifest(name: string, bytes: Uint8Array, key: BackupKey |
       `it is encrypted with another key (${encryption.keyId}, and this one is ${key.id})`,
     );
   const isVouched = encryption === undefined || key !== undefined;
-  if (isVouched && !isSame(text.slice(at + 1, -1), seal(body, key)))
+  if (isVouched && !isSealed(body, text.slice(at + 1, -1), key))
     throw new BackupDamagedError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupDamagedError(name, `its manifest is that of ${manifest.id}`);
   return manifest;
@@ -211,9 +220,4 @@ function parse(name: string, body: string): Manifest {
 function seal(body: string, key: BackupKey | undefined): string {
   if (key === undefined) return `sha256 ${createHash("sha256").update(body).digest("hex")}`;
   return `hmac-sha256 ${createHmac("sha256", key.derive("manifest")).update(body).digest("hex")}`;
-}
-
-function isSame(one: string, other: string): boolean {
-  const [a, b] = [Buffer.from(one), Buffer.from(other)];
-  return a.length === b.length && timingSafeEqual(a, b);
 }

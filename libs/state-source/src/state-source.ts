@@ -7,6 +7,7 @@ import {
   decodeLeaderNotice,
   decodeNodeStatus,
   encodeMaintenanceRequest,
+  type LeaderNotice,
   type NodeStatus,
   type Subjects,
   decodeHashAnswer,
@@ -51,9 +52,15 @@ export class StateSource {
    * @throws {NoSourceError} No member answers.
    * @throws {TwoClustersError}
    */
-  async survey(): Promise<readonly NodeStatus[]> {
-    const ids = await this.#call();
-    const answers = await Promise.all([...ids].map((id) => this.#status(id)));
+  async survey(): Promise<readonly (NodeStatus & Pick<LeaderNotice, "lineage">)[]> {
+    const answers = await Promise.all(
+      [...(await this.#call())].map(async ([id, lineage]) => {
+        const status = await this.#status(id);
+        return status !== undefined && lineage?.clusterId === status.clusterId
+          ? { ...status, lineage }
+          : status;
+      }),
+    );
     const { clusterId } = this.options;
     const found = answers.filter((status) => status !== undefined);
     const own = found.filter((status) => clusterId === undefined || status.clusterId === clusterId);
@@ -113,13 +120,13 @@ export class StateSource {
     });
   }
 
-  /** Asks all members who the leader is, and returns those that answer. Asks again until at least one does. */
-  async #call(): Promise<ReadonlySet<MemberId>> {
+  /** Asks all members who the leader is, and returns those that answer, with their lineages. Asks again until at least one does. */
+  async #call(): Promise<ReadonlyMap<MemberId, LeaderNotice["lineage"]>> {
     const { transport, subjects, clock } = this.dependencies;
-    const heard = new Set<MemberId>();
+    const heard = new Map<MemberId, LeaderNotice["lineage"]>();
     const subscription = transport.subscribe(subjects.leader, ({ payload }) => {
       const notice = payload.length > 0 ? tryDecode(decodeLeaderNotice, payload) : undefined;
-      if (notice !== undefined) heard.add(notice.sender);
+      if (notice !== undefined) heard.set(notice.sender, notice.lineage);
     });
     try {
       for (let calls = 0; calls < CALLS_MAX && heard.size === 0; calls += 1) {

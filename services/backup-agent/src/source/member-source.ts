@@ -26,7 +26,8 @@ export class MemberSource {
     const statuses = await translated(this.#states.survey());
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
     const { clusterId, members, appliedIndex } = newest;
-    return { clusterId, members, appliedIndex, revision: maxOf(statuses.map(({ revision }) => revision)) };
+    const revision = maxOf(statuses.map((status) => status.revision));
+    return { clusterId, ancestors: newest.lineage?.ancestors, members, appliedIndex, revision };
   }
 
   /** Adds an event to the cluster's timeline. It is lost if no member answers. */

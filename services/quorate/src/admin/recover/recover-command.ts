@@ -133,7 +133,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   await becomeOwnerOf(folder);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const wasRunning = holderOf(folder) !== undefined;
-  const source = { clusterId: chosen.lineage.clusterId, fork: { ...chosen.last, revision: chosen.revision } };
+  const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
   if (chosen.folder === undefined) await stage(folder, order, backup.point!.state, source).catch(unchanged);
   else if (chosen.setAside === undefined) writeOrder(folder, order);
   else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
@@ -195,7 +195,7 @@ async function findBackup(
     const copy = {
       name: BACKUP,
       where: `${manifest.id} in ${from}`,
-      lineage: { clusterId, ancestors: [] },
+      lineage: { clusterId, ancestors: await point.repository.ancestorsOf(manifest) },
       revision,
       last: { term, index },
       committed: { index, revision },
@@ -264,6 +264,10 @@ function orderFor(
   const owner = stored ?? chosen.setAside;
   const name = owner?.name ?? given.name ?? (members.length === 1 ? members[0]!.name : undefined);
   const member = members.find((each) => each.name === name);
+  if (members.length === 0)
+    throw new CommandError(
+      `The copy of ${chosen.name} lists no members: its cluster ended before it had stored anything. Begin a new cluster with empty directories.`,
+    );
   if (member === undefined)
     throw usageError(
       `Say with --name which member runs in ${folder}: ${members.map((each) => each.name).join(", ")}.`,
