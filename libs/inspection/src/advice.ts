@@ -2,6 +2,7 @@
 import {
   keptRevisionsText,
   otherClusterText,
+  remedyFor,
   remedyText,
   type KeptWrites,
   type OtherCluster,
@@ -212,8 +213,28 @@ export function twoClustersProblem(other: OtherCluster): Problem {
     subject: "two clusters",
     state,
     text: otherClusterText(other),
-    ...advised({ kind: "choose-cluster" }),
+    ...advised(remedyFor(other)),
   };
+}
+
+/** Returns what is wrong if a member doesn't run at the address that the list of members has for it. */
+export function addressProblem(
+  member: MemberOverview,
+  members: readonly MemberOverview[],
+): Problem | undefined {
+  const { id, name, peerUrls: listed = [], state } = member;
+  const { peerUrls = [], vacated = [] } = state?.machine ?? {};
+  if (peerUrls.some((url) => listed.includes(url))) return undefined;
+  const text = `it runs at ${peerUrls.join()}, but its data are those of the member at ${listed.join()}`;
+  const problem = { subject: name, state: "warning", text } as const;
+  if (members.some((other) => other.peerUrls?.some((url) => peerUrls.includes(url))))
+    return {
+      ...problem,
+      remedy: "Members have got each other's data directories. Stop them, and give each its own.",
+    };
+  if (!vacated.some((url) => listed.includes(url))) return undefined;
+  const update = `If it has moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`.`;
+  return { ...problem, remedy: `${update} ${remedyText({ kind: "separate-copy" })}` };
 }
 
 /** What one member or gateway knows about a voter. */

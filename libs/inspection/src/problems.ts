@@ -1,6 +1,7 @@
 import { spareVoters } from "@quorate/quorum";
 import {
   absenceProblem,
+  addressProblem,
   alarmProblem,
   backupProblem,
   healingProblem,
@@ -158,6 +159,7 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
 export function machineProblems({ members, details, time, watchFault }: Overview): Problem[] {
   return [
     ...twoClustersProblems(members),
+    ...members.flatMap((member) => addressProblem(member, members) ?? []),
     ...members.flatMap(({ name, state }) =>
       (state?.machine?.keptWrites ?? []).map((kept) => keptWritesProblem(name, kept)),
     ),

@@ -3,6 +3,7 @@ import { hasVote, majorityOf } from "@quorate/quorum";
 import type { Application, Facts, ListedMember, MemberReport, Verdict, RequestedRole } from "./facts";
 import type { Lineage } from "./lineage";
 import { isOfCluster, leaderAmong } from "./leaders";
+import { vacatedBy } from "./moves";
 import { lineageOf, type Identity, type MemberRecord } from "./record";
 import { ask, refuse, type Step } from "./step";
 
@@ -63,7 +64,7 @@ export function apply(facts: Facts, clusterId = facts.flags.givenIds?.clusterId)
   return step.kind === "write" ? { ...step, note } : step;
 }
 
-function requestedRoleOf(facts: Facts): RequestedRole {
+export function requestedRoleOf(facts: Facts): RequestedRole {
   const { flags, folder, network } = facts;
   if (flags.requestedRole !== "spare" && (folder.record.rejoin !== undefined || isRecovered(facts)))
     return "voter";
@@ -121,6 +122,7 @@ export function begin(
     return { kind: "run", identity, lineage: lineageOf(record, clusterId), data: "create", warnings };
   }
   let lineage: Lineage = lineageOf(record, clusterId);
+  let { vacated } = record;
   if (record.agreement === undefined || admission !== undefined) {
     if (heard.notices === undefined) return ask({ about: "notices" });
     const leader = leaderAmong(heard.notices, { clusterId });
@@ -134,12 +136,15 @@ export function begin(
         remedy: { kind: "choose-cluster" },
       };
     lineage = told?.lineage ?? { ...lineage, ancestors: network?.ancestors ?? [] };
+    // It will learn the list of members, which in a copy of a cluster has the addresses of the originals.
+    const left = vacatedBy(heard.notices.filter((notice) => isOfCluster(notice, lineage)));
+    vacated = left.length > 0 ? left : undefined;
   }
   const identity: Identity = {
     ...{ name: flags.name, cluster: network?.cluster ?? flags.cluster, ...ids },
     ...{ hasRun: stored?.hasRun ?? false, peers: stored?.peers ?? [] },
   };
-  return { kind: "write", record: { ...record, directoryId, identity, lineage, admission } };
+  return { kind: "write", record: { ...record, directoryId, identity, lineage, admission, vacated } };
 }
 
 /**

@@ -15,8 +15,8 @@ export function checkStep({ folder, heard }: Facts, step: Step): void {
     );
   if (step.kind === "set-aside" && step.part === "member")
     invariant(
-      record.retirement?.cause === "replaced",
-      "a whole member is set aside only for a recovered cluster",
+      record.retirement?.cause === "replaced" && heard.trial?.kind === "granted",
+      "a whole member is set aside only for a recovered cluster that would admit it",
     );
 }
 

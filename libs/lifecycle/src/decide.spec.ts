@@ -1,5 +1,5 @@
 import { decide } from "./decide";
-import type { Answers, Facts, Flags, Folder, Greeting, Notice } from "./facts";
+import type { Answers, Facts, Flags, Folder, Greeting, MeasuredCopy, Notice } from "./facts";
 import { ANY_MARK } from "./lineage";
 import type { Identity, MemberRecord } from "./record";
 
@@ -16,14 +16,22 @@ const IDENTITY: Identity = {
 const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
 const RUN: MemberRecord = { hasBegun: true, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
 const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
-const FORK = { term: 2, index: 10, revision: 6 };
+const FORK = { term: 2, index: 10, revision: 6, at: 5000 };
 const FENCE = { part: "log", why: "", isOnlyCopy: false, memberId: 1n, explanation: "damaged" } as const;
 const SILENCE: Partial<Answers> = {
-  ...{ greetings: [], callers: [], founders: [], notices: [], members: "unconfirmed", reports: [] },
+  ...{
+    greetings: [],
+    callers: [],
+    founders: [],
+    notices: [],
+    members: "unconfirmed",
+    reports: [],
+    voters: [],
+  },
   ...{ room: { hindrance: undefined }, copy: copyUpTo(10) },
 };
 
-function copyUpTo(index: number): Answers["copy"] {
+function copyUpTo(index: number): MeasuredCopy {
   const last = { term: 2, index };
   return { last, committed: last, revision: index - 4, fromRevision: undefined };
 }
@@ -72,6 +80,35 @@ describe("a member with data", () => {
     },
   );
 
+  it.each([
+    ["a write after the recovery", { ...copyUpTo(12), ledAt: 5001 }, { rivalId: 8n }],
+    ["a write before it", { ...copyUpTo(12), ledAt: 5000 }, { retirement: { cause: "replaced" } }],
+    [
+      "only an election after it",
+      { ...copyUpTo(12), revision: 6, ledAt: 5001 },
+      { retirement: { cause: "replaced" } },
+    ],
+  ])("leaves the choice to a person only for writes since the recovery: %s", (_, copy, record) => {
+    expect(next({}, {}, { greetings: [successor(5)], copy })).toMatchObject({ kind: "write", record });
+  });
+
+  it.each([
+    [{ kind: "wait", why: "" }, { kind: "wait" }],
+    [{ kind: "refused", why: "" }, { kind: "refuse" }],
+    [
+      { kind: "granted", clusterId: 9n },
+      { kind: "set-aside", part: "member" },
+    ],
+  ])("sets them aside only if the recovered cluster would admit it: %p", (trial, step) => {
+    const record = {
+      ...RUN,
+      retirement: { cause: "replaced", clusterId: 8n },
+      rejoin: ["http://m2"],
+    } as const;
+    const network = { cluster: "c", brokerCluster: "c~9", ancestors: successor(5).ancestors, peers: [] };
+    expect(next({}, { record }, { notices: [LEADER], trial }, { network })).toMatchObject(step);
+  });
+
   it("keeps them if the recovery was one of an earlier cluster with the same id", () => {
     expect(next({}, {}, { greetings: [successor(4)] })).toMatchObject({ kind: "run" });
   });
@@ -103,13 +140,61 @@ describe("a member with data", () => {
       { greetings },
       { network: undefined },
     );
-    expect(step).toMatchObject(code ? { kind: "refuse", code } : { kind: "connect" });
+    expect(step).toMatchObject(code ? { kind: "refuse", code } : { kind: "write" });
   });
 
   it("is no clone if it has swapped its volume with another member", () => {
     const greetings = [{ url: "http://old", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
     const record = { ...RUN, peerUrls: ["http://old"] };
-    expect(next({ name: "m2" }, { record }, { greetings }, { network: undefined }).kind).toBe("connect");
+    const flags = { name: "m2", peerUrls: ["http://m2"] };
+    expect(next(flags, { record }, { greetings }, { network: undefined }).kind).toBe("connect");
+  });
+
+  describe("at a new address", () => {
+    const vacated = [{ memberId: 1n, url: "http://old" }];
+    const moved = { ...RUN, peerUrls: ["http://old"], vacated };
+    const at = (url: string): Greeting => ({
+      url,
+      name: "x",
+      cluster: "c",
+      brokerCluster: "c",
+      ancestors: [],
+    });
+
+    it("notes the old one first, and then says that its data may be a copy", () => {
+      expect(next({}, { record: { ...moved, vacated: undefined } })).toEqual({
+        kind: "write",
+        record: moved,
+      });
+      expect(next({}, { record: moved })).toHaveProperty("warnings", [
+        expect.stringMatching(/http:..old.*--force-new-cluster/),
+      ]);
+    });
+
+    it.each([
+      ["no peer that is silent", [], ["http://m2", "http://old"]],
+      ["a peer that answers", [at("http://m2")], ["http://old"]],
+      ["nobody if its original answers", [at("http://m2"), at("http://old")], ["http://m2", "http://old"]],
+    ])("calls %s", (_, greetings, avoided) => {
+      expect(next({}, { record: moved }, { greetings }, { network: undefined })).toHaveProperty(
+        "network.avoided",
+        avoided,
+      );
+    });
+
+    it("doesn't give way to a recovery of its original", () => {
+      const greetings = [{ ...successor(5), url: "http://old" }];
+      expect(next({}, { record: moved }, { greetings })).toMatchObject({ kind: "run" });
+    });
+
+    it("connects anew if a peer answers while it waits for a healing", () => {
+      const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], avoided: ["http://m2"] };
+      const folder = { record: moved, fence: FENCE };
+      expect(next({ autoHeal: true }, folder, {}, { network }).kind).toBe("wait");
+      expect(next({ autoHeal: true }, folder, { greetings: [at("http://m2")] }, { network }).kind).toBe(
+        "connect",
+      );
+    });
   });
 
   it("is no clone if it is the only member, because its copy takes no vote from it", () => {

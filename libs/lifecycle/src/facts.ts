@@ -2,7 +2,8 @@ import type { MemberRole } from "@quorate/quorum";
 import type { Copy } from "./compare-copies";
 import type { AskedFounder } from "./decide-founding";
 import type { Ancestor, ClusterIdentity, Lineage, LogEnd } from "./lineage";
-import type { Agreement, Identity, MemberRecord } from "./record";
+import type { Agreement, Identity, MemberRecord, Vacated, Voter } from "./record";
+import type { OtherCluster } from "./remedy";
 
 /** Everything on which the next step of a starting member depends. */
 export interface Facts {
@@ -110,6 +111,8 @@ export interface Network {
   readonly ancestors: readonly Ancestor[];
   /** Peer URLs to call, in addition to those of the flags. */
   readonly peers: readonly string[];
+  /** Peer URLs that must not be called, even if the flags name them. */
+  readonly avoided?: readonly string[] | undefined;
   /**
    * Set if no address of `--join` answered, but a broker of this cluster called this process. That broker may only be looking for a former
    * member that had the same address.
@@ -142,7 +145,7 @@ export type Question =
       /** A slow broker at one of these URLs must not pass for an absent one. */
       readonly waitsFor?: readonly string[];
     }
-  | { readonly about: "callers" | "notices" | "members" | "reports" }
+  | { readonly about: "callers" | "notices" | "members" | "reports" | "voters" }
   | { readonly about: "founders"; readonly self: bigint }
   /** A trial changes nothing. It is granted if the member would be admitted now. */
   | { readonly about: "trial" | "verdict"; readonly leader: Notice; readonly application: Application }
@@ -177,6 +180,8 @@ export interface Answers {
   readonly trial: Verdict;
   readonly verdict: Verdict & { readonly askedId: bigint };
   readonly copy: MeasuredCopy | "unreadable";
+  /** The voters as this member's own data list them. None if the data can't be read. */
+  readonly voters: readonly Voter[];
   /** `hindrance` says why the damaged part must not be set aside and fetched again now. */
   readonly room: { readonly hindrance: string | undefined };
 }
@@ -188,6 +193,8 @@ export interface Greeting extends BrokerName, Pick<Network, "ancestors"> {
   readonly url: string;
   /** The name of its member. */
   readonly name: string;
+  /** The broker is that of this process, which has more addresses than it advertises. */
+  readonly isSelf?: boolean | undefined;
 }
 
 export interface NoGreeting {
@@ -197,12 +204,22 @@ export interface NoGreeting {
   readonly isFinal: boolean;
 }
 
+/** What a running member tells the others about its surroundings. Earlier builds tell nothing. */
+export interface Surroundings {
+  /** The addresses that it, or any other member, has left. */
+  readonly vacated?: readonly Vacated[] | undefined;
+  /** Another cluster with a leader that it meets itself. */
+  readonly rival?: OtherCluster | undefined;
+}
+
 /** A running member's view of who leads. */
-export interface Notice {
+export interface Notice extends Surroundings {
   readonly sender: bigint;
   readonly name: string;
   readonly term: number;
   readonly leader: bigint | undefined;
+  /** Those that it advertises. The list of members may have others. */
+  readonly peerUrls?: readonly string[] | undefined;
   /** Missing from earlier builds. */
   readonly lineage?: Lineage | undefined;
 }
@@ -253,4 +270,6 @@ export interface MeasuredCopy extends Pick<Copy, "last"> {
   readonly revision: number;
   /** No entry from the question's `fromIndex` on has an earlier revision. */
   readonly fromRevision: number | undefined;
+  /** The last time at which it saw an election or a write, in milliseconds since 1970. */
+  readonly ledAt?: number | undefined;
 }

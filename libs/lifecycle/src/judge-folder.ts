@@ -12,6 +12,7 @@ type Ids = Pick<Identity, "memberId" | "clusterId">;
  * files, and Quorate's directory lies beside it.
  *
  * Some facts are costly or can't be read in every folder, so each may be read only when it is needed. Times are milliseconds since 1970.
+ * A wrong clock or a copy falsifies them, so they decide only in folders of earlier builds, which made no marks.
  */
 export interface FolderFacts {
   /** For texts. */
@@ -29,6 +30,8 @@ export interface FolderFacts {
   readonly arrivedAt: number;
   /** When Quorate last ran in `member`. `undefined`: the folder is a copy with new times. */
   readonly ranAt: number | undefined;
+  /** See `MemberRecord`. */
+  readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
   /** `undefined`: no takeover has begun here. */
   readonly own: OwnDirectory | undefined;
@@ -46,6 +49,8 @@ export interface EtcdFiles {
     | undefined;
   /** etcd's data end behind its log if a leader has just sent a snapshot. `undefined`: they can't be read. */
   readonly end: LogEnd | undefined;
+  /** Its database comes from a restore, and a member has marked it as seen. */
+  readonly isSeen: boolean;
   /** When its log was last written. */
   readonly ranAt: number;
   /** When its database was last written. */
@@ -95,7 +100,7 @@ const UNCHANGED: FolderVerdict = { kind: "unchanged" };
 const REMOVED: FolderVerdict = { kind: "outdated", why: "member/ was removed" };
 const REPLACED: FolderVerdict = { kind: "outdated", why: "member/ was replaced" };
 /** A restore ends etcd's log in this term. The first leader begins the next one. */
-const RESTORED_TERM = 1;
+export const RESTORED_TERM = 1;
 /** Files whose times are closer than this may have been copied or touched by one command. */
 const SAME_COMMAND_MS = 1000;
 
@@ -116,7 +121,8 @@ function judgeOwn(facts: FolderFacts, { forceNewCluster }: FolderFlags): FolderV
   if (contents === "etcd") return REPLACED;
   // An etcd that was started here by mistake has no snapshot in the first term.
   const isRestored = facts.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
-  if (isRestored && facts.etcd.placedAt > (facts.ranAt ?? Infinity)) return mixed(facts);
+  const isNew = (): boolean => facts.marksRestores || facts.etcd.placedAt > (facts.ranAt ?? Infinity);
+  if (isRestored && !facts.etcd.isSeen && isNew()) return mixed(facts);
   const found = facts.anchored ?? stored;
   // --force-new-cluster changes the cluster's id in the data first.
   const isSame =
@@ -173,8 +179,10 @@ function judgeEtcdFiles(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
   if (!isSameMember || (order !== 0 && compareLogEnds(etcd.end ?? taken, taken) !== 0))
     return isMarked ? REPLACED : replacedUnmarked(facts, own);
   // The log ends where it did at the takeover. It may still be a new restore, because the logs of all restores of one cluster end at the
-  // same entry. Only the times of the files can tell that here.
-  if (!isRestored || !own.hasTrueTimes) return UNCHANGED;
+  // same entry.
+  if (!isRestored || etcd.isSeen) return UNCHANGED;
+  if (facts.marksRestores) return isMarked ? mixed(facts) : REPLACED;
+  if (!own.hasTrueTimes) return UNCHANGED;
   if (etcd.writtenAt < own.takenAt + SAME_COMMAND_MS) return UNCHANGED;
   if (isMarked) return etcd.writtenAt > own.ranAt ? mixed(facts) : UNCHANGED;
   return facts.arrivedAt > own.ranAt ? REPLACED : UNCHANGED;

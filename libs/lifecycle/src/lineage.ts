@@ -21,6 +21,8 @@ export interface LogEnd {
 export interface Fork extends LogEnd {
   /** The newest revision that this copy knew to be committed. */
   readonly revision: number;
+  /** When the new cluster was made, in milliseconds since 1970. Missing from earlier builds. */
+  readonly at?: number | undefined;
 }
 
 /** A cluster that `quorate recover` has replaced. */

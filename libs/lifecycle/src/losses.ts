@@ -114,7 +114,7 @@ function lossText(other: FoundData, chosen: FoundData, loss: Loss): string {
     case "successor":
       return `${LOST}: what ${name} has beyond this copy: all writes since its cluster replaced this one, up to revision ${toRevision}${more}.`;
     case "unrelated": {
-      // A backup doesn't name the clusters before its own. An old one of an earlier cluster is no reason for alarm.
+      // A backup of an earlier build doesn't name the clusters before its own. An old one of an earlier cluster is no reason for alarm.
       const isOld = other.madeAt !== undefined && toRevision <= chosen.revision;
       return (
         `${isOld ? "May be lost" : LOST}: what ${name} has, up to revision ${toRevision}${more}. It is of another cluster ` +

@@ -28,6 +28,22 @@ export interface MemberRecord {
   readonly peerUrls?: readonly string[] | undefined;
   /** Peer URLs of members from before a recovery. The broker keeps calling them, so that none of them begins an empty cluster. */
   readonly formerPeers?: readonly string[] | undefined;
+  /** The last start has marked a restored database of etcd, if the folder had one. So one without a mark has come since. */
+  readonly marksRestores?: boolean | undefined;
+  /** Addresses that this member or others have left. If these data are a copy, their original may run there: see `moves.ts`. */
+  readonly vacated?: readonly Vacated[] | undefined;
+  /** The cluster that this member has left by `--force-new-cluster`, under the same name. A majority of its voters may still serve. */
+  readonly forcedFrom?: { readonly clusterId: bigint; readonly voters: readonly Voter[] } | undefined;
+}
+
+export interface Vacated {
+  readonly memberId: bigint;
+  readonly url: string;
+}
+
+export interface Voter {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
 }
 
 /** The record of a directory that has none. */

@@ -1,7 +1,7 @@
 import { type MemberRole, hasVote, includesMajority, type VoterSets } from "@quorate/quorum";
 import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
 import { ancestorIn, ANCESTORS_MAX, isSameCluster, type Ancestor, type Fork, type Lineage } from "./lineage";
-import type { Retirement } from "./record";
+import { lineageOf, type MemberRecord, type Retirement } from "./record";
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */
 export interface FoundData extends Copy {
@@ -23,6 +23,17 @@ export interface FoundData extends Copy {
   readonly folder?: string;
   /** When a backup was made, in milliseconds since 1970. */
   readonly madeAt?: number;
+}
+
+/** Returns what a member's record says about its data, which are of this cluster. */
+export function recordedFacts(
+  record: MemberRecord,
+  clusterId: bigint,
+): Pick<FoundData, "lineage" | "retiredAs" | "hasOwnWrites"> {
+  const { cause, kept } = record.retirement?.clusterId === clusterId ? record.retirement : {};
+  // The kept writes of a replaced member are those that its successor lacks, not those that its own cluster lacks.
+  const hasOwnWrites = cause === "diverged" || (cause !== "replaced" && kept !== undefined);
+  return { lineage: lineageOf(record, clusterId), retiredAs: cause, hasOwnWrites };
 }
 
 /** A member that shows no copy. */

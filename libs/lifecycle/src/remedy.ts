@@ -10,10 +10,21 @@ export interface OtherCluster {
   readonly isUnrelated?: boolean | undefined;
   /** Set if the other cluster may have no leader. Then this one stays healthy. Missing from earlier builds. */
   readonly mayBeIdle?: boolean | undefined;
+  /** Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two the other cluster is. */
+  readonly twin?: "original" | "copy" | undefined;
+}
+
+/** Returns what an operator can do about another cluster. */
+export function remedyFor({ twin }: OtherCluster): Remedy {
+  return { kind: twin === undefined ? "choose-cluster" : "separate-copy" };
 }
 
 /** Says what has happened, for the log, the health pages and `quorate doctor`. */
-export function otherClusterText({ url, isSuccessor, isUnrelated }: OtherCluster): string {
+export function otherClusterText({ url, isSuccessor, isUnrelated, twin }: OtherCluster): string {
+  if (twin === "original")
+    return `this cluster runs on a copy of the data of the one at ${url}, and keeps away from it`;
+  if (twin === "copy")
+    return "a copy of this cluster's data runs at other addresses, and keeps away from this cluster";
   if (isSuccessor)
     return `quorate recover has replaced this cluster by the one at ${url}, but this one has had a leader since`;
   return isUnrelated === true
@@ -49,6 +60,8 @@ export type Remedy =
   | { readonly kind: "add-member"; readonly name: string; readonly peerUrls: readonly string[] }
   /** Two clusters have met. */
   | { readonly kind: "choose-cluster" }
+  /** A copy of a cluster's data runs beside the original, with the same ids. */
+  | { readonly kind: "separate-copy" }
   /** The other voters run another cluster, so this member's own cluster can never have a majority again. */
   | { readonly kind: "choose-data" }
   | { readonly kind: "read-kept-writes"; readonly path: string };
@@ -60,7 +73,7 @@ const ADD_AGAIN =
 export function remedyText(remedy: Remedy): string {
   switch (remedy.kind) {
     case "start":
-      return `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}.`;
+      return `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}. A member that runs already says in its log what it waits for.`;
     case "restore-majority":
       return (
         "Ask the other members first: they may be a majority behind a broken network. If they are, and the network is sound, move " +
@@ -86,6 +99,11 @@ export function remedyText(remedy: Remedy): string {
       return (
         "Each cluster may have writes that the other lacks, so choose the one that stays. Stop all members of the other one, and move " +
         `their data directories away. Then start them as new members of the one that stays: ${ADD_AGAIN}.`
+      );
+    case "separate-copy":
+      return (
+        "To make a copy a cluster of its own, stop its members, and start one of them once with `--force-new-cluster " +
+        "--initial-cluster-token NEW-NAME`. Then add the others to it, with empty directories. If the original is not needed, stop it for good."
       );
     case "choose-data":
       return (

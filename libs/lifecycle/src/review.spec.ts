@@ -1,4 +1,5 @@
-import type { Flags, Greeting } from "./facts";
+import type { Flags, Greeting, Notice } from "./facts";
+import type { Vacated } from "./record";
 import { review, sortVoters, type RunningFacts } from "./review";
 
 const LINEAGE = { clusterId: 9n, ancestors: [] };
@@ -8,12 +9,13 @@ const LONG_MS = 60_000;
 function reviewed(more: Partial<RunningFacts>, founders = 3, hasLeader = true) {
   const flags = {
     founders: Array.from({ length: founders }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` })),
+    ...{ peerUrls: ["http://new1"], givenPeers: [] },
     brokersOf: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
   } satisfies Partial<Flags> as unknown as Flags;
   const own = { clusterId: 9n, revision: 5, lastIndex: 9, appliedIndex: 9, hasLeader };
   return review({
     ...{ flags, own, record: { hasBegun: true }, cluster: "c", lineage: LINEAGE },
-    ...{ peerUrls: [], heard: {}, metMs: LONG_MS, ...more },
+    ...{ memberId: 1n, members: [], heard: {}, metMs: LONG_MS, ...more },
   });
 }
 
@@ -31,6 +33,22 @@ describe("a forced member", () => {
   ])("of %i founders takes %p for a minority: %p", (founders, names, mayBeIdle) => {
     const greetings = names.map((name) => greeting(name));
     expect(reviewed({ heard: { greetings } }, founders).otherCluster).toMatchObject({ mayBeIdle });
+  });
+
+  it.each([
+    [["m2", "m3", "spare"], true],
+    [["m2", "m3", "m4"], false],
+  ])("counts %p among the voters that it has left, whatever its flags say", (names, mayBeIdle) => {
+    const voters = [1, 2, 3, 4, 5].map((n) => ({ name: `m${n}`, peerUrls: [] }));
+    const record = { hasBegun: true, forcedFrom: { clusterId: 7n, voters } };
+    const greetings = names.map((name) => greeting(name, { brokerCluster: "c~7" }));
+    expect(reviewed({ record, heard: { greetings } }, 1).otherCluster).toMatchObject({ mayBeIdle });
+  });
+
+  it("believes another member that meets a cluster with a leader, and doesn't repeat it", () => {
+    const rival = { url: "http://m3", isSuccessor: false };
+    const notices = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: LINEAGE, rival }];
+    expect(reviewed({ heard: { notices } })).toEqual({ otherCluster: rival, meetsOtherBrokers: false });
   });
 
   it("leaves the others time to give way before it reports them", () => {
@@ -55,6 +73,7 @@ describe("a member whose cluster was recovered elsewhere", () => {
     expect(reviewed({ heard }).step).toEqual({ kind: "change", changes: { rivalId: 9n } });
     expect(reviewed({ heard, record: { hasBegun: true, rivalId: 9n } }, 3, false)).toEqual({
       otherCluster: { url: "http://m2", isSuccessor: true },
+      rival: { url: "http://m2", isSuccessor: true },
     });
   });
 });
@@ -74,5 +93,51 @@ describe("a founder that has restored the initial backup", () => {
       record: { hasBegun: true, agreement },
     };
     expect(sortVoters(facts as RunningFacts).inOtherCluster).toHaveLength(others);
+  });
+});
+
+describe("a member that has moved", () => {
+  const [own, other] = [1n, 2n].map((memberId) => ({ memberId, url: `http://m${memberId}` })) as [
+    Vacated,
+    Vacated,
+  ];
+  const members = [own, other].map(({ memberId, url }) => ({ id: memberId, peerUrls: [url] }));
+  const at = (name: string, more = {}): Greeting => greeting(name, { brokerCluster: "c~9", ...more });
+  const notice = (url: string, ...vacated: Vacated[]): Notice => ({
+    sender: 2n,
+    name: "m2",
+    term: 1,
+    leader: 1n,
+    peerUrls: [url],
+    vacated,
+  });
+  const moved = (heard: RunningFacts["heard"], more: Partial<RunningFacts> = {}) =>
+    reviewed({ record: { hasBegun: true, vacated: [own] }, members, heard, ...more });
+  const changed = (...vacated: Vacated[]) => ({ kind: "change", changes: { vacated } });
+
+  it("calls a peer that answers, unless its original does too", () => {
+    expect(moved({ greetings: [at("m2")] })).toMatchObject({ calls: ["http://m2"], otherCluster: undefined });
+    expect(moved({ greetings: [at("m1"), at("m2")] })).toMatchObject({
+      calls: [],
+      otherCluster: { twin: "original", mayBeIdle: true },
+    });
+  });
+
+  it("remembers what another member has vacated, until that one says otherwise", () => {
+    const record = { hasBegun: true, vacated: [own, other] };
+    expect(moved({ notices: [notice("http://new2", other)] }).step).toEqual(changed(own, other));
+    expect(moved({}, { record }).step).toBeUndefined();
+    expect(moved({ notices: [notice("http://new2")] }, { record }).step).toEqual(changed(own));
+  });
+
+  it("forgets an address at which it answers itself, or that another member has now", () => {
+    expect(moved({ greetings: [at("m1", { isSelf: true })] }).step).toEqual(changed());
+    expect(moved({ notices: [notice("http://m1")] }).step).toEqual(changed());
+  });
+
+  it("forgets the move once it hears all members at their listed addresses", () => {
+    const updated = { members: [{ id: 1n, peerUrls: ["http://new1"] }, members[1]!] };
+    expect(moved({}, updated).step).toBeUndefined();
+    expect(moved({ notices: [notice("http://m2")] }, updated).step).toEqual(changed());
   });
 });

@@ -1,8 +1,17 @@
-import { isMajority } from "@quorate/quorum";
+import { includesMajority, isMajority } from "@quorate/quorum";
 import { describeCopies, type AskedFounder, type CopyStatus, type FoundCopy } from "./decide-founding";
-import type { Answers, BrokerName, Flags } from "./facts";
+import type { Answers, BrokerName, Flags, Notice } from "./facts";
 import { isSameCluster, type Lineage } from "./lineage";
 import { isOfCluster } from "./leaders";
+import {
+  isCautious,
+  originalAmong,
+  safeUrls,
+  stillVacated,
+  vacatedUrls,
+  withoutOriginals,
+  type Places,
+} from "./moves";
 import type { OtherCluster } from "./remedy";
 import type { Agreement, MemberRecord } from "./record";
 import { refuse, type Refusal } from "./step";
@@ -18,8 +27,11 @@ export interface RunningFacts {
   readonly cluster: string;
   readonly lineage: Lineage;
   readonly own: CopyStatus;
-  /** The peer URLs of the members, as this one has applied them. */
-  readonly peerUrls: readonly string[];
+  readonly memberId: bigint;
+  /** As this one has applied them. */
+  readonly members: Places["members"];
+  /** A copy of its cluster has called lately, to say that it exists. */
+  readonly isCalledByCopy?: boolean | undefined;
   /** `founders` has the answers of the other voters. They are asked only while this member has no leader. */
   readonly heard: Partial<Pick<Answers, "founders" | "notices" | "greetings" | "callers">>;
   /** For how many milliseconds the reviews have said `meetsOtherBrokers`. */
@@ -36,6 +48,10 @@ export interface Review {
   readonly otherCluster?: OtherCluster | undefined;
   /** A broker with the name of this cluster belongs to another one. */
   readonly meetsOtherBrokers?: boolean;
+  /** The other cluster, if it has a leader and this member meets it itself. */
+  readonly rival?: OtherCluster | undefined;
+  /** Only for a cautious member: further peer URLs that its broker may call. */
+  readonly calls?: readonly string[];
 }
 
 /**
@@ -46,28 +62,74 @@ const GIVE_WAY_MS = 8000;
 
 /** Returns what a running member must do about the clusters that it meets, and what it must report. */
 export function review(facts: RunningFacts): Review {
-  const { record, lineage, own, heard, peerUrls } = facts;
+  const { record, lineage, own, heard } = facts;
   if (facts.hasOrder === true) return { step: { kind: "restart" } };
-  const [successor] = successorsAmong(heard.greetings ?? [], lineage);
+  const brokers = facts.flags.brokersOf(facts.cluster, lineage.clusterId);
+  const { greetings = [] } = heard;
+  const calls = isCautious(record) && { calls: safeUrls(greetings, record, brokers) };
+  const [successor] = successorsAmong(withoutOriginals(greetings, record), lineage);
   if (successor !== undefined) {
     const otherCluster = { url: successor.url, isSuccessor: true };
-    if (record.rivalId === lineage.clusterId) return { otherCluster };
+    const report = { otherCluster, rival: otherCluster, ...calls };
+    if (record.rivalId === lineage.clusterId) return report;
     // `quorate recover` has replaced this cluster. A member without a leader restarts, and then joins the successor. But a cluster with a
     // leader still acknowledges writes, which would be lost that way. Only a person may decide that.
     const changes = { rivalId: lineage.clusterId };
-    return own.hasLeader
-      ? { otherCluster, step: { kind: "change", changes } }
-      : { step: { kind: "restart" } };
+    return own.hasLeader ? { ...report, step: { kind: "change", changes } } : { step: { kind: "restart" } };
   }
-  const separated = behindOtherBrokers(facts);
-  // The broker calls members by itself, and must stop calling one that is removed later.
-  const formerPeers = record.formerPeers?.filter((url) => !peerUrls.includes(url));
-  const hasReturned = formerPeers?.length !== record.formerPeers?.length;
+  const separated = behindOtherBrokers(facts) ?? twinOf(facts, brokers);
+  const met = onOwnBrokers(facts) ?? (facts.metMs >= GIVE_WAY_MS ? separated : undefined);
+  const rival = met?.mayBeIdle === true ? undefined : met;
+  const changes = { ...returnedPeers(facts), ...endedMoves(facts) };
   return {
-    step: superseded(facts) ?? (hasReturned ? { kind: "change", changes: { formerPeers } } : undefined),
-    otherCluster: onOwnBrokers(facts) ?? (facts.metMs >= GIVE_WAY_MS ? separated : undefined),
+    step: superseded(facts) ?? (Object.keys(changes).length > 0 ? { kind: "change", changes } : undefined),
+    // The other cluster calls only the addresses that it knows, so a member that has joined later doesn't meet it.
+    otherCluster: rival ?? fellowNotices(facts).find((notice) => notice.rival)?.rival ?? met,
     meetsOtherBrokers: separated !== undefined,
+    rival,
+    ...calls,
   };
+}
+
+/** Returns the peer URLs at which a running member listens for other clusters. */
+export function watchedUrls({ record, members }: Pick<RunningFacts, "record" | "members">): string[] {
+  const { identity, formerPeers = [], rejoin = [], forcedFrom } = record;
+  const listed = members.flatMap(({ peerUrls }) => peerUrls);
+  return [
+    // A member that has just joined knows no members yet.
+    ...(listed.length > 0 ? listed : [...(identity?.peers ?? []), ...rejoin]),
+    ...formerPeers,
+    ...vacatedUrls(record),
+    ...(forcedFrom?.voters.flatMap(({ peerUrls }) => peerUrls) ?? []),
+  ];
+}
+
+function fellowNotices({ heard: { notices = [] }, lineage, memberId }: RunningFacts): Notice[] {
+  return notices.filter((notice) => notice.sender !== memberId && isOfCluster(notice, lineage));
+}
+
+/** The broker calls members by itself, and must stop calling one that is removed later. */
+function returnedPeers({ record, members }: RunningFacts): Partial<MemberRecord> | undefined {
+  const formerPeers = record.formerPeers?.filter(
+    (url) => !members.some(({ peerUrls }) => peerUrls.includes(url)),
+  );
+  return formerPeers?.length === record.formerPeers?.length ? undefined : { formerPeers };
+}
+
+function endedMoves(facts: RunningFacts): Partial<MemberRecord> | undefined {
+  const { record, heard } = facts;
+  if (!isCautious(record)) return undefined;
+  const places = { ...facts, notices: fellowNotices(facts), greetings: heard.greetings ?? [] };
+  const vacated = stillVacated(record.vacated!, places);
+  return vacatedUrls({ vacated }).join() === vacatedUrls(record).join() ? undefined : { vacated };
+}
+
+/** A cluster and its copy have other addresses and share no broker, so neither disturbs the other's clients. */
+function twinOf({ record, heard, isCalledByCopy }: RunningFacts, brokers: string): OtherCluster | undefined {
+  const original = originalAmong(heard.greetings ?? [], record, brokers);
+  const twin = { isSuccessor: false, isUnrelated: true, mayBeIdle: true };
+  if (original !== undefined) return { ...twin, url: original.url, twin: "original" };
+  return isCalledByCopy === true ? { ...twin, url: "an unknown address", twin: "copy" } : undefined;
 }
 
 function onOwnBrokers({ heard: { notices = [] }, lineage }: RunningFacts): OtherCluster | undefined {
@@ -78,7 +140,13 @@ function onOwnBrokers({ heard: { notices = [] }, lineage }: RunningFacts): Other
 }
 
 /** Brokers of two clusters don't connect, so the other cluster can't say whether it has a leader. */
-function behindOtherBrokers({ flags, cluster, lineage, heard }: RunningFacts): OtherCluster | undefined {
+function behindOtherBrokers({
+  flags,
+  cluster,
+  lineage,
+  record,
+  heard,
+}: RunningFacts): OtherCluster | undefined {
   const brokersOf = ({ clusterId }: { readonly clusterId: bigint }): string =>
     flags.brokersOf(cluster, clusterId);
   const callers = (heard.callers ?? []).map((name) => ({
@@ -87,18 +155,21 @@ function behindOtherBrokers({ flags, cluster, lineage, heard }: RunningFacts): O
   }));
   const isOther = (one: BrokerName): boolean =>
     one.cluster === cluster && one.brokerCluster !== brokersOf(lineage);
-  const running = greeted(heard.greetings ?? []).filter(isOther);
+  const running = greeted(withoutOriginals(heard.greetings ?? [], record)).filter(isOther);
   const other = running[0] ?? callers.find(isOther);
   if (other === undefined) return undefined;
   const isFormer = lineage.ancestors.some((ancestor) => brokersOf(ancestor) === other.brokerCluster);
   // Guesses whether the other cluster has a leader. A replaced cluster that still runs has had one, or its members would have joined the
   // successor. A forced or recovered cluster begins with one. But the members that a forced cluster has left behind have a leader only if
   // they are a majority.
-  const areMajority = isMajority(
-    new Set(running.map(({ name }) => name)).size,
-    Math.max(3, flags.founders.length),
-  );
-  const mayBeIdle = !isFormer && other.brokerCluster === cluster && !areMajority;
+  const { forcedFrom } = record;
+  const voters = forcedFrom?.voters.map(({ name }) => name) ?? [];
+  const names = new Set(running.map(({ name }) => name));
+  const knowsVoters = voters.length > 0 && other.brokerCluster === brokersOf(forcedFrom!);
+  const areMajority = knowsVoters
+    ? includesMajority(voters, (name) => names.has(name))
+    : isMajority(names.size, Math.max(3, flags.founders.length));
+  const mayBeIdle = !isFormer && (knowsVoters || other.brokerCluster === cluster) && !areMajority;
   return { url: other.url, isSuccessor: false, isUnrelated: !isFormer, mayBeIdle };
 }
 

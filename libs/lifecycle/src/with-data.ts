@@ -9,21 +9,25 @@
  * not vote again, and later *set aside*, which moves them to another directory. The first of these cases that applies decides:
  *
  * 1. The operator has given `--force-new-cluster` anew: the data become a new cluster (`force`).
- * 2. The data were retired because their cluster was recovered: they are set aside, and the member joins the new cluster.
+ * 2. The data were retired because their cluster was recovered: they are set aside once the new cluster would admit the member (`makeRoom`).
  * 3. The folder is a copy, and its original still runs: the start is refused (`refuseClone`).
- * 4. A peer belongs to a cluster that has replaced this one: the data are retired (`giveWay`).
- * 5. The data are damaged or retired, or the log is gone: with `--auto-heal` they are set aside, otherwise the start is refused (`mend`).
- * 6. The member runs. If its folder holds no data any more, it must be admitted under a new id first (`run`).
+ * 4. The member has a new address: it notes the old one, where its original may appear later (`moves.ts`).
+ * 5. A peer belongs to a cluster that has replaced this one: the data are retired (`giveWay`).
+ * 6. The data are damaged or retired, or the log is gone: with `--auto-heal` they are set aside, otherwise the start is refused (`mend`).
+ * 7. The member runs. If its folder holds no data any more, it must be admitted under a new id first (`run`).
  *
  * These functions are pure, and each call returns only one step. If they need a fact that is missing, the step is a question, and they are
- * called again with the answer. So case 4 takes several calls: ask for the greetings of the peers, measure the own data, write the
+ * called again with the answer. So case 5 takes several calls: ask for the greetings of the peers, measure the own data, write the
  * retirement. The next call then finds case 2, and so does the next start if the process is killed in between.
  */
 import { hexId } from "@quorate/base";
-import { apply, askForAdmission, mustApply } from "./admission";
+import { apply, askForAdmission, mustApply, requestedRoleOf } from "./admission";
 import { compareCopies } from "./compare-copies";
 import type { Answers, Facts, Network } from "./facts";
-import { lineageOf, lineageMarkOf, type Identity, type Retirement } from "./record";
+import { findNetwork } from "./find-network";
+import type { Fork } from "./lineage";
+import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
+import { lineageOf, lineageMarkOf, NO_RECORD, type Identity, type Retirement } from "./record";
 import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
 import { ask, connectTo, refuse, type Step } from "./step";
 import { greeted, successorsAmong } from "./successors";
@@ -37,18 +41,34 @@ export function decideWithData(facts: Facts): Step {
   const retirement = noted?.clusterId === identity.clusterId ? noted : undefined;
   const mayForce = folder.contents === "member" && !isLeftInPlace(facts, identity, retirement);
   if (flags.forceNewCluster && mayForce) return force(facts, identity);
-  if (retirement?.cause === "replaced") {
-    const loss =
-      retirement.kept && ` They hold ${keptRevisionsText(retirement.kept)}, which the new cluster may lack`;
-    const note = `quorate recover has replaced this member's cluster, so it sets its data aside and joins the new one.${loss ?? ""}`;
-    return { kind: "set-aside", part: "member", note };
-  }
+  if (retirement?.cause === "replaced") return makeRoom(facts, retirement);
+  const moved = withMove(facts, identity);
   return (
     refuseClone(facts, identity) ??
+    (moved && { kind: "write", record: moved }) ??
     giveWay(facts, identity) ??
     mend(facts, identity, retirement) ??
     run(facts, identity)
   );
+}
+
+/** Sets the data of a replaced cluster aside. They stay in place until the new cluster would admit this member, because it may be lost too. */
+function makeRoom(facts: Facts, { kept }: Retirement): Step {
+  const application = { id: facts.drawn.memberId, requestedRole: requestedRoleOf(facts) };
+  // The search for the new cluster goes by what will be left of the record.
+  const { folder } = facts;
+  const record = { ...NO_RECORD, rejoin: folder.record.rejoin ?? [] };
+  const verdict =
+    findNetwork({ ...facts, folder: { ...folder, record } }) ?? askForAdmission(facts, "trial", application);
+  if (verdict.kind === "refused" || verdict.kind === "expired")
+    return refuse(
+      "member-identity",
+      `Cannot join the recovered cluster: ${verdict.why}. The former data are kept.`,
+    );
+  if (verdict.kind !== "granted") return verdict;
+  const loss = kept && ` They hold ${keptRevisionsText(kept)}, which the new cluster may lack`;
+  const note = `quorate recover has replaced this member's cluster, so it sets its data aside and joins the new one.${loss ?? ""}`;
+  return { kind: "set-aside", part: "member", note };
 }
 
 /**
@@ -76,7 +96,7 @@ function isLeftInPlace({ flags }: Facts, identity: Identity, retirement: Retirem
 }
 
 function force(facts: Facts, identity: Identity): Step {
-  const { flags, folder, drawn } = facts;
+  const { flags, folder, heard, drawn } = facts;
   const { record } = folder;
   if (folder.fence !== undefined)
     return refuse(
@@ -103,14 +123,18 @@ function force(facts: Facts, identity: Identity): Step {
         "member-identity",
         "With --nats-url, --force-new-cluster needs a new --initial-cluster-token: former members could come back to the same brokers.",
       );
+    if (keepsName && heard.voters === undefined) return ask({ about: "voters" });
+    const forcedFrom = keepsName ? { clusterId, voters: heard.voters! } : undefined;
     const drawnId = keepsName ? drawn.clusterId.separated : drawn.clusterId.renamed;
     const forced = { clusterId: drawnId, token: flags.givenCluster };
     const lineage = { clusterId: drawnId, ancestors: lineageOf(record, identity.clusterId).ancestors };
     return {
       kind: "write",
-      record: { ...record, identity: { ...identity, forced }, lineage, formerPeers: [] },
+      record: { ...record, identity: { ...identity, forced }, lineage, formerPeers: [], forcedFrom },
     };
   }
+  // The brokers of the new cluster have a name of their own, so they can't connect to an original.
+  if (isCautious(record)) return { kind: "write", record: { ...record, vacated: undefined } };
   const forced = {
     ...identity,
     cluster,
@@ -149,7 +173,8 @@ export function noteRival({ flags, folder: { record }, heard }: Facts): Step | u
  * A copy of a folder must not start while its original runs: the others would take it for a later start, and the original would retire.
  * Two brokers of one name don't connect, so only a call at the original's address finds it.
  */
-function refuseClone({ flags, folder, heard, network }: Facts, identity: Identity): Step | undefined {
+function refuseClone(facts: Facts, identity: Identity): Step | undefined {
+  const { flags, folder, heard, network } = facts;
   // A copy under another name is found later, when it claims its member id. A copy of a cluster's only member has no peers that could make
   // the original retire.
   const isHarmful = flags.hasOwnBroker && flags.name === identity.name && identity.peers.length > 0;
@@ -158,7 +183,7 @@ function refuseClone({ flags, folder, heard, network }: Facts, identity: Identit
   if (heard.greetings === undefined)
     return ask({
       about: "greetings",
-      urls: [...own, ...identity.peers, ...flags.givenPeers],
+      urls: [...own, ...knownUrls(facts, identity)],
       purpose: "start",
       waitsFor: own,
     });
@@ -172,9 +197,14 @@ function refuseClone({ flags, folder, heard, network }: Facts, identity: Identit
     refuse(
       "member-claimed",
       `Member ${identity.name} is already running at ${original.url}, and ${folder.path} is a copy of its data. If this process is meant ` +
-        "to take its place, stop that one first. For one more member, start with an empty directory and another --name.",
+        "to take its place, stop that one first. For one more member, start with an empty directory and another --name. " +
+        remedyText({ kind: "separate-copy" }),
     )
   );
+}
+
+function knownUrls({ flags, folder: { record } }: Facts, { peers }: Identity): string[] {
+  return [...peers, ...flags.givenPeers, ...vacatedUrls(record)];
 }
 
 /** Retires the data if `quorate recover` has replaced their cluster. This comes before the first vote. */
@@ -182,24 +212,37 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
   const { flags, folder, heard } = facts;
   const { record } = folder;
   const { clusterId } = identity;
-  if (!flags.hasOwnBroker || record.rivalId === clusterId) return undefined;
+  const isRival = record.rivalId === clusterId;
+  // A cautious member needs the greetings in any case, to know whom it may call.
+  if (!flags.hasOwnBroker || (isRival && !isCautious(record))) return undefined;
   if (heard.greetings === undefined)
-    return ask({ about: "greetings", urls: [...identity.peers, ...flags.givenPeers], purpose: "check" });
+    return ask({ about: "greetings", urls: knownUrls(facts, identity), purpose: "check" });
   const lineage = lineageOf(record, clusterId);
-  const successors = successorsAmong(heard.greetings, lineage);
+  const successors = successorsAmong(withoutOriginals(heard.greetings, record), lineage);
   const [best] = successors;
-  if (best === undefined) return undefined;
+  if (best === undefined || isRival) return undefined;
   const { copy } = heard;
   if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
   const { fork } = best.replaced;
   // The successor's own id and log don't matter, only where it has left this cluster.
   const successor = { lineage: { clusterId: 0n, ancestors: best.ancestors }, last: { term: 0, index: 0 } };
   const hasMore = copy === "unreadable" || compareCopies({ lineage, ...copy }, successor) === "diverged";
+  if (hasMore && record.retirement === undefined && hasServedSince(fork, copy))
+    return { kind: "write", record: { ...record, rivalId: clusterId } };
   const kept = hasMore ? keptOf(copy, fork && fork.revision + 1) : undefined;
   // Writes that an earlier cluster lacked are missing in its successor too.
   const earlier = record.retirement?.kept;
   const retirement = { cause: "replaced", clusterId, kept: earlier ?? kept } as const;
   return { kind: "write", record: { ...record, retirement, rejoin: successors.map(({ url }) => url) } };
+}
+
+/**
+ * Whether the replaced cluster has gone on after the recovery. The operator has given up only the writes before it, and no log can tell
+ * those from later ones. So this compares the clocks of two machines. If they differ, the writes are still kept and reported.
+ */
+function hasServedSince(fork: Fork | undefined, copy: Answers["copy"]): boolean {
+  if (copy === "unreadable" || fork?.at === undefined) return false;
+  return copy.revision > fork.revision && (copy.ledAt ?? 0) > fork.at;
 }
 
 /** Sets unusable data aside. A log stays in place until the leader would admit this member again: a cluster without a majority may need it. */
@@ -243,7 +286,7 @@ function mend(facts: Facts, identity: Identity, retirement: Retirement | undefin
     clusterId: identity.clusterId,
     committed: copy?.committed,
   };
-  const connection = connectTo(networkOf(facts, identity), facts.network);
+  const connection = connect(facts, identity);
   const verdict = connection ?? askForAdmission(facts, "trial", application);
   if (verdict.kind === "wait" && "text" in verdict)
     return { ...verdict, text: `${verdict.text}. This member can't go on with its data: ${why}` };
@@ -254,8 +297,10 @@ function mend(facts: Facts, identity: Identity, retirement: Retirement | undefin
     );
   if (verdict.kind !== "granted") return verdict;
   // The record stays when the data are set aside. `hasRun` tells later starts that the empty folder means lost data.
-  if (flags.givenIds === undefined && !identity.hasRun)
-    return { kind: "write", record: { ...record, identity: { ...identity, hasRun: true } } };
+  // The note of a move goes with the data, so the addresses that it forbids must go too.
+  const peers = identity.peers.filter((url) => facts.network?.avoided?.includes(url) !== true);
+  if (flags.givenIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
+    return { kind: "write", record: { ...record, identity: { ...identity, hasRun: true, peers } } };
   return { kind: "set-aside", part: "data", note: `healing: the old data are set aside: ${why}` };
 }
 
@@ -265,7 +310,7 @@ function keptOf(copy: Answers["copy"], fromRevision: number | undefined): Retire
 
 function run(facts: Facts, identity: Identity): Step {
   const { flags, folder } = facts;
-  const connection = connectTo(networkOf(facts, identity), facts.network);
+  const connection = connect(facts, identity);
   if (folder.contents !== "member") {
     if (mustApply(facts) || (flags.autoHeal && identity.peers.length > 0))
       return connection ?? apply(facts, identity.clusterId);
@@ -280,9 +325,14 @@ function run(facts: Facts, identity: Identity): Step {
     warnings.push(
       "--force-new-cluster has no effect: the last start had it, too. It works again after a start without it",
     );
-  if ((flags.givenCluster ?? identity.cluster) !== identity.cluster)
+  const ifCopied = `If these data are a copy, it still has the ids of its original. ${remedyText({ kind: "separate-copy" })}`;
+  const left = leftUrls(facts, identity);
+  const hasOtherToken = (flags.givenCluster ?? identity.cluster) !== identity.cluster;
+  if (left.length > 0) warnings.push(`these data last ran at another address, ${left.join()}. ${ifCopied}`);
+  if (hasOtherToken)
     warnings.push(
-      `--initial-cluster-token has no effect: the cluster has its name already, ${identity.cluster}`,
+      `--initial-cluster-token has no effect: the cluster has its name already, ${identity.cluster}` +
+        (left.length > 0 ? "" : `. ${ifCopied}`),
     );
   const forced = flags.forceNewCluster
     ? { clusterId: identity.clusterId, token: flags.givenCluster }
@@ -291,13 +341,23 @@ function run(facts: Facts, identity: Identity): Step {
   return connection ?? { kind: "run", identity: { ...identity, forced }, lineage, data: "open", warnings };
 }
 
-function networkOf({ flags, folder }: Facts, { cluster, clusterId, peers }: Identity): Network {
-  return {
-    cluster,
-    brokerCluster: flags.brokersOf(cluster, clusterId),
-    ancestors: lineageOf(folder.record, clusterId).ancestors,
-    peers: [...peers, ...(folder.record.formerPeers ?? [])],
-  };
+/** The peers of a cautious member may answer only later, while it waits for a healing. */
+function connect(facts: Facts, identity: Identity): Step | undefined {
+  const wanted = networkOf(facts, identity);
+  const hasGained = facts.network?.avoided?.some(
+    (url) => wanted.avoided?.includes(url) === false && wanted.peers.includes(url),
+  );
+  return connectTo(wanted, hasGained === true ? undefined : facts.network);
+}
+
+function networkOf({ flags, folder: { record }, heard }: Facts, identity: Identity): Network {
+  const { cluster, clusterId } = identity;
+  const brokerCluster = flags.brokersOf(cluster, clusterId);
+  const peers = [...identity.peers, ...(record.formerPeers ?? [])];
+  const network = { cluster, brokerCluster, ancestors: lineageOf(record, clusterId).ancestors, peers };
+  if (!isCautious(record)) return network;
+  const safe = safeUrls(heard.greetings ?? [], record, brokerCluster);
+  return { ...network, avoided: [...peers, ...vacatedUrls(record)].filter((url) => !safe.includes(url)) };
 }
 
 /** Says why the data are retired, as a part of a sentence. */

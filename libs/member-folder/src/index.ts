@@ -57,5 +57,5 @@ export {
   RECORD_FORMAT,
   writeRecord,
 } from "./record/record-file";
-export { AGREEMENT } from "./record/record-schema";
+export { AGREEMENT, RECORD } from "./record/record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";

@@ -27,3 +27,5 @@ export {
   writeOrder,
   type RecoveryOrder,
 } from "./recovery/recovery-order";
+export { decodeRetiredCopy, RETIRED_COPY } from "./recovery/retired-copy";
+export { isSeenRestore } from "./takeover/seen-restore";

@@ -32,6 +32,7 @@ import { MemberHost, type MemberHostDependencies } from "./lifecycle/member-host
 import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
 import type { ServiceNotices } from "./status/service-notices";
+import { markRestore } from "./takeover/seen-restore";
 import { publishedCheck, voteCheck } from "./status/ready-checks";
 
 /** Dependencies of all services in this process. */
@@ -76,19 +77,22 @@ export class MemberProcess {
    */
   async start(): Promise<NodeProcess> {
     const run = await runLifecycle(this.#host, { clock: systemClock, logger: this.#logger });
-    this.#fenceOffEtcd();
+    this.#settleWithEtcd();
     return this.#createNode(run);
   }
 
   /** Runs before the member accepts writes. A failure is only logged, so that a member can start on a full disk. */
-  #fenceOffEtcd(): void {
-    try {
-      fenceOffEtcd(givenDirectory(this.options));
-    } catch (error) {
-      this.#logger.warn("cannot keep etcd from starting in the data folder. The next start tries again", {
-        error: explained(asError(error)),
-      });
-    }
+  #settleWithEtcd(): void {
+    const folder = givenDirectory(this.options);
+    const attempt = (what: string, work: () => void): void => {
+      try {
+        work();
+      } catch (error) {
+        this.#logger.warn(`cannot ${what}. The next start tries again`, { error: explained(asError(error)) });
+      }
+    };
+    attempt("keep etcd from starting in the data folder", () => fenceOffEtcd(folder));
+    attempt("note which restore the data folder has", () => markRestore(folder, this.options.walDir));
   }
 
   #createNode(run: Run): NodeProcess {
@@ -133,7 +137,7 @@ export class MemberProcess {
     stack.use(
       new PeerKeeper(running, {
         members: () => node.status().members,
-        connect: (urls) => this.#host.broker?.connect(urls),
+        connect: (urls) => this.#host.call(node.isCautious() ? [] : urls),
         store,
         clock: systemClock,
         logger: this.#logger,
@@ -161,6 +165,7 @@ export class MemberProcess {
     stack.defer(() => fanout.stop());
     const { natsUrl, natsAdmits } = this.options;
     const gatewayLogger = this.#logger.child({ service: "kv-gateway" });
+    await this.#host.probes.close();
     const gateway = await startGateway(gatewayOptionsOf(this.options, this.#settings, memberId), {
       logger: gatewayLogger,
       ...shared,

@@ -245,6 +245,7 @@ export class RaftNode {
         memberId,
         clusterIdentity: { clusterId, mark: options.lineage?.mark },
         incarnation: start.incarnation,
+        peerUrls: options.self.peerUrls,
         electionTimeoutMs,
         clusterVersionMax: options.clusterVersionMax,
       },

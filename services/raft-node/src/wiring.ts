@@ -68,6 +68,8 @@ export interface RunningNode extends MeasuredNode {
   ask(request: HealRequest, withinMs: number): Promise<Verdict>;
   /** Another cluster of the same name that this member meets. */
   otherCluster(): OtherCluster | undefined;
+  /** Whether only {@link RivalClusterMonitor} may tell the broker whom to call, because these data may be a copy. */
+  isCautious(): boolean;
   /** Stops voting at once. If the cluster lacks this member's writes, it tells the timeline of the others. */
   retire(hasOwnWrites: boolean): Promise<void>;
   /** See {@link RaftNode.isOnlyCopy}. */
@@ -178,10 +180,13 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     ...connections,
     waits,
     metrics: () => metrics.text(),
+    surroundings: () => life.surroundings,
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
       otherCluster: life.otherCluster,
+      peerUrls: options.peerUrls,
+      vacated: life.surroundings.vacated?.map(({ url }) => url),
       lastEntry: node.raftStatus.last,
       histories: identities,
       silentMs: timeline.silentMs,
@@ -301,6 +306,7 @@ function runningNode(
     ask: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
     otherCluster: () => life.otherCluster,
+    isCautious: () => life.isCautious,
     retire: async (hasOwnWrites) => {
       life[Symbol.dispose]();
       node.stop();
@@ -325,7 +331,10 @@ function createNode(
   { logger, tracer, removed, outdated, damaged, rolledBack }: NodeEnvironment,
   data: OpenData,
   connections: Connections &
-    Pick<RaftNodeDependencies, "metrics" | "machine" | "waits" | "liveBytes" | "historyAges" | "timeline">,
+    Pick<
+      RaftNodeDependencies,
+      "metrics" | "machine" | "surroundings" | "waits" | "liveBytes" | "historyAges" | "timeline"
+    >,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {
     ...data,

@@ -4,11 +4,12 @@ import { copyOf, emptyDisk, firstEntry, type Disk } from "./data";
 import { addedFlags, CLUSTER, FLAGS_CLUSTER_ID, forcingFlags, nodeFlags } from "./flags";
 import { checkLosses } from "./loss-check";
 import type { Machine } from "./machine";
+import { Staging } from "./staging";
 import type { World } from "./world";
 
 const MACHINES_MAX = 7;
 /** These pairs of accidents are harmful, and would be rare by chance alone. */
-const SEQUELS = { cutOffLeader: "panic", wipe: "lose" } as const;
+const SEQUELS = { cutOffLeader: "panic", wipe: "lose", swapVolumes: "wipe" } as const;
 
 /** An operator who has accidents. Each seed has its own few kinds, so that rare ones meet often. */
 export class Accidents {
@@ -16,6 +17,7 @@ export class Accidents {
   readonly #snapshots = new Map<Machine, Disk>();
   readonly #unmounted = new Map<Machine, Disk>();
   readonly #clones = new Set<Machine>();
+  #staging: Staging | undefined;
   #sequel: keyof Accidents["all"] | undefined;
 
   constructor(private readonly world: World) {
@@ -29,16 +31,26 @@ export class Accidents {
   happen(): void {
     const { world } = this;
     const kind = this.#sequel ?? randomPick(world.prng, this.#kinds);
-    const machine = randomPick(world.prng, world.machines);
-    const hasSequel = (kind === "cutOffLeader" || kind === "wipe") && randomChance(world.prng, 0.5);
-    this.#sequel = hasSequel ? SEQUELS[kind] : undefined;
+    const machine = randomPick(world.prng, this.#machines);
+    this.#sequel =
+      kind in SEQUELS && randomChance(world.prng, 0.5) ? SEQUELS[kind as keyof typeof SEQUELS] : undefined;
     world.note(`ACCIDENT ${kind} at ${machine.name}`);
     if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
       this.#snapshots.set(machine, copyOf(machine.disk));
     world.nodes.forEach(mayUpdate);
-    checkLosses(world.machines.filter(hasCopy));
+    checkLosses(this.#machines.filter(hasCopy));
     this.all[kind](machine);
     for (const node of world.nodes) if (node.isStalled && node.leader) doctor(node.leader);
+  }
+
+  /** Whether a copy of a whole cluster runs, which needs some time to meet its original. */
+  get hasStaging(): boolean {
+    return this.#staging !== undefined;
+  }
+
+  async tick(): Promise<void> {
+    await this.world.tick();
+    this.#staging?.tick();
   }
 
   /** The network and the volumes come back, hanging disks go on, and clones are thrown away. */
@@ -46,7 +58,7 @@ export class Accidents {
     const { world } = this;
     world.network.repair();
     for (const machine of this.#unmounted.keys()) this.#mount(machine);
-    for (const clone of this.#clones) world.lose(clone);
+    for (const clone of [...this.#clones, ...(this.#staging?.machines ?? [])]) world.lose(clone);
     for (const node of world.nodes) node.isStalled = false;
     for (const { host } of world.machines) if (host !== undefined) host.changesLeft = Infinity;
     for (const machine of world.machines) machine.start();
@@ -66,16 +78,34 @@ export class Accidents {
       for (const machine of this.world.machines) machine.end();
     },
     lose: (machine: Machine) => {
-      if (this.world.machines.length > 1) this.world.lose(machine);
+      if (this.#machines.length > 1) this.world.lose(machine);
     },
     wipe: (machine: Machine) => this.#swap(machine, emptyDisk()),
-    wipeNewest: () => this.#swap(this.world.machines.at(-1)!, emptyDisk()),
+    wipeNewest: () => this.#swap(this.#machines.at(-1)!, emptyDisk()),
     unmount: (machine: Machine) => {
       if (this.#unmounted.has(machine)) return this.#mount(machine);
       this.#unmounted.set(machine, machine.disk);
       this.#swap(machine, emptyDisk());
     },
     rollBack: (machine: Machine) => this.#swap(machine, this.#unsound(this.#snapshots.get(machine)!)),
+    // The images of the machines are from different moments, and not all machines start at once.
+    rollBackAll: () => {
+      for (const machine of this.#machines) {
+        this.#swap(machine, this.#unsound(this.#snapshots.get(machine) ?? machine.disk));
+        if (randomChance(this.world.prng, 0.3)) machine.end();
+      }
+    },
+    swapVolumes: (machine: Machine) => {
+      const other = machine.node?.peers()[0]?.machine as Machine | undefined;
+      if (other === undefined || this.world.isApart || !this.#machines.includes(other)) return;
+      const [one, another] = [machine.disk, other.disk];
+      this.#swap(machine, another);
+      this.#swap(other, one);
+    },
+    copyForStaging: (machine: Machine) => {
+      if (this.#staging === undefined) this.#staging = Staging.of(this.world, machine);
+      else this.#staging.disturb();
+    },
     clone: (machine: Machine) => {
       if (machine.disk.data === undefined || this.#clones.size > 0) return;
       const clone = this.world.addMachine(machine.flags);
@@ -123,16 +153,16 @@ export class Accidents {
     // The operator stops a member that has no leader, loses the leader, and recovers the stopped one.
     panic: (machine: Machine) => {
       const { world } = this;
-      const stopped = world.machines.find(({ node }) => node && !node.leader) ?? machine;
+      const stopped = this.#machines.find(({ node }) => node && !node.leader) ?? machine;
       stopped.end();
-      for (const leader of world.leaders) world.lose(leader.machine);
+      for (const other of this.#machines) if (other.node?.leads === true) world.lose(other);
       world.network.repair();
       this.all.recover(stopped);
     },
     repair: () => this.world.network.repair(),
     join: (machine: Machine) => this.#join(machine),
     joinOnAddress: (machine: Machine) => {
-      const other = this.world.machines.find((one) => one !== machine);
+      const other = this.#machines.find((one) => one !== machine);
       if (other === undefined || this.world.isApart) return;
       this.world.lose(machine);
       this.#join(other, machine.url);
@@ -174,6 +204,11 @@ export class Accidents {
       this.#restore(world.machines.filter(() => randomChance(world.prng, 0.8)));
     },
   };
+
+  /** The copies for staging have accidents of their own. */
+  get #machines(): Machine[] {
+    return this.world.machines.filter((machine) => this.#staging?.machines.includes(machine) !== true);
+  }
 
   #swap(machine: Machine, disk: Disk): void {
     machine.end();

@@ -14,8 +14,9 @@ export class Chronicle {
   /** A founder whose disk goes back to before its first start begins the same cluster again. */
   hasCopiedEmptyDisk = false;
   readonly origins: Origin[] = [];
-  /** The recovered clusters, each with the writes that it began with. */
-  readonly recoveries: { readonly origin: Origin; readonly writes: bigint }[] = [];
+  /** The recovered clusters, each with the writes that it began with, and a write that all later ones exceed. */
+  readonly recoveries: { readonly origin: Origin; readonly writes: bigint; readonly lastWrite: bigint }[] =
+    [];
   readonly #foundings = new Map<string, Pick<Data, "origin" | "log">>();
   #ids = 100n;
   #terms = 1;

@@ -156,10 +156,10 @@ function stage({ world, disk, name, url }: Machine, data: Data, { members }: Sur
   const clusterId = 2n * world.nextId() + 1n;
   const origin = world.newOrigin("recovered", [data.origin!, ...data.origin!.replaces]);
   const source = lineageOf(record, data.clusterId);
-  const fork = { ...endOf(data), revision: appliedOf(data).revision };
+  const fork = { ...endOf(data), revision: appliedOf(data).revision, at: world.now };
   const formerPeers = [...members.flatMap(({ peerUrls }) => peerUrls), ...(record.formerPeers ?? [])];
   const self = { id: memberId as MemberId, name, peerUrls: [url], clientUrls: [] };
-  world.recoveries.push({ origin, writes: lastOf(data).writes });
+  world.recoveries.push({ origin, writes: lastOf(data).writes, lastWrite: world.nextWrite() });
   world.note(`${name} is recovered as ${origin.name}`);
   disk.order = {
     data: {

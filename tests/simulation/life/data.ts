@@ -21,6 +21,8 @@ export interface Data {
   log: readonly Entry[];
   commit: number;
   starts: number;
+  /** When it last had a leader. */
+  ledAt?: number;
 }
 
 /** One founding, restore, forcing or recovery. */

@@ -6,11 +6,12 @@ import { emptyDisk } from "./data";
 import { addedFlags, forcingFlags, nodeFlags } from "./flags";
 import { OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
+import { checkReadiness } from "./rules";
 import { check } from "./violation";
 import type { World } from "./world";
 
 /** Longer than any wait of healing, of `--join`, or before a report. */
-const QUIET_MS = 14_000;
+const QUIET_MS = 24_000;
 const SETTLE_MS_MAX = 300_000;
 /** A start with other flags or on an emptied directory counts as a command, as does each `member` command and `recover`. */
 const COMMANDS_PER_MEMBER = 3;
@@ -42,6 +43,7 @@ export async function followAdvice(world: World): Promise<void> {
       await settle(world);
     }
     if (!world.machines.some(hasCopy)) return;
+    checkReadiness(world.nodes);
     const advice = world.machines.flatMap(adviceAt);
     if (advice.length === 0 && world.machines.every(({ node }) => node?.leader)) return checkGateway(world);
     const first = randomPick(world.prng, [...advice.keys(), 0]);
@@ -113,6 +115,7 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
     // Data of the cluster live, so it must not begin empty.
     case "start-founders":
       return joinAt(machine, world.leaders[0]);
+    case "separate-copy":
     case "read-kept-writes":
       return undefined;
   }

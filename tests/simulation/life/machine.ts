@@ -1,6 +1,8 @@
 import {
   founderAnswer,
+  isCautious,
   review,
+  watchedUrls,
   type Answers,
   type AskedFounder,
   type CopyStatus,
@@ -37,6 +39,7 @@ export class Machine {
   /** Why the last process has ended by itself. */
   ending: Refusal | "removed" | undefined;
   otherCluster: OtherCluster | undefined;
+  rival: OtherCluster | undefined;
   #idle: (failure?: unknown) => void = () => undefined;
   #metSince: number | undefined;
 
@@ -55,8 +58,12 @@ export class Machine {
     if (network === undefined) return [];
     if (this.world.isApart) return this.world.machines.map(({ url }) => url);
     const { identity, formerPeers = [] } = this.disk.record;
-    const known = this.node?.data.commit ? [...identity!.peers, ...formerPeers] : network.peers;
-    return [...this.flags.givenPeers, ...known];
+    const followsList = this.node?.data.commit && !isCautious(this.disk.record);
+    const first = [...this.flags.givenPeers, ...(followsList ? [] : network.peers)];
+    return [
+      ...first.filter((url) => network.avoided?.includes(url) !== true),
+      ...(followsList ? [...identity!.peers, ...formerPeers] : this.host!.called),
+    ];
   }
 
   start(): void {
@@ -70,7 +77,7 @@ export class Machine {
   end(why?: Machine["ending"]): void {
     if (why !== undefined) this.world.note(`${this.name} ends: ${why === "removed" ? why : why.text}`);
     if (this.node !== undefined) this.node.leader = undefined;
-    this.host = this.node = this.wait = this.otherCluster = this.#metSince = undefined;
+    this.host = this.node = this.wait = this.otherCluster = this.rival = this.#metSince = undefined;
     this.ending = why;
     this.world.network.changed();
   }
@@ -93,8 +100,7 @@ export class Machine {
     const { disk, world } = this;
     const node = this.node!;
     const { members } = node.membership;
-    const { identity, formerPeers = [], rejoin = [] } = disk.record;
-    const peerUrls = members.flatMap((member) => member.peerUrls);
+    const { identity } = disk.record;
     const peers = members.flatMap((member) => (member.id === node.id ? [] : member.peerUrls));
     if (!world.isApart && members.length > 0 && peers.join() !== identity!.peers.join()) {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
@@ -102,18 +108,32 @@ export class Machine {
     }
     const isCalm = node.leader && !this.otherCluster && this.#metSince === undefined && !disk.order;
     if (isCalm && world.now % LED_REVIEW_MS !== 0) return;
-    const known = members.length > 0 ? peerUrls : [...(identity?.peers ?? []), ...rejoin];
     const voters = members.filter(
       ({ id }) => id !== node.id && node.membership.configuration.incoming.includes(id),
     );
-    const { step, otherCluster, meetsOtherBrokers } = review({
-      ...{ flags: this.flags, record: disk.record, hasOrder: disk.order !== undefined, peerUrls },
+    const {
+      step,
+      otherCluster,
+      meetsOtherBrokers,
+      rival,
+      calls = [],
+    } = review({
+      ...{
+        flags: this.flags,
+        record: disk.record,
+        hasOrder: disk.order !== undefined,
+        members,
+        memberId: node.id,
+      },
       ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, own: copyStatusOf(node) },
       metMs: world.now - (this.#metSince ?? world.now),
       heard: {
         notices: this.linkedNodes().map(({ notice }) => notice),
         ...(!world.isApart && {
-          greetings: this.greetings([...known, ...formerPeers, ...this.flags.givenPeers]),
+          greetings: this.greetings([
+            ...watchedUrls({ record: disk.record, members }),
+            ...this.flags.givenPeers,
+          ]),
           callers: this.callers(),
         }),
         ...(!node.leader && { founders: this.askFounders(voters) }),
@@ -121,6 +141,9 @@ export class Machine {
     });
     this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? world.now) : undefined;
     this.otherCluster = otherCluster;
+    this.rival = rival;
+    for (const url of calls) this.host!.called.add(url);
+    if (calls.length > 0 || step?.kind === "change") world.network.changed();
     if (step?.kind === "change") disk.record = { ...disk.record, ...step.changes };
     else if (step?.kind === "restart") this.restart();
     else if (step !== undefined) this.end(step);

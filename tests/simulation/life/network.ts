@@ -22,6 +22,8 @@ export class Network<Machine extends Endpoint> {
   readonly #links = new Map<Machine, Machine[]>();
   readonly #nodes = new Map<Machine, NonNullable<Machine["node"]>[]>();
   readonly #callers = new Map<Machine, Machine[]>();
+  /** These machines reach only each other. */
+  readonly #isolated = new Set<Machine>();
   #directs: Direct<Machine>[] = [];
 
   constructor(private readonly machines: () => readonly Machine[]) {}
@@ -72,6 +74,16 @@ export class Network<Machine extends Endpoint> {
     return [...new Set([...linked, ...direct])];
   }
 
+  isolate(machine: Machine): void {
+    this.#isolated.add(machine);
+  }
+
+  /** Brings up the link to the isolated machines. */
+  join(): void {
+    if (this.#isolated.size > 0) this.changed();
+    this.#isolated.clear();
+  }
+
   repair(): void {
     this.#blocked.clear();
     this.changed();
@@ -86,7 +98,8 @@ export class Network<Machine extends Endpoint> {
 
   reach(from: Machine, url: string): Machine | undefined {
     if (this.#blocked.size > 0 && this.#blocked.has(`${from.url} ${url}`)) return undefined;
-    return this.machines().find((machine) => machine.url === url);
+    const found = this.machines().find((machine) => machine.url === url);
+    return found && this.#isolated.has(found) === this.#isolated.has(from) ? found : undefined;
   }
 
   callersOf(called: Machine): Machine[] {

@@ -25,6 +25,7 @@ export interface Place extends Endpoint {
   readonly flags: Flags;
   readonly node: Node | undefined;
   readonly otherCluster: OtherCluster | undefined;
+  readonly rival: OtherCluster | undefined;
   readonly world: Chronicle & { readonly network: Network<Place>; readonly machines: readonly Place[] };
   disk: Disk;
   linkedNodes(): readonly Node[];
@@ -35,6 +36,8 @@ export interface Place extends Endpoint {
 const LIMITS = { lostAfterMs: 2000, stableAfterMs: 2000, spareAfterMs: 6000, perHourMax: 1000 };
 /** A leader appends entries for this many seconds after it has lost its majority. */
 const LONELY_TICKS = 3;
+/** A candidate that lacks a voter's committed entry leaves the others this many seconds to elect one of themselves. */
+const CONTRADICTED_TICKS = 10;
 
 /**
  * A running raft-node. Raft itself is only modelled, in whole rounds of replication and whole elections, because the simulation beside
@@ -49,6 +52,7 @@ export class Node {
   /** The latest start of each peer. */
   readonly #starts = new Map<MemberId, number>();
   #lonelyTicks = 0;
+  #contradictedTicks = 0;
 
   constructor(
     readonly machine: Place,
@@ -70,7 +74,9 @@ export class Node {
 
   get notice(): Notice {
     const { id: sender, lineage, machine, data, leader } = this;
-    return { sender, name: machine.name, term: data.term, leader: leader?.id, lineage };
+    const { name, rival, flags, disk } = machine;
+    const surroundings = { peerUrls: flags.peerUrls, vacated: disk.record.vacated, rival };
+    return { sender, name, term: data.term, leader: leader?.id, lineage, ...surroundings };
   }
 
   /** The nodes whose messages this one accepts. */
@@ -105,7 +111,10 @@ export class Node {
     const { incoming, outgoing } = this.membership.configuration;
     if (this.isStalled || ![...incoming, ...outgoing].includes(this.id)) return;
     const voters = this.peers().filter((peer) => !peer.leader && !peer.isStalled && !peer.#isAheadOf(data));
-    if (!this.#isQuorum([this, ...voters])) return;
+    const agreeing = voters.filter((peer) => !peer.#isContradictedBy(data.log));
+    if (agreeing.length < voters.length) this.#contradictedTicks += 1;
+    if (!this.#isQuorum([this, ...(this.#contradictedTicks > CONTRADICTED_TICKS ? voters : agreeing)]))
+      return;
     const term = this.machine.world.nextTerm();
     const { origin } = data;
     for (const voter of [this, ...voters]) {
@@ -117,7 +126,7 @@ export class Node {
       () => `${this.machine.name} leads without an acknowledged write`,
     );
     this.leader = this;
-    this.#lonelyTicks = 0;
+    this.#lonelyTicks = this.#contradictedTicks = 0;
     this.#health.forget();
     data.log = [...data.log, { ...lastOf(data), term }];
     this.machine.world.note(`${this.machine.name} leads ${origin!.name} in term ${term}`);
@@ -133,9 +142,13 @@ export class Node {
     const isDeposed = heard.some((peer) => peer.data.term > data.term);
     if (isDeposed || this.#lonelyTicks > LONELY_TICKS || this.isStalled)
       return void (this.leader = undefined);
+    data.ledAt = world.now;
     this.#survey(heard);
     const own = nextStep(this.#situation());
-    const unpublished = [this, ...heard].find(({ id }) => this.#member(id)?.clientUrls.length === 0);
+    const unpublished = [this, ...heard].find(({ id, machine }) => {
+      const member = this.#member(id);
+      return member !== undefined && (member.clientUrls.length === 0 || member.name !== machine.name);
+    });
     if (isJoint(this.membership.configuration)) this.propose({ kind: "leave-joint" });
     else if (unpublished !== undefined) this.propose(unpublished.#publication());
     else if (own?.kind === "step") this.propose(own.change);
@@ -189,7 +202,9 @@ export class Node {
     this.leader = leader;
     if (this.isStalled) return false;
     data.term = term;
-    if (data.commit > 0 && log[data.commit - 1]?.term !== data.log[data.commit - 1]!.term) {
+    data.ledAt = this.machine.world.now;
+    this.#contradictedTicks = 0;
+    if (this.#isContradictedBy(log)) {
       const fromIndex = data.log.findIndex((entry, at) => entry.term !== log[at]?.term) + 1;
       this.#retire({ cause: "diverged", fromIndex });
       return false;
@@ -197,6 +212,11 @@ export class Node {
     origin!.voters.add(this.id);
     Object.assign(data, { log, origin, commit: Math.max(data.commit, commit) });
     return true;
+  }
+
+  #isContradictedBy(log: Data["log"]): boolean {
+    const { commit } = this.data;
+    return commit > 0 && log[commit - 1]?.term !== appliedOf(this.data).term;
   }
 
   #followers(): Node[] {
@@ -232,7 +252,7 @@ export class Node {
       const node = present.find(({ id }) => id === member);
       const report = node && {
         ...({ kind: "report", isServing: true, answering } as const),
-        ...{ incarnation: node.data.starts, applied: node.data.log.length },
+        ...{ incarnation: node.data.starts, applied: node.data.log.length, peerUrls: [node.machine.url] },
       };
       const isActive = node !== undefined;
       return {

@@ -76,6 +76,32 @@ export function checkSetAside({ disk, name, world }: Place, admitting: Node | un
   );
 }
 
+/** The operator has given up the writes before a recovery. A member that holds later ones leaves the choice to a person. */
+export function checkGivingWay({ disk: { data, fence }, name, world }: Place): void {
+  const origin = data?.origin;
+  if (origin?.isSound !== true || fence !== undefined) return;
+  const last = world.recoveries.findLast((recovery) => recovery.origin.replaces.includes(origin));
+  // Only the first successor of a cluster knows where and when it has left it.
+  const isOnlyOne = world.recoveries.filter((one) => one.origin.replaces.includes(origin)).length === 1;
+  check(
+    !isOnlyOne || (appliedOf(data!).writes & origin.acknowledged) < last!.lastWrite,
+    () => `${name} gives way with writes that were acknowledged after the recovery`,
+  );
+}
+
+/** If the members of a cluster know of another one with a leader, none of them is ready. A load balancer would send everybody to it. */
+export function checkReadiness(nodes: readonly Node[]): void {
+  const isReady = ({ machine: { otherCluster } }: Node): boolean =>
+    otherCluster?.mayBeIdle ?? otherCluster === undefined;
+  for (const node of nodes.filter(({ leader }) => leader !== undefined).filter(isReady)) {
+    const fellow = node.peers().find((other) => !isReady(other));
+    check(
+      fellow === undefined,
+      () => `${node.machine.name} is ready, and ${fellow!.machine.name} in its cluster is not`,
+    );
+  }
+}
+
 const REPORT_MS = 20_000;
 
 /** Two clusters that meet are reported on both sides. */

@@ -18,9 +18,10 @@ export async function runLife(seed: number, trace?: (line: string, details?: obj
     // Some accidents wait for a healing, and strike in the middle of it.
     const awaitsLearner = randomChance(world.prng, 0.3);
     let ticks = awaitsLearner ? 8 : randomPick(world.prng, [0, 1, 1, 2, 5, 12]);
-    for (; ticks > 0 && !(awaitsLearner && world.nodes.some(isLearner)); ticks -= 1) await world.tick();
+    for (; ticks > 0 && !(awaitsLearner && world.nodes.some(isLearner)); ticks -= 1) await accidents.tick();
     accidents.happen();
   }
+  for (let ticks = accidents.hasStaging ? 30 : 0; ticks > 0; ticks -= 1) await accidents.tick();
   world.note("THE ACCIDENTS STOP");
   accidents.end();
   await followAdvice(world);

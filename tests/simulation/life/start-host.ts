@@ -22,7 +22,7 @@ import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/ru
 import { appliedOf, emptyDisk, endOf, lastOf } from "./data";
 import type { Node, Place } from "./node";
 import { checkRecordFiles } from "./record-files";
-import { checkFirstStart, checkFounding, checkSetAside } from "./rules";
+import { checkFirstStart, checkFounding, checkGivingWay, checkSetAside } from "./rules";
 import { check } from "./violation";
 
 /** The machine of a starting member. */
@@ -53,6 +53,8 @@ export class StartHost implements LifecycleHost {
   changesLeft = Infinity;
   /** The machines whose members it has heard. */
   readonly met = new Set<Place>();
+  /** The peer URLs that its broker has been told to call since its start, while the member was cautious. */
+  readonly called = new Set<string>();
   /** Goes on after a wait. */
   resume: (() => void) | undefined;
   /** The last leader that was asked for admission. */
@@ -116,6 +118,8 @@ export class StartHost implements LifecycleHost {
   async write(record: MemberRecord): Promise<void> {
     const { disk, world } = this.machine;
     await checkRecordFiles(record, world.isApart);
+    if (record.retirement?.cause === "replaced" && disk.record.retirement === undefined)
+      checkGivingWay(this.machine);
     if (record.agreement !== disk.record.agreement)
       checkFounding(this.machine, record, [...this.met], this.connectedAt);
     disk.record = record;
@@ -239,6 +243,11 @@ export class StartHost implements LifecycleHost {
       }
       case "copy":
         return { copy: this.#measure(question.fromIndex) };
+      case "voters": {
+        const { members, configuration } = appliedOf(machine.disk.data!).membership;
+        const voters = members.filter(({ id }) => configuration.incoming.includes(id));
+        return { voters: voters.map(({ name, peerUrls }) => ({ name, peerUrls })) };
+      }
       case "room":
         return { room: { hindrance: undefined } };
     }
@@ -252,6 +261,7 @@ export class StartHost implements LifecycleHost {
       committed: { term: appliedOf(data).term, index: data.commit },
       revision: lastOf(data).revision,
       fromRevision: fromIndex && (data.log[fromIndex - 2]?.revision ?? 0) + 1,
+      ledAt: data.ledAt,
     };
   }
 

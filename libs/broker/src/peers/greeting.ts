@@ -11,6 +11,8 @@ export interface Greeting {
   /** It accepts only brokers with the same name of their cluster. */
   readonly cluster: string;
   readonly server: string;
+  /** Each broker draws it at its start. */
+  readonly id: string;
   /** The address is that for applications, and no peer URL. */
   readonly isForClients?: true;
 }
@@ -59,6 +61,14 @@ export class Greetings {
     });
   }
 
+  /** Calls as a broker of `cluster`. The broker at `peerUrl` refuses any other cluster than its own, and notes who has called. */
+  knock(peerUrl: string, cluster: string, withinMs: number): void {
+    const socket = this.#dial(peerUrl, () => undefined);
+    const timer = startTimer(withinMs, () => socket.destroy());
+    socket.on("error", () => undefined).once("close", () => timer.cancel());
+    socket.once("data", () => socket.write(`CONNECT ${JSON.stringify({ name: cluster, cluster })}\r\n`));
+  }
+
   /** Tells a client URL from a broker that hangs: neither greets. */
   speaksHttp(url: string, withinMs: number): Promise<boolean> {
     return new Promise((resolve) => {
@@ -94,6 +104,7 @@ function greetingIn(text: string): Greeting | Error {
     return {
       cluster: String(info["cluster"] ?? ""),
       server: String(info["server_name"] ?? ""),
+      id: String(info["server_id"] ?? ""),
       ...("client_id" in info && { isForClients: true }),
     };
   } catch {

@@ -25,6 +25,7 @@ const LINE = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
 /** The broker says this once for applications and once for the other brokers. */
 const ABOUT_CLIENT = /^\S+ - cid:\d+ - /;
 const LISTENING = /^Listening for (client|route) connections on /;
+const OWN_ID = /^\s*ID:\s+(\S+)$/;
 /** About the password of users without credentials, which protects nothing. */
 const NEEDLESS_WARNING = /^Plaintext passwords detected/;
 /** Time for the broker to listen, in milliseconds. It needs a few. */
@@ -62,6 +63,8 @@ export function brokerLogLine(
 
 /** Runs nats-server for a member, and restarts it if it ends or hangs. It ends with the member, or it would block the ports. */
 export class BrokerProcess {
+  /** The id by which the running broker greets. */
+  id: string | undefined;
   readonly #restarts = new RestartPolicy();
   readonly #listening = Promise.withResolvers<void>();
   /** What it listens for already. */
@@ -159,6 +162,7 @@ export class BrokerProcess {
     const { logger, memory } = this.dependencies;
     const [, listener] = LISTENING.exec(message) ?? [];
     if (level !== "") this.#pid = Number.parseInt(line.slice(1), 10);
+    if (level === "INF") this.id = OWN_ID.exec(message)?.[1] ?? this.id;
     if (listener !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
     const problem = this.#routeProblems.judge(message, performance.now());

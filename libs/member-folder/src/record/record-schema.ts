@@ -4,7 +4,7 @@ import * as z from "zod";
 const COUNT = z.number().optional();
 const URLS = z.array(z.string());
 const CLUSTER_IDENTITY = z.object({ clusterId: ID, mark: COUNT });
-const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
+const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number(), at: COUNT });
 const ANCESTORS = z.array(CLUSTER_IDENTITY.extend({ fork: FORK.optional() }));
 export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
 /** The fields of an agreement, as founders store it and tell it to each other. */
@@ -37,4 +37,9 @@ export const RECORD = z.object({
   rivalId: ID.optional(),
   peerUrls: URLS.optional(),
   formerPeers: URLS.optional(),
+  marksRestores: z.boolean().optional(),
+  vacated: z.array(z.object({ memberId: ID, url: z.string() })).optional(),
+  forcedFrom: z
+    .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URLS })) })
+    .optional(),
 });

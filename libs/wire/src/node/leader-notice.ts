@@ -1,4 +1,4 @@
-import type { Ancestor, Lineage } from "@quorate/lifecycle";
+import type { Ancestor, Lineage, Surroundings } from "@quorate/lifecycle";
 import { counterOf, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { knownMember, termOf } from "../raft-numbers";
@@ -8,7 +8,7 @@ import { memberOf, wireMember, type NodeMember } from "./node-status";
 const wire = quorate.internal.v1;
 
 /** A node's view of who leads. */
-export interface LeaderNotice {
+export interface LeaderNotice extends Surroundings {
   readonly sender: MemberId;
   readonly term: Term;
   readonly leader: MemberId | undefined;
@@ -21,7 +21,7 @@ export interface LeaderNotice {
 }
 
 export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member, room, lineage } = notice;
+  const { sender, term, leader, member, room, lineage, rival } = notice;
   return wire.LeaderNotice.encode({
     sender: wireId(sender),
     term,
@@ -30,6 +30,8 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     room: room ?? null,
     isFullOfLeases: notice.isFullOfLeases || null,
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireIdentity),
+    vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
+    rival: rival === undefined ? null : { ...rival, isUnrelated: rival.isUnrelated === true },
   }).finish();
 }
 
@@ -45,6 +47,13 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
     ...(message.room && { room: roomOf(message.room) }),
     ...(message.isFullOfLeases && { isFullOfLeases: true }),
     ...(clusterIdentity && { lineage: { ...clusterIdentity, ancestors } }),
+    ...(message.vacated.length > 0 && {
+      vacated: message.vacated.map(({ memberId, url }) => ({
+        memberId: unsignedId(memberId ?? 0),
+        url: url ?? "",
+      })),
+    }),
+    ...(message.rival && { rival: rivalOf(message.rival) }),
   };
 }
 
@@ -53,18 +62,33 @@ function wireIdentity({
   mark = 0,
   fork,
 }: Ancestor): quorate.internal.v1.ClusterIdentity.$Properties {
-  const end = fork && { forkTerm: fork.term, forkIndex: fork.index, forkRevision: fork.revision };
+  const end = fork && {
+    forkTerm: fork.term,
+    forkIndex: fork.index,
+    forkRevision: fork.revision,
+    forkAt: fork.at ?? null,
+  };
   return { clusterId: wireId(clusterId), mark, ...end };
 }
 
 function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
-  const { clusterId, mark, forkTerm, forkIndex, forkRevision } = clusterIdentity;
+  const { clusterId, mark, forkTerm, forkIndex, forkRevision, forkAt } = clusterIdentity;
+  const at = counterOf(forkAt ?? 0, "fork_at");
   const fork = {
     term: termOf(forkTerm),
     index: counterOf(forkIndex, "index"),
     revision: revisionOf(forkRevision ?? 0),
+    ...(at > 0 && { at }),
   };
   return { clusterId: unsignedId(clusterId ?? 0), ...(mark ? { mark } : {}), ...(fork.term > 0 && { fork }) };
+}
+
+function rivalOf({
+  url,
+  isSuccessor,
+  isUnrelated,
+}: quorate.internal.v1.Rival.$Properties): Surroundings["rival"] {
+  return { url: url ?? "", isSuccessor: isSuccessor === true, isUnrelated: isUnrelated === true };
 }
 
 function roomOf(room: quorate.internal.v1.Room.$Properties): Room {

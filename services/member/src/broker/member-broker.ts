@@ -34,7 +34,7 @@ import { applicationUrls, natsWeaknesses } from "../options/nats-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
 
 /** The broker of a member, with its connections to the other members' brokers. */
-export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut"> &
+export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut" | "id"> &
   Pick<BrokerRoutes, "connect"> & {
     /** See {@link NatsEntrance.gatewayWay}. `undefined`: applications connect to the broker itself. */
     readonly gatewayWay: ShortWay | undefined;
@@ -44,6 +44,8 @@ export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
+  /** Peer URLs that the broker doesn't call until `connect` names them. */
+  readonly avoided?: readonly string[] | undefined;
   readonly title: Omit<BrokerTitle, "member">;
   readonly logger: Logger;
   /** Called when the certificate of a member or an application is revoked. */
@@ -111,6 +113,9 @@ export async function startMemberBroker(
     get fault() {
       return broker.fault;
     },
+    get id() {
+      return broker.id;
+    },
     gatewayWay: entrance?.gatewayWay(parseClusterName(options.cluster)),
     keptOut: () => broker.keptOut(),
     connect: (peerUrls) => routes.connect(peerUrls),
@@ -170,13 +175,14 @@ async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOption
 
 async function routesOf(
   options: MemberOptions,
-  { settings, peers, logger, revoked }: MemberBrokerDependencies,
+  { settings, peers, avoided = [], logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {
   const advertised = advertisedPeerUrls(options);
-  const others = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));
+  const known = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));
+  const others = known.filter((url) => !avoided.includes(url));
   for (const { url, text, remedy } of peerWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
-  const reason = reasonForRelay(options, others) ?? reasonInFiles(options);
+  const reason = reasonForRelay(options, known) ?? reasonInFiles(options);
   if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
   const folder = join(settings.dataDir, "broker");

@@ -12,6 +12,7 @@ const FENCE_FILE = "proxy";
 const TEXT = `This file keeps etcd from starting in this folder.
 
 Quorate has the data here. etcd can't read them, and would serve old data or none.
+A file member/snap/db here is out of date, and is no backup. Use "etcdctl snapshot save".
 Delete this file only to go back to etcd on purpose, while Quorate is stopped.
 `;
 

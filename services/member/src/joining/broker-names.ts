@@ -15,6 +15,11 @@ export function brokerClusterOf(cluster: string, clusterId: bigint): string {
   return isSeparated(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
+/** Returns the name under which a copy of a cluster makes itself known to its original. Earlier builds ignore it. */
+export function copyNameOf(brokerCluster: string): string {
+  return `${brokerCluster}~copy`;
+}
+
 /** The reverse of `brokerClusterOf`. @returns `undefined` if no member names its broker like this. */
 export function brokerNameOf(brokerCluster: string): BrokerName | undefined {
   const cluster = BROKER_CLUSTER.exec(brokerCluster)?.[1];
@@ -48,12 +53,12 @@ export function titleIn(serverName: string): BrokerTitle {
 
 /**
  * The first part has the ids of the ancestors, and earlier builds read it too. The second part, in version 1, has their marks and forks,
- * with 0 for what is unknown.
+ * with 0 for what is unknown. The time of a fork comes last, where earlier builds ignore it.
  */
 function ancestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
   const details = ancestors.map(({ mark = 0, fork }) =>
-    [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0].join("-"),
+    [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0].concat(fork?.at ?? []).join("-"),
   );
   return `.after-${ancestors.map(({ clusterId }) => hexId(clusterId)).join("_")}.forks1-${details.join("_")}.`;
 }
@@ -62,12 +67,12 @@ function ancestorsTag(ancestors: readonly Ancestor[]): string {
 function ancestorsIn(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
   return (ids?.split("_") ?? []).map((id, at) => {
-    const [mark = 0, term = 0, index = 0, revision = 0] =
+    const [mark = 0, term = 0, index = 0, revision = 0, time] =
       details.split("_")[at]?.split("-").map(Number) ?? [];
     return {
       clusterId: parseHexId(id),
       mark: mark || undefined,
-      fork: term > 0 ? { term, index, revision } : undefined,
+      fork: term > 0 ? { term, index, revision, ...(time !== undefined && { at: time }) } : undefined,
     };
   });
 }

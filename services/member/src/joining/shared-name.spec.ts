@@ -8,6 +8,7 @@ async function namesOf(own: string, peer: string, { clusterId = 7n, gaveUpPrefer
   const clock = new VirtualTime();
   const greeting = Promise.resolve({
     cluster: peer,
+    id: "broker",
     server: serverNameOf({ member: "m2", ancestors: [], etcdClusterId: clusterId }),
   });
   using name = new SharedName(

@@ -50,14 +50,16 @@ import { NatsPorts } from "../broker/nats-port";
 import { isUsableUrl } from "../broker/peer-keeper";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
-import { brokerNameOf } from "../joining/broker-names";
+import { brokerNameOf, copyNameOf } from "../joining/broker-names";
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
 import { restoreInitialBackup } from "../recovery/initial-backup";
 import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order";
+import { encodeRetiredCopy, RETIRED_COPY } from "../recovery/retired-copy";
 import { memberSettingsOf, type MemberSettings } from "../settings/service-options";
+import { StartProbes } from "../status/start-probes";
 import type { EtcdFolder } from "../takeover/etcd-folder";
 import { readEtcdFolder } from "../takeover/left-by-etcd";
 import { settleFolder, tryToMark } from "../takeover/settle-folder";
@@ -78,6 +80,7 @@ export interface MemberHostDependencies {
 export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   /** `undefined` with `--nats-url`. */
   broker: MemberBroker | undefined;
+  readonly probes = new StartProbes();
   #flags: Flags;
   #greetings: PeerGreetings;
   #isSettled = false;
@@ -89,6 +92,9 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   #etcd: EtcdFolder | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
+  /** The last measurement of this member's data, and the connection on which it is told while they are retired. */
+  #copy: Answers["copy"] | undefined;
+  #copyServer: Transport | undefined;
 
   constructor(
     public given: MemberOptions,
@@ -96,7 +102,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   ) {
     super();
     this.#flags = flagsOf(given);
-    this.#greetings = new PeerGreetings(given);
+    this.#greetings = new PeerGreetings(given, () => this.broker?.id);
   }
 
   get settings(): MemberSettings {
@@ -139,7 +145,12 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
       return { members: (await (await this.#view()).confirmed()) ?? "unconfirmed" };
     if (question.about === "reports") return { reports: await (await this.#view()).reports() };
     if (question.about === "callers") return { callers: this.callers() };
-    if (question.about !== "greetings") return await super.ask(question);
+    if (question.about === "notices") await this.#tellOfRetiredData();
+    if (question.about !== "greetings") {
+      const answers = await super.ask(question);
+      this.#copy = answers.copy ?? this.#copy;
+      return answers;
+    }
     const { urls, purpose, waitsFor } = question;
     if (purpose === "check") return { greetings: await this.#greetings.lately(urls) };
     if (purpose === "join" && this.#listener === undefined) {
@@ -165,10 +176,23 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     return { greetings: await this.#greetings.of(urls, "check"), callers: this.callers() };
   }
 
+  call(peerUrls: readonly string[]): void {
+    this.broker?.connect(peerUrls);
+  }
+
+  announceCopy(peerUrl: string): void {
+    this.#greetings.knock(peerUrl, copyNameOf(this.network!.brokerCluster));
+  }
+
+  isCalledByCopy(): boolean {
+    return this.broker?.keptOut().includes(copyNameOf(this.network!.brokerCluster)) === true;
+  }
+
   async finish(work: UnfinishedWork): Promise<void> {
     const { logger } = this.dependencies;
     if (work === "set-aside")
       return logger.warn("healing: the old data are set aside", { path: await this.setAside("data") });
+    if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
     // The broker keeps running, because the other founders may not have heard of the agreement yet.
     if (work === "initial-backup") return await restoreInitialBackup(this.given, this.record(), logger);
     await this.#disconnect();
@@ -186,8 +210,14 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
       const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
       const title = { ancestors: network.ancestors, etcdClusterId: isTakingOver ? etcdId : undefined };
       const options = { ...this.given, brokerCluster: network.brokerCluster };
-      const peers = network.peers.filter(isUsableUrl);
-      this.broker = await startMemberBroker(options, { ...this.dependencies, settings, peers, title });
+      const [peers, avoided] = [network.peers.filter(isUsableUrl), network.avoided];
+      this.broker = await startMemberBroker(options, {
+        ...this.dependencies,
+        settings,
+        peers,
+        avoided,
+        title,
+      });
       await this.broker.listening();
       this.#natsPorts?.inUse();
       this.#brokerFiles = this.#brokerFilesNow();
@@ -196,6 +226,8 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   }
 
   override async setAside(part: "state" | "data" | "member"): Promise<string | undefined> {
+    await this.#copyServer?.[Symbol.asyncDispose]();
+    this.#copy = this.#copyServer = undefined;
     if (part !== "member") return await super.setAside(part);
     await this.#disconnect();
     this.#isSettled = false;
@@ -212,6 +244,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     const { name, cluster, clusterId } = identity;
     const { dataDir, nodeDir } = this.settings;
     const { logger } = this.dependencies;
+    this.probes.open("the member is taking over the data of etcd", this.given.listenMetricsUrls);
     const isAlone = identity.forced !== undefined;
     const peerUrls = this.broker === undefined ? [] : identity.peers.filter(isUsableUrl);
     using sharedName = new SharedName(
@@ -257,7 +290,8 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   override async [Symbol.asyncDispose](): Promise<void> {
     await super[Symbol.asyncDispose]();
     await this.#client?.[Symbol.asyncDispose]();
-    this.#client = this.#etcd = undefined;
+    await this.#copyServer?.[Symbol.asyncDispose]();
+    this.#client = this.#copyServer = this.#etcd = undefined;
   }
 
   protected get options(): HostOptions {
@@ -304,12 +338,23 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
       options.natsUrl === undefined ? await this.#natsPorts.choose(options, choosesNatsPort) : {};
     this.given = { ...options, ...access };
     this.#flags = flagsOf(this.given);
-    this.#greetings = new PeerGreetings(this.given);
+    this.#greetings = new PeerGreetings(this.given, () => this.broker?.id);
     await checkOwnAddresses(this.given);
     const folder = this.#hasOwnData() ? undefined : etcdDirectory(options);
     this.#etcd = folder === undefined ? undefined : readEtcdFolder({ folder, walDir: options.walDir });
     if (folder !== undefined) tryToMark(folder, { logger });
     this.#isSettled = true;
+  }
+
+  async #tellOfRetiredData(): Promise<void> {
+    const [copy, record] = [this.#copy, this.record()];
+    const { identity, retirement } = record;
+    if (typeof copy !== "object" || this.broker === undefined || this.#copyServer !== undefined) return;
+    if (identity === undefined || retirement?.clusterId !== identity.clusterId) return;
+    const transport = (this.#copyServer = await this.#connectAs("node"));
+    transport.subscribe(this.#subjects.nodeExtension(identity.memberId, RETIRED_COPY), ({ reply }) => {
+      if (reply !== undefined) transport.publish(reply, encodeRetiredCopy(record, copy));
+    });
   }
 
   #hasOwnData(): boolean {

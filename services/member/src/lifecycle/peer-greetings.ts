@@ -23,7 +23,11 @@ const PEER_URL = "Give a member's peer URL, which usually has port 2380";
 export class PeerGreetings {
   #last: { readonly urls: string; heard: Heard; refreshAt: number } | undefined;
 
-  constructor(private readonly options: PeerOptions) {}
+  /** @param ownId Returns the id of this process's broker, while it runs. */
+  constructor(
+    private readonly options: PeerOptions,
+    private readonly ownId: () => string | undefined,
+  ) {}
 
   async of(
     given: readonly string[],
@@ -34,7 +38,9 @@ export class PeerGreetings {
     const urls = [...new Set(given)].filter((url) => isUsableUrl(url) && !own.includes(url));
     if (urls.length === 0) return [];
     const greetings = new Greetings(this.options, urls);
-    const asked = urls.map((url) => hear(url, purpose, greetings, waitsFor.includes(url) ? GRACE_MS : 0));
+    const asked = urls.map((url) =>
+      hear(url, { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() }, greetings),
+    );
     const all = Promise.all(asked);
     if (purpose !== "join") return await all;
     // A member that answers doesn't wait for one that hangs.
@@ -42,6 +48,11 @@ export class PeerGreetings {
       all,
       ...asked.map((one) => one.then((heard) => ("problem" in heard ? all : [heard]))),
     ]);
+  }
+
+  /** See {@link Greetings.knock}. */
+  knock(url: string, cluster: string): void {
+    new Greetings(this.options, [url]).knock(url, cluster, GRACE_MS);
   }
 
   /** Like a check, but only the first call waits. So a peer whose machine is off doesn't slow down a member that asks again and again. */
@@ -66,9 +77,12 @@ export class PeerGreetings {
 
 async function hear(
   url: string,
-  purpose: GreetingPurpose,
+  {
+    purpose,
+    graceMs,
+    ownId,
+  }: { readonly purpose: GreetingPurpose; readonly graceMs: number; readonly ownId: string | undefined },
   greetings: Greetings,
-  graceMs: number,
 ): Promise<Heard[number]> {
   const greeting = await greetings.of(url, WITHIN_MS[purpose], graceMs);
   const final = (problem: string): NoGreeting => ({ url, problem, isFinal: true });
@@ -77,7 +91,7 @@ async function hear(
     if (greeting.isForClients) return final(`this is a broker's address for applications. ${PEER_URL}`);
     const name = brokerNameOf(greeting.cluster);
     return name
-      ? { url, ...name, name: member, ancestors }
+      ? { url, ...name, name: member, ancestors, ...(greeting.id === ownId && { isSelf: true }) }
       : final(`it is no member of Quorate. ${PEER_URL}`);
   }
   const { code = "", reason = messageOf(greeting) } = greeting as { code?: string; reason?: string };

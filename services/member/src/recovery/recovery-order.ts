@@ -89,6 +89,8 @@ export function removeOrder(folder: string): void {
 interface Source {
   readonly clusterId: bigint;
   readonly fork: Fork;
+  /** Only for a backup: the clusters that its cluster has replaced. */
+  readonly ancestors?: Lineage["ancestors"];
   /** Only for data that were set aside. The folder's record is about other data. */
   readonly lineage?: Lineage | undefined;
 }
@@ -128,11 +130,19 @@ function recoveredLineage(folder: string, order: RecoveryOrder, source: Source):
   const known = (clusterId: bigint): Lineage =>
     clusterId === record.identity?.clusterId
       ? lineageOf(record, clusterId)
-      : { clusterId, mark: ANY_MARK, ancestors: [] };
+      : {
+          clusterId,
+          mark: ANY_MARK,
+          ancestors: clusterId === source.clusterId ? (source.ancestors ?? []) : [],
+        };
   const others = order.formerIds.map((id) => known(parseHexId(id)));
   return {
     clusterId: parseHexId(order.clusterId),
-    ancestors: ancestorsOf(source.lineage ?? known(source.clusterId), source.fork, others),
+    ancestors: ancestorsOf(
+      source.lineage ?? known(source.clusterId),
+      { ...source.fork, at: Date.now() },
+      others,
+    ),
   };
 }
 

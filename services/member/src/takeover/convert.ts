@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import { crc32, hexId, pause, utf8 } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
-import type { Logger } from "@quorate/service";
+import { namesIn, type Logger } from "@quorate/service";
 import type {
   AppliedPosition,
   CommittedEntry,
@@ -44,6 +44,7 @@ export interface ConvertedState extends Pick<Offer, "hash" | "rows"> {
   readonly membership: Membership;
 }
 
+const LOG_PARTS = ["raft", "anchor"];
 const ENTRIES_PER_BATCH = 200;
 /** `quorate takeover prepare` ends within a step when it sees that a member has started. */
 const LOCK_MS = 10_000;
@@ -70,8 +71,8 @@ export class Conversion implements AsyncDisposable {
     private readonly dependencies: { readonly logger: Logger },
   ) {
     this.#given = dirname(options.dataDir);
-    // An earlier start may have ended in the middle. Nothing has used its files.
-    this.#removeParts();
+    // An earlier start may have ended in the middle. Nothing has used its log, and its state may be worth going on with.
+    this.#removeParts(LOG_PARTS);
     this.#copied = this.#copy();
     this.#copied.catch(() => undefined); // whoever needs the copy gets the error
   }
@@ -127,6 +128,8 @@ export class Conversion implements AsyncDisposable {
   async #copy(): Promise<void> {
     const { logger } = this.dependencies;
     const { folder } = this.options;
+    if (await this.#goOn()) return;
+    this.#removeParts();
     if (!existsSync(preparedDirectory(this.#given))) {
       logger.info("converting all data of etcd, because none were prepared");
       return this.#catchUp(this.options.nodeDir, undefined);
@@ -147,6 +150,30 @@ export class Conversion implements AsyncDisposable {
     }
   }
 
+  /** Finishes the copy of a start that was killed. Without that, a supervisor that kills slow starts would never see one end. */
+  async #goOn(): Promise<boolean> {
+    const { nodeDir, folder } = this.options;
+    const { logger } = this.dependencies;
+    const state = join(nodeDir, "state");
+    if (!existsSync(state) || namesIn(state).length === 0) return false;
+    try {
+      const { copy } = await this.#openCopy(nodeDir, undefined);
+      // A state without a note may have entries that etcd never commits.
+      if (copy.loader.note !== undefined) {
+        logger.info("going on from the data that an earlier start has converted", {
+          revision: copy.progress.revision,
+        });
+        await copy.catchUp(() => Promise.resolve(folder.log));
+        return true;
+      }
+    } catch (error) {
+      if (this.#isEnded) throw error;
+      logger.warn(`the data that an earlier start has converted are not used: ${whyUnusable(error)}`);
+    }
+    await this.#close().catch(() => undefined);
+    return false;
+  }
+
   async #copyAnew(why: string): Promise<void> {
     this.dependencies.logger.warn(`the prepared data are not used: ${why}. Converting all data of etcd anew`);
     await this.#close().catch(() => undefined);
@@ -156,14 +183,24 @@ export class Conversion implements AsyncDisposable {
   }
 
   async #catchUp(directory: string, expected: CopyProgress | undefined): Promise<void> {
-    const { log, databasePath } = this.options.folder;
-    this.#open = await openCopy({ directory, databasePath, expected, pace: (done) => this.#pace(done) });
-    await this.#open.copy.catchUp(() => Promise.resolve(log));
+    const { copy } = await this.#openCopy(directory, expected);
+    await copy.catchUp(() => Promise.resolve(this.options.folder.log));
+  }
+
+  async #openCopy(directory: string, expected: CopyProgress | undefined): Promise<OpenCopy> {
+    const { databasePath } = this.options.folder;
+    return (this.#open = await openCopy({
+      directory,
+      databasePath,
+      expected,
+      pace: (done) => this.#pace(done),
+    }));
   }
 
   async #pace({ what, share }: Parameters<Pace>[0]): Promise<void> {
     if (performance.now() >= this.#reportAt) {
       this.#reportAt = performance.now() + REPORT_MS;
+      this.#open?.copy.sync();
       this.dependencies.logger.info("converting the data of etcd", {
         what,
         percent: Math.floor(100 * share),
@@ -235,8 +272,8 @@ export class Conversion implements AsyncDisposable {
     if (directory !== nodeDir) {
       renameSync(join(directory, "state"), join(nodeDir, "state"));
       for (const changed of [directory, nodeDir]) syncDirectory(changed);
-      this.#removePrepared();
     }
+    this.#removePrepared();
     this.#isDone = true;
   }
 
@@ -247,9 +284,8 @@ export class Conversion implements AsyncDisposable {
   }
 
   /** The log goes first: no member starts from a state alone. */
-  #removeParts(): void {
-    for (const part of ["raft", "anchor", "state"])
-      rmSync(join(this.options.nodeDir, part), { recursive: true, force: true });
+  #removeParts(parts = [...LOG_PARTS, "state"]): void {
+    for (const part of parts) rmSync(join(this.options.nodeDir, part), { recursive: true, force: true });
   }
 
   #removePrepared(): void {

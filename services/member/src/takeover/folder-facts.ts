@@ -15,7 +15,9 @@ import {
   hasBegun,
   isHalfRestored,
   LOG_DIRECTORY,
+  ownDirectoryIn,
   readMember,
+  readRecord,
   hasTakenOver,
   INSIDE_ETCD,
   isEtcdFolder,
@@ -23,6 +25,7 @@ import {
 } from "@quorate/member-folder";
 import { namesIn } from "@quorate/service";
 import { EtcdFolder, etcdPlaces, lastLogFile } from "./etcd-folder";
+import { isSeenRestore } from "./seen-restore";
 import { isMark, takeoverMarkOf, marksIn } from "./takeover-mark";
 import { readTakeover } from "./takeover-record";
 
@@ -49,6 +52,7 @@ export function verdictOn(options: FolderOptions): FolderVerdict {
     // A rename changes both times. `chown` changes only the second.
     arrivedAt: () => Math.min(statSync(folder).mtimeMs, statSync(member).ctimeMs),
     ranAt: () => (hasTrueTimes(folder) ? lastRun(folder) : undefined),
+    marksRestores: () => readRecord(join(ownDirectoryIn(folder), "member")).marksRestores === true,
     etcd: () => etcdFilesIn(options),
     own: () => (hasTakenOver(folder) ? ownDirectoryOf(folder) : undefined),
   });
@@ -76,6 +80,7 @@ function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
         return undefined;
       }
     },
+    isSeen: () => isSeenRestore(database),
     ranAt: () => lastWrite(places.log),
     writtenAt: () => statSync(database).mtimeMs,
     placedAt: () => statSync(database).ctimeMs,

@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { messageOf, pause } from "@quorate/base";
 import { DamagedLogError, type LogBookmark } from "@quorate/etcd-data";
+import { RESTORED_TERM } from "@quorate/lifecycle";
 import {
   StoredMemberError,
   givenDirectory,
@@ -73,8 +74,6 @@ const REOPEN_BYTES = 16 * 1024 * 1024;
 const MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
 /** etcd may be writing the last record of its log, or deleting its first file. */
 const READ_ATTEMPTS = 5;
-/** The logs of all restores end alike, in this term. */
-const RESTORED_TERM = 1;
 
 /** etcd needs this much for the next files of its log. It ends if the disk is full. */
 export const FREE_BYTES_MIN = 256 * 1024 * 1024;

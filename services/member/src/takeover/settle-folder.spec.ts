@@ -16,6 +16,7 @@ import { directoryIdOf, readMember, writeMember, memberDirectory } from "@quorat
 import { continueCluster } from "@quorate/raft-node";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { readEtcdFolder } from "./left-by-etcd";
+import { markRestore } from "./seen-restore";
 import { settleFolder } from "./settle-folder";
 import { marksIn, markTakeover, removeMarks } from "./takeover-mark";
 import { writeTakeover } from "./takeover-record";
@@ -191,7 +192,19 @@ describe("a data folder at the start of a member", () => {
       expect(await start()).toBe("first");
     });
 
-    it("refuses a restore that was copied over etcd's files", async () => {
+    it("goes on if a backup of member/ is put back, and refuses a new restore, whatever their times", async () => {
+      age();
+      markRestore(folder, undefined);
+      cpSync(at("member"), join(root, "backup"), { recursive: true });
+      remove("member");
+      cpSync(join(root, "backup"), at("member"), { recursive: true });
+      expect(await start()).toBe("first");
+      copyIn("restored");
+      age();
+      await expect(start()).rejects.toThrow(/Files were written into/);
+    });
+
+    it("refuses a restore that was copied over etcd's files under an earlier build", async () => {
       age();
       expect(await start()).toBe("first");
       utimesSync(at("member", "snap", "db"), new Date(), new Date());

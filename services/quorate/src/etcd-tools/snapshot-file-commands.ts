@@ -9,6 +9,7 @@ import { checkFounders, isUsableUrl } from "@quorate/member";
 import { Command, Option } from "commander";
 import { foundedClusterId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
 import { checkSnapshotDigest } from "../admin/import/file-contents";
+import { warnOfDatabase } from "../admin/import/stale-database";
 import type { OutputFlags } from "../connection/cluster-command";
 import { parseOutputFormat } from "../output/output-format";
 import { CommandError, usageError } from "../terminal/command-error";
@@ -92,7 +93,9 @@ function requestOf(flags: RestoreFlags): RestoreRequest {
 /** @throws {CommandError} The file is damaged. */
 async function withDatabase<T>(file: InputFile, use: (reader: DatabaseReader) => T | Promise<T>): Promise<T> {
   try {
-    return await use(new DatabaseReader(file));
+    const reader = new DatabaseReader(file);
+    warnOfDatabase(file);
+    return await use(reader);
   } catch (cause) {
     if (!(cause instanceof DamagedDatabaseError)) throw cause;
     throw new CommandError(`${file.path} is damaged, or not a snapshot: ${cause.where}: ${cause.what}.`, 1, {

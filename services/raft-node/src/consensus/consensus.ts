@@ -28,7 +28,7 @@ import { LeaderLossDetector } from "./leader-loss-detector";
 import { CommitNotices } from "./commit-notices";
 import { EntryTraces } from "./entry-traces";
 import { HeartbeatSaver } from "./heartbeat-saver";
-import { LeaderNotices } from "./leader-notices";
+import { LeaderNotices, type LeaderNoticesDependencies } from "./leader-notices";
 import { PeerLink, type PeerLinkDependencies } from "./peer-link";
 import { RaftActor, type RaftActorDependencies } from "./raft-actor";
 import type { NodeView, LeadershipChange, RaftMessage } from "../messages/raft-messages";
@@ -55,6 +55,7 @@ export interface ConsensusOptions {
 
 export interface ConsensusDependencies
   extends
+    Pick<LeaderNoticesDependencies, "surroundings">,
     Pick<PeerLinkDependencies, "toldRemoved" | "integrity" | "rolledBack">,
     Pick<
       RaftActorDependencies,
@@ -140,7 +141,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         startedIn: start.hardState.term,
         lineage: { ancestors: [], ...options.lineage, clusterId: start.identity.clusterId },
       },
-      { transport, subjects },
+      dependencies,
     );
     this.#leaderLoss = new LeaderLossDetector(
       {

@@ -1,4 +1,4 @@
-import { isSameCluster, type Lineage } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage, type Surroundings } from "@quorate/lifecycle";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";
@@ -19,6 +19,12 @@ export interface LeaderNoticesOptions {
   readonly lineage: Lineage;
 }
 
+export interface LeaderNoticesDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly surroundings?: (() => Surroundings) | undefined;
+}
+
 /**
  * Publishes the current leader: on every change, and when an empty message on the same subject asks for it. A notice
  * also holds the sender's name and client URLs, so that every member can list all members.
@@ -35,7 +41,7 @@ export class LeaderNotices {
 
   constructor(
     private readonly options: LeaderNoticesOptions,
-    private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
+    private readonly dependencies: LeaderNoticesDependencies,
   ) {
     this.#leadership = { term: options.startedIn, leader: undefined };
     for (const member of options.members) this.#members.set(member.id, member);
@@ -94,6 +100,7 @@ export class LeaderNotices {
   #publish(subject: string): void {
     const { term, leader } = this.#leadership;
     const notice = encodeLeaderNotice({
+      ...this.dependencies.surroundings?.(),
       sender: this.options.self.id,
       term,
       leader,

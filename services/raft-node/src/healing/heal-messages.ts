@@ -58,6 +58,8 @@ export interface SurveyReport extends OfCluster {
   readonly isServing: boolean;
   /** Its disk hangs, or it is held. Missing from earlier builds. */
   readonly isStuck?: boolean | undefined;
+  /** The peer URLs that the sender advertises. Missing from earlier builds. */
+  readonly peerUrls?: readonly string[] | undefined;
   /** The members of the survey that have answered the sender. */
   readonly answering: readonly MemberId[];
   /** Whether each member has run, by its id in hexadecimal. Missing from earlier builds. */

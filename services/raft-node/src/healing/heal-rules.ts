@@ -57,6 +57,8 @@ export interface MemberHealth {
   readonly stableMs: number;
   /** The highest cluster version that it can apply; 0: unknown. */
   readonly clusterVersionMax: number;
+  /** Those that it advertises, if it has told them. The list of members may have others. */
+  readonly peerUrls?: readonly string[];
 }
 
 export interface Situation {
@@ -110,11 +112,26 @@ export function judgeRequest(request: HealRequest, situation: Situation): Verdic
   const settled = settledVerdict(request, situation.membership);
   if (settled !== undefined) return settled;
   if (request.kind !== "admit") return judgeLeaving(request, situation);
-  const outcome = judgeApplicant(request.applicant, situation);
+  const outcome = judgeApplicant(asListed(request.applicant, situation), situation);
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
   if (!request.isTrial || !isAdmission) return outcome;
   const lacksEntry = hasOwnWrites(request.applicant, situation);
   return { ...granted(situation.membership), ...(lacksEntry && { lacksEntry }) };
+}
+
+/**
+ * Two members that have got each other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its
+ * address for the other one. Its successor then inherits the entry of its namesake, so the list keeps one entry for each address.
+ */
+function asListed(applicant: Applicant, { membership: { members }, healthOf }: Situation): Applicant {
+  const overlap = (some: readonly string[] = [], others: readonly string[]): boolean =>
+    some.some((url) => others.includes(url));
+  const holder = members.find(({ peerUrls }) => overlap(peerUrls, applicant.peerUrls));
+  const namesake = members.find(({ name }) => name === applicant.name);
+  if (holder === undefined || namesake === undefined || !isStranger(holder, applicant.name)) return applicant;
+  const runsAt = healthOf(holder.id).peerUrls;
+  const runsElsewhere = runsAt !== undefined && !overlap(runsAt, applicant.peerUrls);
+  return runsElsewhere ? { ...applicant, peerUrls: namesake.peerUrls } : applicant;
 }
 
 /** Whether the applicant's old data have committed entries that the leader lacks. */

@@ -32,6 +32,8 @@ export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHou
   readonly memberId: MemberId;
   readonly clusterIdentity: ClusterIdentity;
   readonly incarnation: number;
+  /** Those that this member advertises. */
+  readonly peerUrls?: readonly string[];
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
 }
@@ -217,7 +219,7 @@ export class Healer {
     const { view, isServing, isHeld } = this.dependencies;
     const signs = await Promise.all(about.map((member) => this.#ask(member, [], SIGN_MS)));
     const answering = about.filter((_, at) => signs[at] !== undefined);
-    const { memberId, clusterIdentity, incarnation } = this.options;
+    const { memberId, clusterIdentity, incarnation, peerUrls } = this.options;
     const isStuck = isHeld() || this.#stalls.has(memberId);
     const applied = view().position.index;
     const hasRun = whoHasRun(this.#membership);
@@ -228,6 +230,7 @@ export class Healer {
       applied,
       isServing: isServing(),
       isStuck,
+      peerUrls,
       answering,
       hasRun,
     };

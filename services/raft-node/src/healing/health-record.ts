@@ -67,6 +67,7 @@ export class HealthRecord {
         silentMs: silentSince === undefined ? undefined : Math.max(0, beganAt - silentSince),
         stableMs: Math.max(0, beganAt - (stableSince ?? beganAt)),
         clusterVersionMax,
+        ...(report?.peerUrls && { peerUrls: report.peerUrls }),
       };
       return [member, { health, silentSince, stableSince, incarnation: report?.incarnation }] as const;
     });

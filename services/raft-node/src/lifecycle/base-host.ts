@@ -23,7 +23,7 @@ import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../healing/ask-leader";
 import type { Applicant } from "../healing/heal-messages";
 import { Founders } from "./founders";
-import { measureCopy } from "./measure-copy";
+import { measureCopy, storedVoters } from "./measure-copy";
 
 /** The options of a raft-node that its start needs. */
 export interface HostOptions extends Pick<Applicant, "name" | "peerUrls" | "clientUrls" | "onlyAdds"> {
@@ -76,6 +76,8 @@ export abstract class BaseHost implements AsyncDisposable {
       }
       case "copy":
         return { copy: await measureCopy(dataDir, question.fromIndex) };
+      case "voters":
+        return { voters: await storedVoters(dataDir) };
       case "room":
         return {
           room: { hindrance: hindranceOnDisk(dataDir, question.part, { perHourMax, now: Date.now() }) },

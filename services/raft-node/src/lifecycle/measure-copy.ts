@@ -1,7 +1,12 @@
 import { join } from "node:path";
-import type { MeasuredCopy } from "@quorate/lifecycle";
+import { maxOf } from "@quorate/base";
+import type { MeasuredCopy, Voter } from "@quorate/lifecycle";
 import { SCRATCH } from "@quorate/member-folder";
+import { hasVote, roleIn } from "@quorate/quorum";
 import { openMemberCopy } from "../startup/restore/member-copy";
+import { storedIdentityOf } from "../startup/stored-identity";
+import { readTimeline } from "../timeline/timeline-file";
+import type { TimelineContents } from "../timeline/timeline-store";
 
 /** Measures the data of a member that doesn't run, without changing them. */
 export async function measureCopy(
@@ -11,8 +16,28 @@ export async function measureCopy(
   try {
     await using copy = await openMemberCopy(path, join(path, SCRATCH), fromIndex);
     const committed = { term: copy.committed.term, index: copy.committed.index };
-    return { last: copy.last, committed, revision: copy.position.revision, fromRevision: copy.fromRevision };
+    const { last, position, fromRevision, identity } = copy;
+    const ledAt = lastLeadership(readTimeline({ ...identity, dataDir: path }, position.revision));
+    return { last, committed, revision: position.revision, fromRevision, ledAt };
   } catch {
     return "unreadable";
   }
+}
+
+/** Returns the voters that the data of a stopped member list. Damage is left to the start, which reports it. */
+export async function storedVoters(path: string): Promise<Voter[]> {
+  try {
+    const { members, configuration } = await storedIdentityOf(path);
+    return members
+      .filter(({ id }) => hasVote({ role: roleIn(configuration, id) }))
+      .map(({ name, peerUrls }) => ({ name, peerUrls }));
+  } catch {
+    return [];
+  }
+}
+
+/** The times of revisions are saved only after some seconds, but an election is saved at once. */
+function lastLeadership({ events = [], spans = [] }: TimelineContents): number {
+  const elections = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
+  return maxOf([0, ...elections, ...spans.map(([, , , latest]) => latest)].filter(Number.isSafeInteger));
 }

@@ -2,10 +2,13 @@ import { hexId, pause, type Clock } from "@quorate/base";
 import { unstartedVoterProblem } from "@quorate/inspection";
 import {
   describeCopies,
+  isCautious,
   otherClusterText,
+  remedyFor,
   remedyText,
   review,
   sortVoters,
+  watchedUrls,
   type Answers,
   type CopyStatus,
   type Lineage,
@@ -13,6 +16,7 @@ import {
   type OtherCluster,
   type Refusal,
   type RunningFacts,
+  type Surroundings,
 } from "@quorate/lifecycle";
 import { hasVote } from "@quorate/quorum";
 import type { Logger } from "@quorate/service";
@@ -30,6 +34,12 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   callers?(): Answers["callers"];
   /** Listens to the brokers at the peer URLs of other members. */
   hearBrokers?(peerUrls: readonly string[]): Promise<Pick<RunningFacts["heard"], "greetings" | "callers">>;
+  /** Lets the broker call these peer URLs too. */
+  call?(peerUrls: readonly string[]): void;
+  /** Tells the member at this peer URL that a copy of its cluster runs. */
+  announceCopy?(peerUrl: string): void;
+  /** Whether a copy has said that lately. */
+  isCalledByCopy?(): boolean;
 }
 
 export interface RivalClusterMonitorOptions {
@@ -64,6 +74,7 @@ export class RivalClusterMonitor implements Disposable {
   otherCluster: OtherCluster | undefined;
   readonly #founders: Founders;
   #record: MemberRecord;
+  #rival: OtherCluster | undefined;
   #isDisposed = false;
   #metSince: number | undefined;
   #leaderlessLogAt: number;
@@ -87,6 +98,14 @@ export class RivalClusterMonitor implements Disposable {
       },
       dependencies,
     );
+  }
+
+  get surroundings(): Surroundings {
+    return { vacated: this.#record.vacated, rival: this.#rival };
+  }
+
+  get isCautious(): boolean {
+    return isCautious(this.#record);
   }
 
   /**
@@ -127,7 +146,8 @@ export class RivalClusterMonitor implements Disposable {
     if ((await host.hasOrder?.()) === true) return await this.#act({ ...this.#facts({}), hasOrder: true });
     const { hasLeader } = this.#own();
     if (hasLeader) this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
-    const isCalm = hasLeader && this.otherCluster === undefined && this.#metSince === undefined;
+    const isMeeting = this.otherCluster !== undefined || this.#metSince !== undefined;
+    const isCalm = hasLeader && !isMeeting && host.isCalledByCopy?.() !== true;
     if (isCalm && checks > FIRST_CHECKS && checks % LED_CHECKS !== 0) return;
     const asksVoters = clock.now() >= this.#leaderlessLogAt;
     const [notices, brokers, founders] = await Promise.all([
@@ -143,7 +163,7 @@ export class RivalClusterMonitor implements Disposable {
 
   async #act(facts: RunningFacts): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
-    const { step, otherCluster, meetsOtherBrokers } = review(facts);
+    const { step, otherCluster, meetsOtherBrokers, rival, calls = [] } = review(facts);
     const now = clock.now();
     this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? now) : undefined;
     if (step?.kind === "change") {
@@ -155,12 +175,15 @@ export class RivalClusterMonitor implements Disposable {
       return step.kind === "restart" ? restart() : refused(step);
     }
     this.otherCluster = otherCluster;
+    this.#rival = rival;
+    if (calls.length > 0) host.call?.(calls);
+    if (otherCluster?.twin === "original") host.announceCopy?.(otherCluster.url);
     if (otherCluster === undefined) this.#otherLogAt = -Infinity;
     if (otherCluster === undefined || now < this.#otherLogAt) return;
     this.#otherLogAt = now + REPEAT_TEXT_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
       other: otherCluster.url,
-      remedy: remedyText({ kind: "choose-cluster" }),
+      remedy: remedyText(remedyFor(otherCluster)),
     });
   }
 
@@ -192,16 +215,14 @@ export class RivalClusterMonitor implements Disposable {
     const { host, status, clock } = this.dependencies;
     return {
       ...{ ...this.options, heard, flags: host.flags(), record: this.#record, own: this.#own() },
-      peerUrls: status().members.flatMap(({ peerUrls }) => peerUrls),
+      members: status().members,
+      isCalledByCopy: host.isCalledByCopy?.(),
       metMs: clock.now() - (this.#metSince ?? clock.now()),
     };
   }
 
-  /** A member that has just joined knows no members yet. */
   #peerUrls(): string[] {
-    const { identity, formerPeers = [], rejoin = [] } = this.#record;
-    const known = this.dependencies.status().members.flatMap(({ peerUrls }) => peerUrls);
-    return [...(known.length > 0 ? known : [...(identity?.peers ?? []), ...rejoin]), ...formerPeers];
+    return watchedUrls({ record: this.#record, members: this.dependencies.status().members });
   }
 
   #own(): CopyStatus {

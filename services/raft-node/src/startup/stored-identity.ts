@@ -9,11 +9,11 @@ import { openAppliedState } from "../disk/open-applied-state";
 /** Reads from the databases of a stopped member who it is, and which members it knows. */
 export async function storedIdentityOf(
   dataDir: string,
-): Promise<{ readonly identity: LogIdentity; readonly members: Membership["members"] }> {
+): Promise<{ readonly identity: LogIdentity } & Pick<Membership, "members" | "configuration">> {
   await using log = await RocksLogStorage.open({ directory: join(dataDir, LOG_DIRECTORY) });
   const { identity, compacted } = log.start;
   const { membership } = await lookAtState(dataDir, compacted.index);
-  return { identity, members: membership.members };
+  return { identity, members: membership.members, configuration: membership.configuration };
 }
 
 /** Opens the state of a stopped member, and closes it again. `compacted`: see {@link openAppliedState}. */

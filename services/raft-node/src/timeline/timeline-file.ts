@@ -23,6 +23,23 @@ const TIMELINE_JSON = {
   }),
 };
 
+/** The member to which a timeline belongs. */
+interface TimelineOwner {
+  readonly dataDir: string;
+  readonly directoryId: string;
+  readonly clusterId: bigint;
+}
+
+/** @param revision That of the member's state. */
+export function readTimeline(owner: TimelineOwner, revision: number): TimelineContents {
+  // eslint-disable-next-line quorate/no-blocking-calls -- at the start
+  const stored = readJsonFileIfWhole(join(owner.dataDir, FILE), TIMELINE_JSON);
+  // After a restore the same revisions stand for other changes. After --force-new-cluster the later ones do.
+  if (stored?.directoryId !== owner.directoryId) return {};
+  const { events, spans, clusterId } = stored;
+  return { events, spans: clusterId === owner.clusterId ? spans : spansUpTo(spans, revision) };
+}
+
 /** Keeps the timeline over a restart. A member starts without the file too, and gets the timeline from the others. */
 export class TimelineFile implements AsyncDisposable {
   readonly #path: string;
@@ -31,24 +48,14 @@ export class TimelineFile implements AsyncDisposable {
   #isClosed = false;
 
   constructor(
-    private readonly options: {
-      readonly dataDir: string;
-      readonly directoryId: string;
-      readonly clusterId: bigint;
-    },
+    private readonly options: TimelineOwner,
     private readonly clock: Clock,
   ) {
     this.#path = join(options.dataDir, FILE);
   }
 
-  /** @param revision That of the member's state. */
   read(revision: number): TimelineContents {
-    // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    const stored = readJsonFileIfWhole(this.#path, TIMELINE_JSON);
-    // After a restore the same revisions stand for other changes. After --force-new-cluster the later ones do.
-    if (stored?.directoryId !== this.options.directoryId) return {};
-    const { events, spans, clusterId } = stored;
-    return { events, spans: clusterId === this.options.clusterId ? spans : spansUpTo(spans, revision) };
+    return readTimeline(this.options, revision);
   }
 
   changed(contents: () => TimelineContents, isUrgent: boolean): void {

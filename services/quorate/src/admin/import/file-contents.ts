@@ -14,6 +14,7 @@ import { EtcdContents } from "./etcd-contents";
 import { ExportedContents } from "./exported-contents";
 import { linesOf } from "./file-lines";
 import type { ImportSource } from "./import-source";
+import { warnOfDatabase } from "./stale-database";
 import { TypedContents } from "./typed-contents";
 
 /** Finds out what a file is, and checks it. @throws {CommandError} It is damaged, or of a kind that can't be imported. */
@@ -27,6 +28,7 @@ export function contentsOf(file: InputFile, options: { readonly checkHash: boole
   // A tar archive may have a database at the place of the second meta page.
   if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
     if (options.checkHash) checkSnapshotDigest(file);
+    warnOfDatabase(file);
     return readable(file.path, () => new EtcdContents(new DatabaseReader(file)));
   }
   if (kind !== undefined) throw otherKind(file, kind);

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { messageOf } from "@quorate/base";
-import { lineageOf, type FoundData, type MemberRecord } from "@quorate/lifecycle";
+import { recordedFacts, type FoundData, type MemberRecord } from "@quorate/lifecycle";
 import {
   formerNodeDirectories,
   hasBegun,
@@ -22,16 +22,11 @@ export async function readStopped(
   await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
   const { identity, last, committed, position, membership } = copy;
   const { configuration } = membership;
-  const retirement = record.retirement?.clusterId === identity.clusterId ? record.retirement : undefined;
-  const { cause, kept } = retirement ?? {};
   return {
     copy: {
       ...{ name: identity.memberName, where: nodeDir, folder, last, committed, revision: position.revision },
-      lineage: lineageOf(record, identity.clusterId),
+      ...recordedFacts(record, identity.clusterId),
       changes: copy.recentChanges(),
-      retiredAs: cause,
-      // The kept writes of a replaced member are those that its successor lacks, not those that its own cluster lacks.
-      hasOwnWrites: cause === "diverged" || (cause !== "replaced" && kept !== undefined),
     },
     cluster: identity.clusterName,
     members: membership.members.map((member) => named({ ...member, role: roleIn(configuration, member.id) })),

@@ -4,12 +4,13 @@ import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
 import {
   fullestFirst,
   lineageOf,
+  recordedFacts,
   type FoundData,
   type KnownMember,
   type MemberRecord,
   type Survey,
 } from "@quorate/lifecycle";
-import { lockHolder, memberLogin } from "@quorate/member";
+import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
 import {
   ownDirectoryIn,
   readMember,
@@ -19,6 +20,7 @@ import {
 } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
+import { answerTo } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
@@ -56,7 +58,11 @@ export async function survey(
     members.some((other) => !hasVote(other) && hasVote(member) && other.name === member.name);
   pushAll(
     found,
-    await Promise.all(members.filter((one) => !isFound(one)).map((one) => askAddresses(one, flags))),
+    await Promise.all(
+      members
+        .filter((one) => !isFound(one))
+        .map(async (one) => (await askRetired(one, folders)) ?? askAddresses(one, flags)),
+    ),
   );
   found.push(backup);
   // A member may have been heard through another's broker, and be here with its folder, too.
@@ -144,6 +150,29 @@ async function askBroker(folder: string, self: bigint): Promise<NodeStatus[]> {
   return [...own, ...(await Promise.all(others.map(({ id }) => ask(id)))).flat()];
 }
 
+/** Asks a member that waits with retired data, through the broker of a member here. */
+async function askRetired(
+  { id, name }: KnownMember,
+  folders: readonly string[],
+): Promise<SurveyAnswer | undefined> {
+  // Of the logins for commands, only that for backups may send new kinds of requests to a member.
+  for (const login of folders.flatMap((folder) => memberLogin(folder, "backup", "inner") ?? [])) {
+    await using broker = await BrokerConnection.open(login, "backup").catch(() => undefined);
+    if (broker === undefined) continue;
+    const answer = await answerTo(
+      broker.transport,
+      broker.subjects.nodeExtension(id, RETIRED_COPY),
+      EMPTY_BYTES,
+      ANSWER_MS,
+    );
+    if (answer === undefined) continue;
+    const { record, clusterId, ...copy } = decodeRetiredCopy(answer);
+    const where = "retired, on another machine or folder";
+    return { copy: { ...copy, ...recordedFacts(record, clusterId), name, memberId: id, where } };
+  }
+  return undefined;
+}
+
 /** @param record That of the asked folder. Its broker reaches only members of its own cluster. */
 function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string | undefined): SurveyAnswer {
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
@@ -196,7 +225,7 @@ async function askAddresses(
       gap: {
         name,
         memberId: id,
-        why: "it runs, but serves no clients, like a member that has lost its data",
+        why: "it runs, but serves no clients, like a member whose data are lost or retired",
       },
     };
   try {

@@ -1,0 +1,25 @@
+import { instantCheck, PageServer } from "@quorate/service";
+
+/**
+ * Answers probes while a start converts or restores data, which may take longer than a supervisor waits. `/livez` passes, and `/readyz`
+ * fails with the work that is being done. The gateway takes the addresses over.
+ */
+export class StartProbes {
+  #server: Promise<PageServer | undefined> | undefined;
+  #work = "";
+
+  /** @param urls Those of `--listen-metrics-urls`. The certificates for `https://` belong to the gateway, so these wait for it. */
+  open(work: string, urls: readonly string[] = []): void {
+    this.#work = work;
+    const plain = urls.filter((url) => url.startsWith("http://"));
+    if (plain.length === 0) return;
+    const ready = [instantCheck("started", () => this.#work)];
+    // If an address is in use, the gateway will say so.
+    this.#server ??= PageServer.listen({ urls: plain }, { ready }).catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    await (await this.#server)?.[Symbol.asyncDispose]();
+    this.#server = undefined;
+  }
+}

@@ -1,0 +1,82 @@
+import { cpSync, utimesSync } from "node:fs";
+import { join } from "node:path";
+
+import { run, succeed } from "../harness/child-process";
+import { eventually } from "../harness/eventually";
+import { MemberCluster } from "../harness/member-cluster";
+import { freePorts } from "../harness/ports";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+
+const WITHIN = { withinMs: 60_000 };
+const TWO_HOURS_MS = 7_200_000;
+
+const quorate = (...words: readonly string[]): Promise<string> =>
+  succeed(nodeExecutable, [serviceMain("quorate"), ...words]);
+
+describe("a folder that a snapshot was restored into", () => {
+  it("answers probes during its first start, starts again whatever its times are, and warns of its old database", async () => {
+    await using cluster = await MemberCluster.plan({ members: 2 });
+    const { address, dataDir } = cluster.planOf("m1");
+    const [snapshot, database] = [`${dataDir}.db`, join(dataDir, "member/snap/db")];
+    const founders = cluster.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+    const restore = (name: string, into: string): Promise<string> =>
+      quorate(
+        ...[
+          "snapshot",
+          "restore",
+          snapshot,
+          "--name",
+          name,
+          "--data-dir",
+          into,
+          "--initial-cluster",
+          founders,
+        ],
+        ...["--initial-advertise-peer-urls", cluster.planOf(name).peerUrl],
+      );
+    cluster.startFounders();
+    await cluster.leader();
+    await quorate("snapshot", "save", snapshot, "--endpoints", address);
+    for (const { name, dataDir: folder } of cluster.plans) {
+      await cluster.kill(name);
+      await cluster.wipe(name);
+      await restore(name, folder);
+    }
+    const later = new Date(Date.now() + TWO_HOURS_MS);
+    utimesSync(database, later, later);
+
+    const probes = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    const statusOf = async (path: string): Promise<number> => (await fetch(`${probes}${path}`)).status;
+    cluster.start("m1", "--listen-metrics-urls", probes);
+    await eventually("the liveness probe", WITHIN, async () => (await statusOf("/livez")) === 200);
+    expect(await statusOf("/readyz")).toBe(503);
+    cluster.start("m2");
+    await eventually("the readiness probe", WITHIN, async () => (await statusOf("/readyz")) === 200);
+    await quorate("put", "since", "the restore", "--endpoints", address);
+
+    await cluster.stop("m1");
+    cluster.start("m1");
+    await cluster.leader();
+    expect(await quorate("get", "since", "--endpoints", address)).toContain("the restore");
+
+    await cluster.stop("m1");
+    cpSync(database, `${dataDir}.copy`);
+    const words = [
+      "snapshot",
+      "restore",
+      `${dataDir}.copy`,
+      "--skip-hash-check",
+      "--data-dir",
+      `${dataDir}.stale`,
+    ];
+    expect(
+      (await run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 60_000 })).stderr,
+    ).toContain("is out of date");
+
+    await restore("m1", `${dataDir}.again`);
+    cpSync(join(`${dataDir}.again`, "member"), join(dataDir, "member"), { recursive: true });
+    cluster.start("m1");
+    await cluster.ended("m1");
+    expect(cluster.logOf("m1")).toContain("Files were written into");
+  }, 240_000);
+});

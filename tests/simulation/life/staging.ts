@@ -1,0 +1,64 @@
+import { randomPick } from "@quorate/base";
+import { copyOf } from "./data";
+import type { Machine } from "./machine";
+import type { World } from "./world";
+
+/** The link comes up once all copies have served together for this long. */
+const APART_MS = 11_000;
+
+/**
+ * A copy of a whole cluster at new addresses, which starts behind a link that is down. Its data count as those of another origin, so the
+ * rule that no member takes messages of another cluster finds any meeting with the original.
+ */
+export class Staging {
+  readonly machines: readonly Machine[];
+  #servingSince: number | undefined;
+
+  private constructor(
+    private readonly world: World,
+    originals: readonly Machine[],
+  ) {
+    const source = originals[0]!.disk.data!.origin!;
+    const { acknowledged, isSound } = source;
+    const origin = Object.assign(world.newOrigin("copied"), { acknowledged, isSound });
+    const givenPeers = originals.map(({ url }) => `${url}.staging`);
+    this.machines = originals.map(({ flags, disk }, at) => {
+      const copy = world.addMachine({ ...flags, givenPeers, forceNewCluster: false }, givenPeers[at]);
+      copy.disk = { ...copyOf(disk), data: { ...disk.data!, origin }, order: undefined };
+      world.network.isolate(copy);
+      copy.start();
+      return copy;
+    });
+  }
+
+  /** Copies the members of a cluster, if all of them run at their listed addresses. */
+  static of(world: World, { node }: Machine): Staging | undefined {
+    const leader = node?.leader;
+    if (world.isApart || leader === undefined) return undefined;
+    const originals = leader.acknowledging().map(({ machine }) => machine as Machine);
+    const isWhole = leader.membership.members.every(({ id, peerUrls }) =>
+      originals.some(
+        (one) =>
+          one.node?.id === id && one.url === peerUrls[0] && one.disk.data!.commit === leader.data.log.length,
+      ),
+    );
+    return isWhole ? new Staging(world, originals) : undefined;
+  }
+
+  tick(): void {
+    const { now, network } = this.world;
+    this.#servingSince = this.machines.every(({ node }) => node?.leader)
+      ? (this.#servingSince ?? now)
+      : undefined;
+    if (now - (this.#servingSince ?? now) >= APART_MS) network.join();
+  }
+
+  /** A copy restarts, or heals. A healed member knows nothing of the move. */
+  disturb(): void {
+    const machine = randomPick(this.world.prng, this.machines);
+    const { node, disk } = machine;
+    if (node?.leader !== undefined && randomPick(this.world.prng, [true, false]))
+      disk.fence = { part: "log", why: "damage", explanation: "", isOnlyCopy: false, memberId: node.id };
+    machine.restart();
+  }
+}
