@@ -8,6 +8,7 @@ import { testCertificate, testKey } from "@quorate/testing";
 import { run, type Finished } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
+import { freePorts } from "../harness/ports";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 
 const BUMP = 1_000_000_000;
@@ -52,6 +53,9 @@ describe("quorate recover", () => {
         ...["--peer-trusted-ca-file", testCertificate("authority"), "--peer-client-cert-auth=true"],
       ];
       await using cluster = await MemberCluster.plan({ members: 3, isEncrypted: "peers", flags: tls });
+      const plan = cluster.planOf("m1");
+      const probes = `--listen-metrics-urls=http://127.0.0.1:${(await freePorts(1))[0]}`;
+      cluster.replan("m1", { ...plan, flags: [...plan.flags, probes] });
       const folder = (name: string): string => cluster.planOf(name).dataDir;
       const recover = (...flags: readonly string[]): Promise<Finished> =>
         quorate("recover", "--data-dir", folder("m1"), ...flags);

@@ -9,7 +9,7 @@ import { hexId } from "@quorate/base";
 import { compareCopies, type Relation } from "./compare-copies";
 import { ancestorIn, isSameCluster } from "./lineage";
 import { partingOf } from "./recent-changes";
-import { fullestFirst, majorityAmong, type FoundData, type Survey } from "./recovery";
+import { fullestFirst, majorityAmong, mayPrecedeRestore, type FoundData, type Survey } from "./recovery";
 import { keptRevisionsText } from "./remedy";
 
 /** What one copy has, and the chosen copy lacks. It ends with the last revision of that copy. */
@@ -26,6 +26,8 @@ export type Loss =
 export function lossOf(other: FoundData, chosen: FoundData): Loss | undefined {
   const relation = compareCopies(other, chosen);
   if (relation === "unrelated") return { kind: "unrelated" };
+  if (mayPrecedeRestore(chosen, other))
+    return { kind: "acknowledged", fromRevision: undefined, isExact: false };
   if (isSameCluster(other.lineage, chosen.lineage)) return lossInOneCluster(other, chosen, relation);
   if (ancestorIn(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
   if (relation === "behind") return undefined;

@@ -29,11 +29,11 @@ export function vacatedUrls({ vacated = [] }: Pick<MemberRecord, "vacated">): st
   return vacated.map(({ url }) => url);
 }
 
-/** Returns the addresses of the member's last start that it doesn't have any more. */
+/** Returns the addresses of the member's last start that it doesn't have any more, and that no other member has got. */
 export function leftUrls({ flags, folder: { record } }: Facts, { peers }: Identity): string[] {
   // The other members call a process at an address of one of them, whatever it does itself.
   if (!flags.hasOwnBroker || flags.peerUrls.some((url) => peers.includes(url))) return [];
-  return (record.peerUrls ?? []).filter((url) => !flags.peerUrls.includes(url));
+  return (record.peerUrls ?? []).filter((url) => !flags.peerUrls.includes(url) && !peers.includes(url));
 }
 
 /** Returns the record that a starting member must write before it calls anybody, if it has moved since its last start. */
@@ -106,7 +106,10 @@ export function stillVacated(known: readonly Vacated[], places: Places): Vacated
     members.every(({ id, peerUrls }) =>
       present.some((one) => one.sender === id && one.peerUrls?.some((url) => peerUrls.includes(url))),
     );
+  const isPassedOn = (one: Vacated): boolean =>
+    members.some(({ id, peerUrls }) => id !== one.memberId && peerUrls.includes(one.url));
   return vacatedBy([{ sender: memberId, vacated: known }, ...notices]).filter(
-    ({ url }) => !inUse.includes(url) && (!isListTrue || flags.givenPeers.includes(url)),
+    (one) =>
+      !inUse.includes(one.url) && !isPassedOn(one) && (!isListTrue || flags.givenPeers.includes(one.url)),
   );
 }

@@ -30,6 +30,8 @@ export interface MemberRecord {
   readonly formerPeers?: readonly string[] | undefined;
   /** The last start has marked a restored database of etcd, if the folder had one. So one without a mark has come since. */
   readonly marksRestores?: boolean | undefined;
+  /** When that database was written, in milliseconds. A backup from before the mark has the same time, and is no new restore. */
+  readonly restoredAt?: number | undefined;
   /** Addresses that this member or others have left. If these data are a copy, their original may run there: see `moves.ts`. */
   readonly vacated?: readonly Vacated[] | undefined;
   /** The cluster that this member has left by `--force-new-cluster`, under the same name. A majority of its voters may still serve. */

@@ -46,6 +46,16 @@ describe("the copies of a cluster", () => {
       copy("b", 2, 10, { madeAt: 0 }),
     ],
     [
+      "a member before data that its restore may have set aside",
+      copy("a", 2, 10, { lineage: { clusterId: 1n, mark: 5, ancestors: [] } }),
+      copy("b", 7, 99, { setAside }),
+    ],
+    [
+      "a backup with a raised revision before data of its cluster id that were set aside",
+      copy("a", 2, 10, { madeAt: 0, revision: 1e9 }),
+      copy("b", 7, 99, { setAside }),
+    ],
+    [
       "a member before diverged data that were set aside",
       folder("a", 2, "abc"),
       folder("b", 3, "axyz", { setAside }),
@@ -134,6 +144,12 @@ describe("the copies of a cluster", () => {
       copy("m1", 2, 10),
       copy("m2", 1, 20, { lineage: recovered }),
       /^LOST: .* since its cluster replaced/,
+    ],
+    [
+      "a restore that may have come after the chosen data",
+      copy("a", 7, 99, { setAside, lineage: { clusterId: 1n, mark: 5, ancestors: [] } }),
+      copy("b", 2, 10, { madeAt: 0 }),
+      /^LOST: what b has/,
     ],
     [
       "a recovered cluster of which nothing is left",

@@ -94,7 +94,25 @@ export function fullestFirst(copies: readonly FoundData[]): FoundData[] {
 }
 
 function surpasses(one: FoundData, other: FoundData): boolean {
+  if (mayPrecedeRestore(one, other)) return false;
   return ancestorIn(one.lineage, other.lineage) !== undefined || compareCopies(one, other) === "ahead";
+}
+
+/**
+ * Whether data were perhaps set aside by a restore that made the other copy's cluster. etcd's restore repeats the cluster id and begins the
+ * terms anew, so without both marks the older data would seem to be ahead.
+ */
+export function mayPrecedeRestore(one: FoundData, other: FoundData): boolean {
+  if (
+    one.setAside === undefined ||
+    other.setAside !== undefined ||
+    !isSameCluster(one.lineage, other.lineage)
+  )
+    return false;
+  return (
+    one.lineage.mark !== other.lineage.mark ||
+    (one.lineage.mark === undefined && one.revision < other.revision)
+  );
 }
 
 /** Returns why the cluster must not be recovered, whatever copy is chosen. */

@@ -133,6 +133,7 @@ describe("a member that has moved", () => {
   it("forgets an address at which it answers itself, or that another member has now", () => {
     expect(moved({ greetings: [at("m1", { isSelf: true })] }).step).toEqual(changed());
     expect(moved({ notices: [notice("http://m1")] }).step).toEqual(changed());
+    expect(moved({}, { members: [{ id: 2n, peerUrls: [own.url] }] }).step).toEqual(changed());
   });
 
   it("forgets the move once it hears all members at their listed addresses", () => {

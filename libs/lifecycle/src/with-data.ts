@@ -133,8 +133,6 @@ function force(facts: Facts, identity: Identity): Step {
       record: { ...record, identity: { ...identity, forced }, lineage, formerPeers: [], forcedFrom },
     };
   }
-  // The brokers of the new cluster have a name of their own, so they can't connect to an original.
-  if (isCautious(record)) return { kind: "write", record: { ...record, vacated: undefined } };
   const forced = {
     ...identity,
     cluster,

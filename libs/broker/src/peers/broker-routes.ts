@@ -26,6 +26,8 @@ export interface RoutesOptions {
   readonly advertised: readonly string[];
   /** Peer URLs of the other members. */
   readonly others: readonly string[];
+  /** Further ones, which `connect` may name later. */
+  readonly later?: readonly string[];
 }
 
 export interface RoutesDependencies {

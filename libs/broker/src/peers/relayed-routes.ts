@@ -22,7 +22,7 @@ const PEERS_MAX = 100;
  */
 export async function relayedRoutes(
   options: PeerOptions,
-  { advertised, others, folder }: RoutesOptions & { readonly folder: string },
+  { advertised, others, later = [], folder }: RoutesOptions & { readonly folder: string },
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const loopback = new LoopbackTls();
@@ -44,7 +44,7 @@ export async function relayedRoutes(
   const relay = new PeerRelay({ loopback, logger, heardOf, revoked });
   const tls = peerTlsOf(options);
   // As in etcd, the files don't matter if no URL is encrypted.
-  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others].some(isEncryptedUrl);
+  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...later].some(isEncryptedUrl);
   const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
   for (const url of options.listenPeerUrls) await relay.accept(url, brokerPort, tls);
   const peers = await Promise.all(others.map((url) => relay.addressFor(url, dialer)));

@@ -38,6 +38,7 @@ export const RECORD = z.object({
   peerUrls: URLS.optional(),
   formerPeers: URLS.optional(),
   marksRestores: z.boolean().optional(),
+  restoredAt: COUNT,
   vacated: z.array(z.object({ memberId: ID, url: z.string() })).optional(),
   forcedFrom: z
     .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URLS })) })

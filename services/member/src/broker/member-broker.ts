@@ -187,5 +187,5 @@ async function routesOf(
   logger.info("this process connects the members' brokers, which costs more processor time", { reason });
   const folder = join(settings.dataDir, "broker");
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  return relayedRoutes(options, { advertised, others, folder }, { logger, revoked });
+  return relayedRoutes(options, { advertised, others, later: avoided, folder }, { logger, revoked });
 }

@@ -339,6 +339,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     this.given = { ...options, ...access };
     this.#flags = flagsOf(this.given);
     this.#greetings = new PeerGreetings(this.given, () => this.broker?.id);
+    await this.probes.close();
     await checkOwnAddresses(this.given);
     const folder = this.#hasOwnData() ? undefined : etcdDirectory(options);
     this.#etcd = folder === undefined ? undefined : readEtcdFolder({ folder, walDir: options.walDir });

@@ -8,6 +8,7 @@ import {
   type EtcdFiles,
   type FolderFlags,
   type FolderVerdict,
+  type MemberRecord,
   type OwnDirectory,
 } from "@quorate/lifecycle";
 import {
@@ -52,7 +53,7 @@ export function verdictOn(options: FolderOptions): FolderVerdict {
     // A rename changes both times. `chown` changes only the second.
     arrivedAt: () => Math.min(statSync(folder).mtimeMs, statSync(member).ctimeMs),
     ranAt: () => (hasTrueTimes(folder) ? lastRun(folder) : undefined),
-    marksRestores: () => readRecord(join(ownDirectoryIn(folder), "member")).marksRestores === true,
+    marksRestores: () => recordIn(folder).marksRestores === true,
     etcd: () => etcdFilesIn(options),
     own: () => (hasTakenOver(folder) ? ownDirectoryOf(folder) : undefined),
   });
@@ -68,6 +69,10 @@ export function contentsOf(folder: string): Contents {
   return namesIn(member).every(isMark) ? "nothing" : "other";
 }
 
+function recordIn(folder: string): MemberRecord {
+  return readRecord(join(ownDirectoryIn(folder), "member"));
+}
+
 function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
   const places = etcdPlaces(folder, walDir);
   const database = join(places.snapshots, "db");
@@ -80,7 +85,9 @@ function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
         return undefined;
       }
     },
-    isSeen: () => isSeenRestore(database),
+    isSeen: () =>
+      isSeenRestore(database) ||
+      Math.abs(statSync(database).mtimeMs - (recordIn(folder).restoredAt ?? 0)) < 1,
     ranAt: () => lastWrite(places.log),
     writtenAt: () => statSync(database).mtimeMs,
     placedAt: () => statSync(database).ctimeMs,

@@ -31,21 +31,24 @@ export function markRestore(folder: string, walDir: string | undefined): void {
   const places = etcdPlaces(folder, walDir);
   const log = isEtcdFolder(folder) ? lastLogFile(places) : undefined;
   const entries = hasTakenOver(folder) ? [log?.last] : (log?.snapshots ?? []);
-  if (entries.some((entry) => entry?.term === RESTORED_TERM))
-    withFile(join(places.snapshots, "db"), "r+", (file) => {
-      const { atimeMs, mtimeMs } = fstatSync(file);
-      writeSync(file, MARK, 0, MARK.length, OFFSET);
-      // Earlier builds would take a new time for a new restore.
-      futimesSync(file, atimeMs / 1000, mtimeMs / 1000);
-      fsyncSync(file);
-    });
-  changeRecord(nodeDir, { marksRestores: true });
+  const isRestored = entries.some((entry) => entry?.term === RESTORED_TERM);
+  const restoredAt = isRestored ? withFile(join(places.snapshots, "db"), "r+", mark) : undefined;
+  changeRecord(nodeDir, { marksRestores: true, restoredAt });
 }
 
-function withFile(path: string, flags: string, use: (file: number) => void): void {
+/** @returns The time of the file, which stays. Earlier builds would take a new one for a new restore. */
+function mark(file: number): number {
+  const { atimeMs, mtimeMs } = fstatSync(file);
+  writeSync(file, MARK, 0, MARK.length, OFFSET);
+  futimesSync(file, atimeMs / 1000, mtimeMs / 1000);
+  fsyncSync(file);
+  return mtimeMs;
+}
+
+function withFile<T>(path: string, flags: string, use: (file: number) => T): T {
   const file = openSync(path, flags);
   try {
-    use(file);
+    return use(file);
   } finally {
     closeSync(file);
   }

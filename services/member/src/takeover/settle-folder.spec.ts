@@ -194,13 +194,19 @@ describe("a data folder at the start of a member", () => {
 
     it("goes on if a backup of member/ is put back, and refuses a new restore, whatever their times", async () => {
       age();
+      cpSync(at("member"), join(root, "before"), { recursive: true, preserveTimestamps: true });
       markRestore(folder, undefined);
-      cpSync(at("member"), join(root, "backup"), { recursive: true });
-      remove("member");
-      cpSync(join(root, "backup"), at("member"), { recursive: true });
-      expect(await start()).toBe("first");
+      cpSync(at("member"), join(root, "after"), { recursive: true });
+      for (const backup of ["before", "after"]) {
+        remove("member");
+        cpSync(join(root, backup), at("member"), {
+          recursive: true,
+          preserveTimestamps: backup === "before",
+        });
+        expect(await start()).toBe("first");
+      }
       copyIn("restored");
-      age();
+      utimesSync(at("member", "snap", "db"), HOUR_S, HOUR_S);
       await expect(start()).rejects.toThrow(/Files were written into/);
     });
 

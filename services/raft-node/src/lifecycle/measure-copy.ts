@@ -39,5 +39,8 @@ export async function storedVoters(path: string): Promise<Voter[]> {
 /** The times of revisions are saved only after some seconds, but an election is saved at once. */
 function lastLeadership({ events = [], spans = [] }: TimelineContents): number {
   const elections = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
-  return maxOf([0, ...elections, ...spans.map(([, , , latest]) => latest)].filter(Number.isSafeInteger));
+  const times = [0, ...elections, ...spans.map(([, , , latest]) => latest)];
+  // A time that has not come yet is from a leader whose clock was wrong.
+  const now = Date.now();
+  return maxOf(times.filter((time) => time <= now));
 }

@@ -264,10 +264,6 @@ function orderFor(
   const owner = stored ?? chosen.setAside;
   const name = owner?.name ?? given.name ?? (members.length === 1 ? members[0]!.name : undefined);
   const member = members.find((each) => each.name === name);
-  if (members.length === 0)
-    throw new CommandError(
-      `The copy of ${chosen.name} lists no members: its cluster ended before it had stored anything. Begin a new cluster with empty directories.`,
-    );
   if (member === undefined)
     throw usageError(
       `Say with --name which member runs in ${folder}: ${members.map((each) => each.name).join(", ")}.`,

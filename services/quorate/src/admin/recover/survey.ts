@@ -40,7 +40,7 @@ export async function survey(
   flags: ConnectionFlags,
 ): Promise<Survey> {
   const found: SurveyAnswer[] = [];
-  for (const folder of folders) pushAll(found, await askFolder(folder));
+  for (const folder of folders) pushAll(found, (await askFolder(folder)).map(unlessBlank));
   const clusters = new Set(found.flatMap(({ copy }) => (copy ? hexId(copy.lineage.clusterId) : [])));
   if (clusters.size > 1)
     throw new CommandError(
@@ -79,6 +79,15 @@ export async function survey(
     gaps: [...[...best, ...setAside].flatMap(({ gap }) => gap ?? []), ...replaced],
     running: found.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
     led: found.find(({ hasLeader }) => hasLeader)?.copy?.name,
+  };
+}
+
+/** A member that was admitted and has fetched nothing yet belongs to the newest cluster, but must not pass for its fullest copy. */
+function unlessBlank(answer: SurveyAnswer): SurveyAnswer {
+  const { copy, members } = answer;
+  if (copy === undefined || members?.length !== 0) return answer;
+  return {
+    gap: { name: copy.name, memberId: copy.memberId, why: `it has received no data yet (${copy.where})` },
   };
 }
 
