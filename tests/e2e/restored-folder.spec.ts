@@ -1,4 +1,4 @@
-import { cpSync, utimesSync } from "node:fs";
+import { cpSync, symlinkSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 
 import { run, succeed } from "../harness/child-process";
@@ -10,17 +10,18 @@ import { nodeExecutable, serviceMain } from "../harness/repository";
 const WITHIN = { withinMs: 60_000 };
 const TWO_HOURS_MS = 7_200_000;
 
-const quorate = (...words: readonly string[]): Promise<string> =>
-  succeed(nodeExecutable, [serviceMain("quorate"), ...words]);
-
 describe("a folder that a snapshot was restored into", () => {
   it("answers probes during its first start, starts again whatever its times are, and warns of its old database", async () => {
     await using cluster = await MemberCluster.plan({ members: 2 });
     const { address, dataDir } = cluster.planOf("m1");
     const [snapshot, database] = [`${dataDir}.db`, join(dataDir, "member/snap/db")];
+    const link = join(dataDir, "../etcdctl");
+    symlinkSync(serviceMain("quorate"), link);
+    const etcdctl = (...words: readonly string[]): Promise<string> =>
+      succeed(nodeExecutable, [link, ...words]);
     const founders = cluster.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     const restore = (name: string, into: string): Promise<string> =>
-      quorate(
+      etcdctl(
         ...[
           "snapshot",
           "restore",
@@ -36,7 +37,7 @@ describe("a folder that a snapshot was restored into", () => {
       );
     cluster.startFounders();
     await cluster.leader();
-    await quorate("snapshot", "save", snapshot, "--endpoints", address);
+    await etcdctl("snapshot", "save", snapshot, "--endpoints", address);
     for (const { name, dataDir: folder } of cluster.plans) {
       await cluster.kill(name);
       await cluster.wipe(name);
@@ -52,12 +53,12 @@ describe("a folder that a snapshot was restored into", () => {
     expect(await statusOf("/readyz")).toBe(503);
     cluster.start("m2");
     await eventually("the readiness probe", WITHIN, async () => (await statusOf("/readyz")) === 200);
-    await quorate("put", "since", "the restore", "--endpoints", address);
+    await etcdctl("put", "since", "the restore", "--endpoints", address);
 
     await cluster.stop("m1");
     cluster.start("m1");
     await cluster.leader();
-    expect(await quorate("get", "since", "--endpoints", address)).toContain("the restore");
+    expect(await etcdctl("get", "since", "--endpoints", address)).toContain("the restore");
 
     await cluster.stop("m1");
     cpSync(database, `${dataDir}.copy`);
@@ -69,9 +70,9 @@ describe("a folder that a snapshot was restored into", () => {
       "--data-dir",
       `${dataDir}.stale`,
     ];
-    expect(
-      (await run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 60_000 })).stderr,
-    ).toContain("is out of date");
+    expect((await run(nodeExecutable, [link, ...words], { timeoutMs: 60_000 })).stderr).toContain(
+      "is out of date",
+    );
 
     await restore("m1", `${dataDir}.again`);
     cpSync(join(`${dataDir}.again`, "member"), join(dataDir, "member"), { recursive: true });

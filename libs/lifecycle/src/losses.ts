@@ -26,7 +26,7 @@ export type Loss =
 export function lossOf(other: FoundData, chosen: FoundData): Loss | undefined {
   const relation = compareCopies(other, chosen);
   if (relation === "unrelated") return { kind: "unrelated" };
-  if (mayPrecedeRestore(chosen, other))
+  if ((relation === "behind" || relation === "equal") && mayPrecedeRestore(chosen, other))
     return { kind: "acknowledged", fromRevision: undefined, isExact: false };
   if (isSameCluster(other.lineage, chosen.lineage)) return lossInOneCluster(other, chosen, relation);
   if (ancestorIn(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };

@@ -1,6 +1,7 @@
-import { hexId, randomPick } from "@quorate/base";
+import { hexId, parseHexId, randomPick } from "@quorate/base";
 import type { Remedy } from "@quorate/lifecycle";
 import { roleOfLearnerFlag } from "@quorate/quorum";
+import type { MemberId } from "@quorate/raft";
 import { doctor, hasCopy, recover } from "./commands";
 import { emptyDisk } from "./data";
 import { addedFlags, forcingFlags, nodeFlags } from "./flags";
@@ -166,6 +167,11 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   if (text === OTHER_MEMBER) {
     const { memberId, clusterId } = machine.disk.data!;
     return startWith(machine, nodeFlags(memberId, clusterId));
+  }
+  const [, id, url] = /member update (\w+) --peer-urls=([^`]+)/.exec(text) ?? [];
+  if (id !== undefined) {
+    const isUpdated = leader?.command({ kind: "update", id: parseHexId(id) as MemberId, peerUrls: [url!] });
+    return isUpdated === true ? { member: `member ${id}`, commands: 1 } : undefined;
   }
   if (text.includes("Give --join the peer URL")) return joinAt(machine, leader);
   if (text.includes("or use `member add`")) return addMember(machine, leader);

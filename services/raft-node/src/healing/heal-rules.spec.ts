@@ -122,6 +122,20 @@ describe("a member that comes back without data", () => {
     expect(asks(situation, {}, true)).toEqual(verdict("wait", why));
   });
 
+  it("inherits the listed address of its namesake after a swap of volumes, or learns how to correct the list", () => {
+    const swapped = seen(three, { 2: { peerUrls: ["http://m3"] }, 3: GONE });
+    expect(asks(swapped, { peerUrls: ["http://m2"] })).toMatchObject({
+      change: { former: 3n, member: { peerUrls: ["http://m3"], replaces: 3n } },
+    });
+    expect(asks(swapped, { name: "m4", peerUrls: ["http://m2"] })).toEqual(
+      verdict("refused", "member update 2 --peer-urls=http://m3"),
+    );
+    const inPlace = seen(three, { 2: { peerUrls: ["http://m2"] }, 3: GONE });
+    expect(asks(inPlace, { peerUrls: ["http://m2"] })).toEqual(
+      verdict("refused", "Give each member its own"),
+    );
+  });
+
   it("gets no vote while the others are no healthy majority, or its former self is back", () => {
     expect(nextStep(seen(withHeir, { 2: ILL, 3: GONE }))).toEqual(verdict("wait", "no majority"));
     expect(nextStep(seen(withHeir, { 3: silent(2999) }))).toEqual(verdict("wait", "is gone"));

@@ -124,8 +124,6 @@ export function judgeRequest(request: HealRequest, situation: Situation): Verdic
  * address for the other one. Its successor then inherits the entry of its namesake, so the list keeps one entry for each address.
  */
 function asListed(applicant: Applicant, { membership: { members }, healthOf }: Situation): Applicant {
-  const overlap = (some: readonly string[] = [], others: readonly string[]): boolean =>
-    some.some((url) => others.includes(url));
   const holder = members.find(({ peerUrls }) => overlap(peerUrls, applicant.peerUrls));
   const namesake = members.find(({ name }) => name === applicant.name);
   if (holder === undefined || namesake === undefined || !isStranger(holder, applicant.name)) return applicant;
@@ -197,7 +195,7 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it
     // would take that member's place as soon as the member restarts.
     const runs = stableMs >= limits.lostAfterMs;
-    if (runs && isStranger(self, name)) return refused(sameUrl(self));
+    if (runs && isStranger(self, name)) return refused(sameUrl(self, healthOf));
     if (runs && self.peerUrls.join() !== peerUrls.join())
       return refused(
         `${label(self)} runs at ${self.peerUrls.join()}, so this name is taken. Choose another --name`,
@@ -236,7 +234,10 @@ function roleText(member: ClusterMember, former: ClusterMember | undefined, { wi
 }
 
 /** Returns the members that the applicant was or whose peer URL it takes over, or why that can't be told. */
-function formerSelves(applicant: Applicant, { membership, limits }: Situation): ClusterMember[] | string {
+function formerSelves(
+  applicant: Applicant,
+  { membership, limits, healthOf }: Situation,
+): ClusterMember[] | string {
   const { name, peerUrls } = applicant;
   const { members } = membership;
   // A raft-node without peer URLs shows those of its brokers, which all members share.
@@ -248,7 +249,7 @@ function formerSelves(applicant: Applicant, { membership, limits }: Situation): 
     mayReplace(applicant) &&
     limits.admitsNoOthers !== true &&
     namesakes.every((one) => holders.includes(one));
-  if (stranger !== undefined && !mayTakeOver) return sameUrl(stranger);
+  if (stranger !== undefined && !mayTakeOver) return sameUrl(stranger, healthOf);
   const selves = holders.length > 0 ? holders : namesakes;
   const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
   return places.length > 1 ? `several members have the name ${name}. Give each member its own` : selves;
@@ -262,8 +263,16 @@ function isStranger(member: ClusterMember, name: string): boolean {
   return member.name !== name && member.name !== "";
 }
 
-function sameUrl(holder: ClusterMember): string {
-  return `${label(holder)} has the same peer URL. Give each member its own`;
+function sameUrl(holder: ClusterMember, healthOf: Situation["healthOf"]): string {
+  const { peerUrls = holder.peerUrls } = healthOf(holder.id);
+  return overlap(peerUrls, holder.peerUrls)
+    ? `${label(holder)} has the same peer URL. Give each member its own`
+    : `the list of members has this peer URL for ${label(holder)}, which runs elsewhere. Correct that with ` +
+        `\`etcdctl member update ${hexId(holder.id)} --peer-urls=${peerUrls.join()}\``;
+}
+
+function overlap(some: readonly string[], others: readonly string[]): boolean {
+  return some.some((url) => others.includes(url));
 }
 
 type Place = Pick<ClusterMember, "standing" | "replaces">;
