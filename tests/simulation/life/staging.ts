@@ -35,7 +35,7 @@ export class Staging {
   static of(world: World, { node }: Machine): Staging | undefined {
     const leader = node?.leader;
     if (world.isApart || leader === undefined) return undefined;
-    const originals = leader.acknowledging().map(({ machine }) => machine as Machine);
+    const originals = world.machines.filter((one) => one.node && leader.acknowledging().includes(one.node));
     const isWhole = leader.membership.members.every(({ id, peerUrls }) =>
       originals.some(
         (one) =>

@@ -120,7 +120,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     private readonly options: ConsensusOptions,
     private readonly dependencies: ConsensusDependencies,
   ) {
-    const { transport, subjects, clock, scheduler, logger, start, ticked, tracer } = dependencies;
+    const { transport, clock, scheduler, logger, start, ticked, tracer } = dependencies;
     const { raft, tickMs, self, members } = options;
     this.#traces = tracer.enabled ? new EntryTraces(self.name, tracer) : undefined;
     this.peers = this.#linkPeers();
