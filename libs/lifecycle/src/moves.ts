@@ -56,14 +56,21 @@ export function originalAmong(
   return greeted(greetings).find((one) => one.brokerCluster === brokerCluster && vacated.includes(one.url));
 }
 
-/** Returns the addresses that the broker of a cautious member may call. */
+/**
+ * Returns the addresses that the broker of a cautious member may call.
+ *
+ * @param listed Those of the other members. Whoever answers elsewhere may have joined the original after the copy was made.
+ */
 export function safeUrls(
+  listed: readonly string[],
   greetings: Answers["greetings"],
   record: Pick<MemberRecord, "vacated">,
   brokerCluster: string,
 ): string[] {
   if (originalAmong(greetings, record, brokerCluster) !== undefined) return [];
-  return greeted(greetings).flatMap((one) => (one.brokerCluster === brokerCluster ? one.url : []));
+  return listed.filter((url) =>
+    greeted(greetings).some((one) => one.url === url && one.brokerCluster === brokerCluster),
+  );
 }
 
 /** Leaves out whoever answers at a vacated address. A recovery or a split of the original doesn't concern its copy. */

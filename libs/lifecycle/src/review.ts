@@ -66,7 +66,7 @@ export function review(facts: RunningFacts): Review {
   if (facts.hasOrder === true) return { step: { kind: "restart" } };
   const brokers = facts.flags.brokersOf(facts.cluster, lineage.clusterId);
   const { greetings = [] } = heard;
-  const calls = isCautious(record) && { calls: safeUrls(greetings, record, brokers) };
+  const calls = isCautious(record) && { calls: safeUrls(listedUrls(facts), greetings, record, brokers) };
   const [successor] = successorsAmong(withoutOriginals(greetings, record), lineage);
   if (successor !== undefined) {
     const otherCluster = { url: successor.url, isSuccessor: true };
@@ -92,16 +92,21 @@ export function review(facts: RunningFacts): Review {
 }
 
 /** Returns the peer URLs at which a running member listens for other clusters. */
-export function watchedUrls({ record, members }: Pick<RunningFacts, "record" | "members">): string[] {
-  const { identity, formerPeers = [], rejoin = [], forcedFrom } = record;
-  const listed = members.flatMap(({ peerUrls }) => peerUrls);
+export function watchedUrls(facts: Pick<RunningFacts, "record" | "members">): string[] {
+  const { record } = facts;
+  const { formerPeers = [], forcedFrom } = record;
   return [
-    // A member that has just joined knows no members yet.
-    ...(listed.length > 0 ? listed : [...(identity?.peers ?? []), ...rejoin]),
+    ...listedUrls(facts),
     ...formerPeers,
     ...vacatedUrls(record),
     ...(forcedFrom?.voters.flatMap(({ peerUrls }) => peerUrls) ?? []),
   ];
+}
+
+/** A member that has just joined knows no members yet. */
+function listedUrls({ record, members }: Pick<RunningFacts, "record" | "members">): string[] {
+  const listed = members.flatMap(({ peerUrls }) => peerUrls);
+  return listed.length > 0 ? listed : [...(record.identity?.peers ?? []), ...(record.rejoin ?? [])];
 }
 
 function fellowNotices({ heard: { notices = [] }, lineage, memberId }: RunningFacts): Notice[] {

@@ -354,7 +354,7 @@ function networkOf({ flags, folder: { record }, heard }: Facts, identity: Identi
   const peers = [...identity.peers, ...(record.formerPeers ?? [])];
   const network = { cluster, brokerCluster, ancestors: lineageOf(record, clusterId).ancestors, peers };
   if (!isCautious(record)) return network;
-  const safe = safeUrls(heard.greetings ?? [], record, brokerCluster);
+  const safe = safeUrls(identity.peers, heard.greetings ?? [], record, brokerCluster);
   return { ...network, avoided: [...peers, ...vacatedUrls(record)].filter((url) => !safe.includes(url)) };
 }
 

@@ -9,7 +9,12 @@ import type { World } from "./world";
 
 const MACHINES_MAX = 7;
 /** These pairs of accidents are harmful, and would be rare by chance alone. */
-const SEQUELS = { cutOffLeader: "panic", wipe: "lose", swapVolumes: "wipe" } as const;
+const SEQUELS = {
+  cutOffLeader: "panic",
+  wipe: "lose",
+  swapVolumes: "wipe",
+  recoverAndStartOthers: "restartAll",
+} as const;
 
 /** An operator who has accidents. Each seed has its own few kinds, so that rare ones meet often. */
 export class Accidents {
@@ -198,6 +203,16 @@ export class Accidents {
       this.all.killAll();
       this.all.recover(machine);
       this.#restore(this.world.machines.filter((other) => other !== machine));
+    },
+    // The former members serve again before the recovered one is started.
+    recoverAndStartOthers: (machine: Machine) => {
+      if (this.world.isApart) return;
+      this.all.killAll();
+      this.all.recover(machine);
+      for (const other of this.world.machines) if (other.disk.order === undefined) other.start();
+    },
+    restartAll: () => {
+      for (const machine of this.world.machines) machine.restart();
     },
     restore: () => {
       const { world } = this;

@@ -5,7 +5,7 @@ import type { MemberId } from "@quorate/raft";
 import { doctor, hasCopy, recover } from "./commands";
 import { emptyDisk } from "./data";
 import { addedFlags, forcingFlags, nodeFlags } from "./flags";
-import { OTHER_MEMBER, type Machine } from "./machine";
+import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
 import { checkReadiness } from "./rules";
 import { check } from "./violation";
@@ -164,6 +164,7 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   const [leader] = world.leaders;
   if (text === "removed" && world.nodes.length === 0) return startWith(machine, forcingFlags(machine));
   if (/^removed$|start it with an empty directory and --join/.test(text)) return startAnew(machine, leader);
+  if (text === CLAIMED) return startAnew(machine, leader);
   if (text === OTHER_MEMBER) {
     const { memberId, clusterId } = machine.disk.data!;
     return startWith(machine, nodeFlags(memberId, clusterId));

@@ -23,6 +23,7 @@ import { Killed, StartHost } from "./start-host";
 import { check } from "./violation";
 
 const NO_LOG = { warn: (): void => undefined };
+export const CLAIMED = "another process is this member";
 /** What opening a log says if the flags name another member. */
 export const OTHER_MEMBER = "Check which data directory belongs to this member";
 /** A member with a leader looks around this rarely. */
@@ -224,10 +225,10 @@ export class Machine {
     if (!world.isApart) disk.record = { ...disk.record, ...running };
     this.wait = undefined;
     // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
-    const isTaken = this.linkedNodes().some(
-      ({ id, data }) => id === memberId && data.clusterId === clusterId,
-    );
-    if (isTaken && world.isApart) return this.end();
+    const twin = this.linkedNodes().find(({ id, data }) => id === memberId && data.clusterId === clusterId);
+    if (twin !== undefined && world.isApart) return this.end();
+    if (twin !== undefined && twin.machine.name !== this.name)
+      return this.end({ kind: "refuse", code: "member-claimed", text: CLAIMED });
     // A raft-node with data connects only now.
     this.host!.network ??= {
       cluster: identity.cluster,

@@ -127,9 +127,12 @@ describe("a member that comes back without data", () => {
     expect(asks(swapped, { peerUrls: ["http://m2"] })).toMatchObject({
       change: { former: 3n, member: { peerUrls: ["http://m3"], replaces: 3n } },
     });
-    expect(asks(swapped, { name: "m4", peerUrls: ["http://m2"] })).toEqual(
-      verdict("refused", "member update 2 --peer-urls=http://m3"),
-    );
+    expect(
+      asks(seen(three, { 1: { peerUrls: ["http://new"] }, 2: { peerUrls: ["http://m1"] } }), {
+        name: "m4",
+        peerUrls: ["http://m2"],
+      }),
+    ).toEqual(verdict("refused", "member update 1 --peer-urls=http://new"));
     const inPlace = seen(three, { 2: { peerUrls: ["http://m2"] }, 3: GONE });
     expect(asks(inPlace, { peerUrls: ["http://m2"] })).toEqual(
       verdict("refused", "Give each member its own"),

@@ -123,13 +123,33 @@ export function judgeRequest(request: HealRequest, situation: Situation): Verdic
  * Two members that have got each other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its
  * address for the other one. Its successor then inherits the entry of its namesake, so the list keeps one entry for each address.
  */
-function asListed(applicant: Applicant, { membership: { members }, healthOf }: Situation): Applicant {
-  const holder = members.find(({ peerUrls }) => overlap(peerUrls, applicant.peerUrls));
-  const namesake = members.find(({ name }) => name === applicant.name);
-  if (holder === undefined || namesake === undefined || !isStranger(holder, applicant.name)) return applicant;
-  const runsAt = healthOf(holder.id).peerUrls;
-  const runsElsewhere = runsAt !== undefined && !overlap(runsAt, applicant.peerUrls);
-  return runsElsewhere ? { ...applicant, peerUrls: namesake.peerUrls } : applicant;
+function asListed(applicant: Applicant, situation: Situation): Applicant {
+  const last = lastDisplaced(applicant.peerUrls, situation);
+  const namesake = situation.membership.members.find(({ name }) => name === applicant.name);
+  const isSwap = last !== undefined && namesake !== undefined && overlap(last.runsAt, namesake.peerUrls);
+  return isSwap ? { ...applicant, peerUrls: namesake.peerUrls } : applicant;
+}
+
+/**
+ * Finds the member that is listed at these peer URLs but runs elsewhere, then the one that is listed there, and so on.
+ *
+ * @returns The last one of them. No member that runs has its address in the list.
+ */
+function lastDisplaced(
+  peerUrls: readonly string[],
+  { membership: { members }, healthOf }: Situation,
+): { readonly member: ClusterMember; readonly runsAt: readonly string[] } | undefined {
+  const chain: NonNullable<ReturnType<typeof lastDisplaced>>[] = [];
+  for (;;) {
+    const urls = chain.at(-1)?.runsAt ?? peerUrls;
+    const member = members.find(
+      (one) => overlap(one.peerUrls, urls) && healthOf(one.id).peerUrls !== undefined,
+    );
+    if (member === undefined) return chain.at(-1);
+    const runsAt = healthOf(member.id).peerUrls!;
+    if (overlap(runsAt, urls) || chain.some((one) => one.member === member)) return undefined;
+    chain.push({ member, runsAt });
+  }
 }
 
 /** Whether the applicant's old data have committed entries that the leader lacks. */
@@ -195,7 +215,7 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it
     // would take that member's place as soon as the member restarts.
     const runs = stableMs >= limits.lostAfterMs;
-    if (runs && isStranger(self, name)) return refused(sameUrl(self, healthOf));
+    if (runs && isStranger(self, name)) return refused(sameUrl(self, situation));
     if (runs && self.peerUrls.join() !== peerUrls.join())
       return refused(
         `${label(self)} runs at ${self.peerUrls.join()}, so this name is taken. Choose another --name`,
@@ -234,10 +254,8 @@ function roleText(member: ClusterMember, former: ClusterMember | undefined, { wi
 }
 
 /** Returns the members that the applicant was or whose peer URL it takes over, or why that can't be told. */
-function formerSelves(
-  applicant: Applicant,
-  { membership, limits, healthOf }: Situation,
-): ClusterMember[] | string {
+function formerSelves(applicant: Applicant, situation: Situation): ClusterMember[] | string {
+  const { membership, limits } = situation;
   const { name, peerUrls } = applicant;
   const { members } = membership;
   // A raft-node without peer URLs shows those of its brokers, which all members share.
@@ -249,7 +267,7 @@ function formerSelves(
     mayReplace(applicant) &&
     limits.admitsNoOthers !== true &&
     namesakes.every((one) => holders.includes(one));
-  if (stranger !== undefined && !mayTakeOver) return sameUrl(stranger, healthOf);
+  if (stranger !== undefined && !mayTakeOver) return sameUrl(stranger, situation);
   const selves = holders.length > 0 ? holders : namesakes;
   const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
   return places.length > 1 ? `several members have the name ${name}. Give each member its own` : selves;
@@ -263,12 +281,12 @@ function isStranger(member: ClusterMember, name: string): boolean {
   return member.name !== name && member.name !== "";
 }
 
-function sameUrl(holder: ClusterMember, healthOf: Situation["healthOf"]): string {
-  const { peerUrls = holder.peerUrls } = healthOf(holder.id);
-  return overlap(peerUrls, holder.peerUrls)
+function sameUrl(holder: ClusterMember, situation: Situation): string {
+  const last = lastDisplaced(holder.peerUrls, situation);
+  return last === undefined
     ? `${label(holder)} has the same peer URL. Give each member its own`
-    : `the list of members has this peer URL for ${label(holder)}, which runs elsewhere. Correct that with ` +
-        `\`etcdctl member update ${hexId(holder.id)} --peer-urls=${peerUrls.join()}\``;
+    : `the list of members has this peer URL for ${label(holder)}, which runs elsewhere. Correct the list, beginning with ` +
+        `\`etcdctl member update ${hexId(last.member.id)} --peer-urls=${last.runsAt.join()}\``;
 }
 
 function overlap(some: readonly string[], others: readonly string[]): boolean {
