@@ -182,6 +182,14 @@ describe("a member with data", () => {
       );
     });
 
+    it("forgets all vacated addresses when it returns to one", () => {
+      const record = { ...moved, vacated: [...vacated, { memberId: 2n, url: "http://m2" }] };
+      expect(next({ peerUrls: ["http://old"] }, { record })).toEqual({
+        kind: "write",
+        record: { ...moved, vacated: undefined },
+      });
+    });
+
     it("doesn't give way to a recovery of its original", () => {
       const greetings = [{ ...successor(5), url: "http://old" }];
       expect(next({}, { record: moved }, { greetings })).toMatchObject({ kind: "run" });

@@ -41,6 +41,9 @@ export function withMove(facts: Facts, identity: Identity): MemberRecord | undef
   const { record } = facts.folder;
   const { vacated = [] } = record;
   const { memberId } = identity;
+  // Members that all move back would take each other for their originals.
+  if (facts.flags.peerUrls.some((url) => vacatedUrls(record).includes(url)))
+    return { ...record, vacated: undefined };
   const left = leftUrls(facts, identity).filter((url) => !vacatedUrls(record).includes(url));
   if (left.length === 0 || vacated.length >= VACATED_MAX) return undefined;
   return { ...record, vacated: [...vacated, ...left.map((url) => ({ memberId, url }))] };
