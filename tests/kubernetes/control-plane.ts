@@ -1,5 +1,7 @@
+import { join } from "node:path";
 import { credentials } from "@grpc/grpc-js";
 
+import { repositoryRoot } from "../harness/repository";
 import { isReady, type Kubernetes } from "./kubernetes";
 import type { Machine } from "./machine";
 import { KUBEADM_MANUAL } from "./manual";
@@ -44,23 +46,20 @@ export async function untilStoreRuns(
   await until("healthy members", () => etcdctl(cluster.first, "endpoint health --cluster"));
 }
 
-/** Stops all static pods of all machines, runs `lines` on each, and starts the pods again. */
-export async function whileStopped(cluster: Kubernetes, lines: string): Promise<void> {
-  const { machines } = cluster;
-  const onAll = (command: string): Promise<unknown> =>
-    Promise.all(machines.map((machine) => machine.shell(command)));
-  await onAll("mkdir -p /etc/kubernetes/stopped");
-  // An API server ends slowly without its store, so it goes first.
-  for (const [files, container] of [
-    ["kube-*", "kube-apiserver"],
-    ["etcd", "etcd"],
-  ] as const) {
-    await onAll(`mv /etc/kubernetes/manifests/${files}.yaml /etc/kubernetes/stopped`);
-    for (const machine of machines)
-      await until(`the end of ${container}`, async () => (await machine.pidsOf(container)).length === 0);
-  }
-  await onAll(lines);
-  await onAll("mv /etc/kubernetes/stopped/* /etc/kubernetes/manifests");
+/** Runs a command of the manual on all control planes at once. */
+export function onAll({ machines }: Kubernetes, command: string): Promise<string[]> {
+  return Promise.all(machines.map((machine) => machine.shell(command)));
+}
+
+export async function installProgram(cluster: Kubernetes): Promise<void> {
+  await onAll(
+    cluster,
+    `install -D ${join(repositoryRoot, "infra/kubeadm/quorate-kubeadm")} /usr/local/sbin/quorate-kubeadm`,
+  );
+}
+
+export async function startAll(cluster: Kubernetes): Promise<void> {
+  await onAll(cluster, KUBEADM_MANUAL.quote("quorate-kubeadm start"));
   await cluster.untilServing();
 }
 
@@ -70,17 +69,24 @@ export async function backUp({ first }: Kubernetes): Promise<void> {
   expect(Number(keys)).toBeGreaterThan(100);
 }
 
-export async function restore(cluster: Kubernetes): Promise<void> {
+/** Runs what the manual's line for cron runs. @returns The path of the snapshot. */
+export async function backUpAsScheduled({ first }: Kubernetes): Promise<string> {
+  const command = KUBEADM_MANUAL.quote("quorate-kubeadm backup", {
+    "/mnt/backups 48": "/var/backups 1",
+  }).split(" root ")[1];
+  // Only the newest snapshot is kept.
+  return await first.shell(
+    `mkdir -p /var/backups; touch /var/backups/${first.name}-20000101T000000Z.db; ${command} >&2; ls /var/backups/*`,
+  );
+}
+
+/** Copies a snapshot of the first machine to all, and returns the command that restores it. */
+export async function restoreCommand(cluster: Kubernetes, snapshot: string): Promise<string> {
   const { first, machines } = cluster;
+  await onAll(cluster, `cp ${first.disk}${snapshot} /var/tmp/snapshot.db`);
   const members = machines.map(({ name, address }) => `${name}=https://${address}:2380`).join();
-  for (const machine of machines) {
-    if (machine !== first) await machine.shell(`cp ${first.disk}/var/lib/etcd/snapshot.db /var/lib/etcd`);
-    const filled = { "NODE=https://ADDRESS:2380,…": members, NODE: machine.name, ADDRESS: machine.address };
-    const command = KUBEADM_MANUAL.quote("snapshot restore", filled);
-    const onNode = { REGISTRY: "docker.io/quorate", "…": command.split("etcdutl ")[1]! };
-    await (machine === first
-      ? shell(command)
-      : machine.shell(KUBEADM_MANUAL.quote("restore etcdutl", onNode)));
-  }
-  await whileStopped(cluster, KUBEADM_MANUAL.quote("mv /var/lib/etcd "));
+  return KUBEADM_MANUAL.quote("quorate-kubeadm restore", {
+    SNAPSHOT: "/var/tmp/snapshot.db",
+    "NODE=https://ADDRESS:2380,…": members,
+  });
 }

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { connectToStore, untilStoreRuns, whileStopped } from "./control-plane";
+import { connectToStore, installProgram, onAll, startAll, untilStoreRuns } from "./control-plane";
 import { ETCD, QUORATE } from "./kubernetes";
 import { KUBEADM_MANUAL } from "./manual";
 import { Scene } from "./scene";
@@ -9,14 +9,13 @@ import { shell } from "./shell";
 
 const ETCD_IMAGE = `${ETCD.imageRepository}/etcd:${ETCD.imageTag}`;
 const QUORATE_IMAGE = `${QUORATE.imageRepository}/etcd:${QUORATE.imageTag}`;
-const GIVE_NAME_BACK = KUBEADM_MANUAL.quote('--force "$old-kept"');
+const command = (name: string): string =>
+  KUBEADM_MANUAL.quote(`quorate-kubeadm ${name}`, { REGISTRY: QUORATE.imageRepository });
 
 // The steps are those of infra/kubeadm/README.md.
 describe("three control planes with etcd", () => {
   const scene = new Scene();
   const { cluster } = scene;
-  const onAll = (lines: string) =>
-    Promise.all(cluster.machines.map((machine) => machine.shell(`old=docker.io/${ETCD_IMAGE}\n${lines}`)));
   let giveUpWritesOfQuorate: () => Promise<void>;
 
   scene.step("start", async () => {
@@ -34,43 +33,60 @@ describe("three control planes with etcd", () => {
     await cluster.join("control plane", patches);
     connectToStore(scene);
     await cluster.deploy("on-etcd");
+    await installProgram(cluster);
   });
 
-  scene.step("are taken over without new pods", async () => {
-    const filled = {
-      "registry.k8s.io/etcd:VERSION": `docker.io/${ETCD_IMAGE}`,
-      REGISTRY: "docker.io/quorate",
-    };
-    await onAll(KUBEADM_MANUAL.quote("takeover prepare", filled));
+  async function takeOver(deployment: string): Promise<void> {
+    await onAll(cluster, command("prepare"));
     giveUpWritesOfQuorate = await scene.mark();
-    await onAll(KUBEADM_MANUAL.quote("pkill"));
+    await onAll(cluster, command("switch"));
     await untilStoreRuns(cluster, ETCD_IMAGE);
-    await onAll("test -f /var/lib/etcd/proxy");
-    await cluster.deploy("on-quorate");
-  });
+    await cluster.deploy(deployment);
+    await onAll(cluster, "test -f /var/lib/etcd/proxy");
+  }
+
+  async function serveFromEtcd(deployment: string): Promise<void> {
+    await startAll(cluster);
+    await onAll(cluster, "pkill -x kubelet");
+    expect(await shell("kubectl get deployments -o name")).not.toContain("on-quorate");
+    await cluster.deploy(deployment);
+  }
+
+  scene.step("are taken over without new pods", () => takeOver("on-quorate"));
 
   scene.step("get Quorate's image by name, and keep it in an upgrade", async () => {
     await cluster.remember(QUORATE);
     for (const [at, machine] of cluster.machines.entries()) {
-      await machine.shell(
-        `cd /etc/kubernetes; sed 's|${ETCD_IMAGE}|${QUORATE_IMAGE}|' etcd.kept > next; mv next manifests/etcd.yaml`,
-      );
+      await machine.shell(command("finish"));
       await untilStoreRuns(cluster, QUORATE_IMAGE, at + 1);
     }
-    await onAll(GIVE_NAME_BACK);
     await cluster.upgrade();
     await untilStoreRuns(cluster, QUORATE_IMAGE);
   });
 
   scene.step("go back to etcd, without the writes since the takeover", async () => {
     await giveUpWritesOfQuorate();
-    await onAll(GIVE_NAME_BACK);
-    await whileStopped(
-      cluster,
-      "rm /var/lib/etcd/proxy; cp /etc/kubernetes/etcd.kept /etc/kubernetes/stopped/etcd.yaml",
-    );
-    await onAll("pkill -x kubelet");
-    expect(await shell("kubectl get deployments -o name")).toBe("deployment.apps/on-etcd");
-    await cluster.deploy("on-etcd-again");
+    await onAll(cluster, command("back"));
+    await serveFromEtcd("on-etcd-again");
+  });
+
+  scene.step("are taken over again, after a preparation that has failed", async () => {
+    const { first } = cluster;
+    await first.shell("touch /var/lib/etcd/quorate");
+    await expect(first.shell(command("prepare"))).rejects.toThrow("etcd serves on");
+    await expect(first.shell(command("switch"))).rejects.toThrow("not prepared");
+    await first.shell("rm /var/lib/etcd/quorate");
+    await takeOver("on-quorate-again");
+  });
+
+  scene.step("go back again, after a way back that broke off", async () => {
+    await giveUpWritesOfQuorate();
+    const { first } = cluster;
+    await first.shell("cd /var/lib/etcd; rm proxy; mkdir proxy");
+    await Promise.allSettled(cluster.machines.map((machine) => machine.shell(command("back"))));
+    await expect(first.shell(command("start"))).rejects.toThrow("has not finished");
+    await first.shell("rmdir /var/lib/etcd/proxy");
+    await onAll(cluster, command("back"));
+    await serveFromEtcd("on-etcd-at-last");
   });
 });

@@ -1,6 +1,17 @@
 import { randomBytes } from "node:crypto";
 
-import { backUp, connectToStore, etcdctl, inPod, restore, untilStoreRuns } from "./control-plane";
+import {
+  backUp,
+  backUpAsScheduled,
+  connectToStore,
+  etcdctl,
+  inPod,
+  installProgram,
+  onAll,
+  restoreCommand,
+  startAll,
+  untilStoreRuns,
+} from "./control-plane";
 import { NEXT_TAG, QUORATE } from "./kubernetes";
 import { Scene } from "./scene";
 import { shell, until } from "./shell";
@@ -61,15 +72,36 @@ describe("three control planes", () => {
       await until("its kubelet", () => inPod(machine, "etcd --version"));
   });
 
-  scene.step("are backed up and restored by Kubernetes' runbook", async () => {
+  scene.step("are backed up by Kubernetes' runbook, and restored", async () => {
+    await installProgram(cluster);
     const giveUpLaterWrites = await scene.mark();
     await backUp(cluster);
     await shell("kubectl delete deployment first");
     await giveUpLaterWrites();
-    await restore(cluster);
+    await onAll(cluster, await restoreCommand(cluster, "/var/lib/etcd/snapshot.db"));
+    await startAll(cluster);
     await untilStoreRuns(cluster, `quorate/etcd:${NEXT_TAG}`);
     expect(await shell("kubectl get deployments -o name")).toBe("deployment.apps/first");
     await cluster.deploy("second");
+  });
+
+  scene.step("are restored again from a scheduled backup, after a restore that broke off", async () => {
+    const giveUpLaterWrites = await scene.mark();
+    const restore = await restoreCommand(cluster, await backUpAsScheduled(cluster));
+    await shell("kubectl delete deployment second");
+    await giveUpLaterWrites();
+    await expect(cluster.first.shell(restore.replace("/var/tmp/snapshot.db", "/etc/hosts"))).rejects.toThrow(
+      "Nothing was changed",
+    );
+    await onAll(cluster, restore);
+    // This is how a node is left that fails between the two moves.
+    await cluster.first.shell("rm -r /var/lib/etcd/member");
+    await expect(cluster.first.shell("quorate-kubeadm start")).rejects.toThrow("Repeat the restore");
+    await cluster.first.shell(restore);
+    await startAll(cluster);
+    await untilStoreRuns(cluster, `quorate/etcd:${NEXT_TAG}`);
+    expect(await shell("kubectl get deployments -o name")).toContain("deployment.apps/second");
+    await cluster.deploy("third");
   });
 
   scene.step("give doctor nothing to warn of", async () => {
