@@ -175,8 +175,11 @@ export interface Answers {
   readonly members: MemberList | "unconfirmed";
   /** The members as each running member has applied them. */
   readonly reports: readonly MemberReport[];
-  /** Whether this member has run before. "unknown": no asked member lists it, or they run earlier builds. */
-  readonly past: "has-run" | "never-ran" | "unknown";
+  /**
+   * Whether this member has run before. "has-founded": the log doesn't say so, but the founders have agreed on a directory of it.
+   * "unknown": no asked member lists it, or they run earlier builds.
+   */
+  readonly past: "has-run" | "has-founded" | "never-ran" | "unknown";
   readonly trial: Verdict;
   readonly verdict: Verdict & { readonly askedId: bigint };
   readonly copy: MeasuredCopy | "unreadable";

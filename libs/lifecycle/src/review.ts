@@ -75,7 +75,9 @@ export function review(facts: RunningFacts): Review {
     // `quorate recover` has replaced this cluster. A member without a leader restarts, and then joins the successor. But a cluster with a
     // leader still acknowledges writes, which would be lost that way. Only a person may decide that.
     const changes = { rivalId: lineage.clusterId };
-    return own.hasLeader ? { ...report, step: { kind: "change", changes } } : { step: { kind: "restart" } };
+    return own.hasLeader
+      ? { ...report, step: { kind: "change", changes } }
+      : { step: restartTowards(successor.url, record) };
   }
   const separated = behindOtherBrokers(facts) ?? twinOf(facts, brokers);
   const met = onOwnBrokers(facts) ?? (facts.metMs >= GIVE_WAY_MS ? separated : undefined);
@@ -89,6 +91,13 @@ export function review(facts: RunningFacts): Review {
     rival,
     ...calls,
   };
+}
+
+/** A starting member greets only the addresses in its record. If it didn't find the successor there, it would restart for ever. */
+function restartTowards(url: string, { identity, formerPeers = [] }: MemberRecord): Review["step"] {
+  return [...(identity?.peers ?? []), ...formerPeers].includes(url)
+    ? { kind: "restart" }
+    : { kind: "change", changes: { formerPeers: [...formerPeers, url] } };
 }
 
 /** Returns the peer URLs at which a running member listens for other clusters. */

@@ -202,7 +202,7 @@ function refuseClone(facts: Facts, identity: Identity): Step | undefined {
 }
 
 function knownUrls({ flags, folder: { record } }: Facts, { peers }: Identity): string[] {
-  return [...peers, ...flags.givenPeers, ...vacatedUrls(record)];
+  return [...peers, ...flags.givenPeers, ...(record.formerPeers ?? []), ...vacatedUrls(record)];
 }
 
 /** Retires the data if `quorate recover` has replaced their cluster. This comes before the first vote. */

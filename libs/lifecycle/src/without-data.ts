@@ -105,10 +105,12 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
     };
   if (heard.past === undefined)
     return ask({ about: "past", self: memberId, asked: members, clusterIdentity: { clusterId } });
-  if (heard.past === "has-run") return applyOrRefuse(facts, { id: memberId });
+  // A founder gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
+  const hasLostDirectory = heard.past === "has-founded" && folder.record.directoryId === undefined;
+  if (heard.past === "has-run" || hasLostDirectory) return applyOrRefuse(facts, { id: memberId });
   // Without a leader, the majority may need this member.
   const isAwaited =
-    heard.past === "never-ran" && heard.notices.every(({ sender, leader }) => sender !== leader);
+    heard.past !== "unknown" && heard.notices.every(({ sender, leader }) => sender !== leader);
   if (!flags.autoHeal || isAwaited) return first();
   // It may have healed before, and lost its data under a later id. The leader then knows its name.
   const verdict = askForAdmission(facts, "trial", { id: drawn.memberId, requestedRole: "return", clusterId });

@@ -38,8 +38,7 @@ import { backupServer, snapshotServer } from "./snapshots/chunk-servers";
 import { SnapshotFetcher } from "./snapshots/snapshot-fetcher";
 import { maintenanceServer } from "./server/maintenance-server";
 import type { RelayServer } from "./messages/relay-server";
-import { Healer } from "./healing/healer";
-import type { HealLimits } from "./healing/heal-rules";
+import { Healer, type HealerOptions } from "./healing/healer";
 import { RemovalCheck } from "./healing/removal-check";
 import { NodeParts, type NodePart, type NodeReport, type HearingAllReports } from "./node-parts";
 
@@ -58,7 +57,7 @@ export interface RaftNodeOptions extends ConsensusOptions {
     /** Whether a member compares its state with the others before it serves. */
     readonly initialCorruptCheck: boolean;
   };
-  readonly healing: Pick<HealLimits, "spareAfterMs" | "perHourMax">;
+  readonly healing: Pick<HealerOptions, "spareAfterMs" | "perHourMax" | "founders">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
   /** `undefined`: only clients compact. */

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { keptRevisionsText, remedyText, type OtherCluster, type Verdict } from "@quorate/lifecycle";
-import { changeRecord, setAsideIn, LOG_DIRECTORY } from "@quorate/member-folder";
+import { changeRecord, readRecord, setAsideIn, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
@@ -379,7 +379,8 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     },
     autoHeal: options.autoHeal,
     lineage: options.lineage,
-    healing: { spareAfterMs: parseDurationMs(options.autoHealAfter)!, perHourMax: options.autoHealLimit },
+    healing: { spareAfterMs: parseDurationMs(options.autoHealAfter)!, perHourMax: options.autoHealLimit,
+ founders: [...(readRecord(options.dataDir).agreement?.directories.keys() ?? [])] },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
     autoCompaction: options.autoCompaction,
     snapshotBytesPerSecondMax: options.snapshotBytesPerSecond,

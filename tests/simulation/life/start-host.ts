@@ -230,7 +230,10 @@ export class StartHost implements LifecycleHost {
         return {
           past: pastOf(
             question.self,
-            asked.map(({ membership }) => whoHasRun(membership)),
+            asked.map(({ membership, machine: { disk } }) => ({
+              hasRun: whoHasRun(membership),
+              founders: [...(disk.record.agreement?.directories.keys() ?? [])],
+            })),
           ),
         };
       }

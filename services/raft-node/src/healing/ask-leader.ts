@@ -84,14 +84,16 @@ export async function askForPast(
   );
   return pastOf(
     self,
-    answers.map((answer) => (answer?.kind === "report" ? answer.hasRun : undefined)),
+    answers.filter((answer) => answer?.kind === "report"),
   );
 }
 
 /** One report of a first start is enough, because a member that lags may not know of it yet. */
-export function pastOf(self: bigint, reports: readonly SurveyReport["hasRun"][]): Answers["past"] {
-  const told = reports.map((hasRun) => hasRun?.[hexId(self)]);
-  return told.includes(true) ? "has-run" : told.includes(false) ? "never-ran" : "unknown";
+export function pastOf(self: bigint, reports: readonly Pick<SurveyReport, "hasRun" | "founders">[]): Answers["past"] {
+  const told = reports.map(({ hasRun }) => hasRun?.[hexId(self)]);
+  if (told.includes(true)) return "has-run";
+  if (reports.some(({ founders }) => founders?.includes(self))) return "has-founded";
+  return told.includes(false) ? "never-ran" : "unknown";
 }
 
 /** @returns `undefined` if no answer comes in time. */

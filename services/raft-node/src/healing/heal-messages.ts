@@ -64,12 +64,14 @@ export interface SurveyReport extends OfCluster {
   readonly answering: readonly MemberId[];
   /** Whether each member has run, by its id in hexadecimal. Missing from earlier builds. */
   readonly hasRun?: Readonly<Record<string, boolean>> | undefined;
+  /** The founders in the sender's agreement. They may have voted before the log says that they have run. Missing from earlier builds. */
+  readonly founders?: readonly bigint[] | undefined;
 }
 
 export type HealMessage = HealRequest | Verdict | Survey | SurveyReport;
 
 const ID_FIELDS = ["id", "clusterId", "formerId"];
-const ID_LISTS = ["about", "answering"];
+const ID_LISTS = ["about", "answering", "founders"];
 const REQUESTED_ROLES: readonly RequestedRole[] = ["return", "voter", "spare"];
 
 export function encodeHealMessage(message: HealMessage): Uint8Array {

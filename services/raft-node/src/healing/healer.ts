@@ -34,6 +34,8 @@ export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHou
   readonly incarnation: number;
   /** Those that this member advertises. */
   readonly peerUrls?: readonly string[];
+  /** Those in this member's agreement. */
+  readonly founders?: readonly bigint[];
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
 }
@@ -219,7 +221,7 @@ export class Healer {
     const { view, isServing, isHeld } = this.dependencies;
     const signs = await Promise.all(about.map((member) => this.#ask(member, [], SIGN_MS)));
     const answering = about.filter((_, at) => signs[at] !== undefined);
-    const { memberId, clusterIdentity, incarnation, peerUrls } = this.options;
+    const { memberId, clusterIdentity, incarnation, peerUrls, founders } = this.options;
     const isStuck = isHeld() || this.#stalls.has(memberId);
     const applied = view().position.index;
     const hasRun = whoHasRun(this.#membership);
@@ -233,6 +235,7 @@ export class Healer {
       peerUrls,
       answering,
       hasRun,
+      founders,
     };
   }
 
