@@ -25,9 +25,7 @@ export function encodeRetiredCopy(
 }
 
 /** @throws The answer is malformed. */
-export function decodeRetiredCopy(
-  payload: Uint8Array,
-): Pick<FoundData, "last" | "committed" | "revision"> & {
+export function decodeRetiredCopy(payload: Uint8Array): Pick<FoundData, "last" | "committed" | "revision"> & {
   readonly record: MemberRecord;
   readonly clusterId: bigint;
 } {
