@@ -14,6 +14,12 @@ it.each<[string, Copy, Copy, Relation]>([
   ["the same last entry", copy(PARENT, 2, 5), copy(PARENT, 2, 5), "equal"],
   ["a later term and a longer log", copy(PARENT, 3, 5), copy(PARENT, 2, 9), "ahead"],
   ["a later term and more committed entries", copy(PARENT, 3, 5), copy(PARENT, 2, 9, 6), "diverged"],
+  [
+    "a later term and a committed revision that it lacks",
+    { ...copy(PARENT, 3, 5), changes: { fromRevision: 8, hashes: [] } },
+    { ...copy(PARENT, 2, 5), committed: { index: 5, revision: 8 } },
+    "diverged",
+  ],
   ["a child and its parent at the fork", copy(CHILD, 1, 1), copy(PARENT, 2, 10), "ahead"],
   ["a child and its parent past the fork", copy(CHILD, 1, 1), copy(PARENT, 2, 11), "diverged"],
   [

@@ -56,8 +56,10 @@ function compareLogs(one: Copy, other: Copy): Relation {
   return order > 0 ? "ahead" : "behind";
 }
 
-function lacksCommitted({ last, lacks }: Copy, { committed }: Copy): boolean {
-  const { term, index = 0 } = committed ?? {};
+function lacksCommitted({ last, lacks, changes }: Copy, { committed }: Copy): boolean {
+  const { term, index = 0, revision = 0 } = committed ?? {};
+  // A log may be as long as the other one by entries that change no key.
+  if (changes !== undefined && revision >= endOf(changes)) return true;
   return last.index < index || (index > 0 && term !== undefined && lacks?.({ term, index }) === true);
 }
 

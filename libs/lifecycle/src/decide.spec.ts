@@ -362,7 +362,12 @@ describe("an empty raft-node that a person has added", () => {
     ["waits while no member tells it the mark", false, {}, { kind: "wait" }],
     ["begins beside earlier builds", false, { notices: [LEADER], past: "unknown" }, begins],
     ["ends if it has run before", false, { notices: [LEADER], past: "has-run" }, { kind: "refuse" }],
-    ["ends if it was a founder in another directory", false, { notices: [leaderless, LEADER], past: "has-founded" }, { kind: "refuse" }],
+    [
+      "ends if it was a founder in another directory",
+      false,
+      { notices: [leaderless, LEADER], past: "has-founded" },
+      { kind: "refuse" },
+    ],
     ["begins if the majority needs it", true, { notices: [leaderless], past: "never-ran" }, begins],
     [
       "waits for a leader if nobody knows its past",

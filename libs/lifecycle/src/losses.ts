@@ -55,9 +55,7 @@ function lossInOneCluster(other: FoundData, chosen: FoundData, relation: Relatio
   const isBeginning = chosen.last.term === other.last.term && chosen.mayHaveMore !== true;
   const shared = isBeginning ? chosen.revision : chosen.committed?.revision;
   const isExact = shared === chosen.revision && (chosen.unappliedEntries ?? 0) === 0;
-  // The other log may be ahead only by a later term, and have fewer revisions.
-  const fromRevision = shared === undefined ? undefined : Math.min(shared, other.revision) + 1;
-  return { kind: "acknowledged", fromRevision, isExact };
+  return { kind: "acknowledged", fromRevision: shared === undefined ? undefined : shared + 1, isExact };
 }
 
 /** Says what is lost, or may be, if `chosen` becomes the cluster. If that is anything certain, it says the same for the other choices. */

@@ -379,8 +379,11 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     },
     autoHeal: options.autoHeal,
     lineage: options.lineage,
-    healing: { spareAfterMs: parseDurationMs(options.autoHealAfter)!, perHourMax: options.autoHealLimit,
- founders: [...(readRecord(options.dataDir).agreement?.directories.keys() ?? [])] },
+    healing: {
+      spareAfterMs: parseDurationMs(options.autoHealAfter)!,
+      perHourMax: options.autoHealLimit,
+      founders: [...(readRecord(options.dataDir).agreement?.directories.keys() ?? [])],
+    },
     publishBytesMax: RAFT_DEFAULTS.appendBytesMax,
     autoCompaction: options.autoCompaction,
     snapshotBytesPerSecondMax: options.snapshotBytesPerSecond,

@@ -89,7 +89,10 @@ export async function askForPast(
 }
 
 /** One report of a first start is enough, because a member that lags may not know of it yet. */
-export function pastOf(self: bigint, reports: readonly Pick<SurveyReport, "hasRun" | "founders">[]): Answers["past"] {
+export function pastOf(
+  self: bigint,
+  reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
+): Answers["past"] {
   const told = reports.map(({ hasRun }) => hasRun?.[hexId(self)]);
   if (told.includes(true)) return "has-run";
   if (reports.some(({ founders }) => founders?.includes(self))) return "has-founded";
