@@ -128,7 +128,7 @@ describe("problemsOf", () => {
       {
         subject: "m4",
         remedy:
-          "Start m4, or repair the network to it. It has no vote, so the majority doesn't need it. If it won't come, remove it: quorate member remove 3.",
+          "Start m4, or repair the network to it. A member that runs already says in its log what it waits for. It has no vote, so the majority doesn't need it. If it won't come, remove it: quorate member remove 3.",
       },
     ]);
   });

@@ -73,7 +73,11 @@ const ADD_AGAIN =
 export function remedyText(remedy: Remedy): string {
   switch (remedy.kind) {
     case "start":
-      return `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}.`;
+      // A member with retired data runs no raft-node while it waits for a healing, so it looks stopped.
+      return (
+        `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}. ` +
+        "A member that runs already says in its log what it waits for."
+      );
     case "restore-majority":
       return (
         "Ask the other members first: they may be a majority behind a broken network. If they are, and the network is sound, move " +
