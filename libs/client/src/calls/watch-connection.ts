@@ -96,6 +96,11 @@ export interface WatchConnectionDependencies {
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
 /** The watchers of a lost stream count against the quota until its fan-out notices the loss. So many attempts take longer than that. */
 const OVER_QUOTA_ATTEMPTS = 15;
+/**
+ * A new stream gives up once it has been refused for this long. Among thousands, its attempts wait their turn and may take minutes. Their
+ * load would delay the heartbeats of working streams, and it would take the place of one of those.
+ */
+const NEW_STREAM_REFUSED_MS = 10_000;
 /** They take 2 s if no fan-out runs, and 10 s if it hangs. */
 const INTERRUPTED_ATTEMPTS = 7;
 const ACK_DELIVERIES = 32;
@@ -120,6 +125,8 @@ export class WatchConnection {
   #reopensWithRoom = false;
   /** True if a fan-out may hold all watchers in an earlier stream. */
   #mayBeCounted = false;
+  #hasWorked = false;
+  #firstRefusedAt: number | undefined;
   #missed = 0;
   #attempts = 0;
   /** True after the near fan-out has not served the stream, until another one has been asked. */
@@ -308,11 +315,7 @@ export class WatchConnection {
     const failure = attemptResultOf(result);
     if (refused === undefined || failure.kind === "ok") return false;
     const error = callError(failure.code, failure.message, "definite");
-    // The watchers exceed the user's quota, or the fan-out's memory. Another fan-out may have memory for them.
-    // Any other refusal is tried as often, and then reaches the application.
-    const isFinal =
-      (error instanceof QuotaError && !this.#mayBeCounted) || this.#attempts >= OVER_QUOTA_ATTEMPTS;
-    const isLasting = result.kind === "answer" && !isTemporary(error) && isFinal;
+    const isLasting = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
     if (!(error instanceof AccessError) && !isLasting) return false;
     if (login !== undefined && !this.#hasRenewed && needsLogin(error)) {
       this.#hasRenewed = true;
@@ -320,6 +323,14 @@ export class WatchConnection {
       this.#logIn(login, session);
     } else this.#fail(error);
     return true;
+  }
+
+  /** A refusal is tried again, because another fan-out may have memory for the watchers. Only the user's quota is the same everywhere. */
+  #isLastAttempt(refusal: QuorateError): boolean {
+    const now = this.dependencies.clock.now();
+    this.#firstRefusedAt ??= now;
+    if (!this.#hasWorked && now - this.#firstRefusedAt >= NEW_STREAM_REFUSED_MS) return true;
+    return (refusal instanceof QuotaError && !this.#mayBeCounted) || this.#attempts >= OVER_QUOTA_ATTEMPTS;
   }
 
   /** Opens the stream after a login. */
@@ -439,6 +450,7 @@ export class WatchConnection {
     if (received.kind === "broken") return this.#reopen();
     this.#missed = 0;
     this.#attempts = 0;
+    this.#hasWorked = true;
     this.dependencies.outage?.succeeded();
     this.#mayBeCounted ||= !this.#subscriber.hasUnsentCommands;
     this.#asksOthers = false;

@@ -1,8 +1,10 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { parseClusterName } from "@quorate/protocol";
+import { serviceErrorHeaders } from "@quorate/transport";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
+import { statusOfCode } from "../errors";
 import { prefix } from "../values/key-range";
 import { QuorateClient } from "../quorate-client";
 import { RecipeBench } from "../../testing/recipe-bench";
@@ -49,6 +51,8 @@ class Bench {
 }
 
 describe("QuorateClient.watch", () => {
+  collectWarnings();
+
   it("yields new events, and earlier ones with fromRevision", async () => {
     const bench = new Bench();
     const fanout = bench.fanout(1, 10);
@@ -79,6 +83,34 @@ describe("QuorateClient.watch", () => {
     expect(fanout.wanted).toHaveLength(2000);
     fanout.put("key1999", 11);
     expect(await bench.next(watches[1999]!)).toBe("key1999=v11@11");
+  });
+
+  it("gives up a new watch after 10 s of refusals, however few, and goes on with one that has worked", async () => {
+    const bench = new Bench();
+    const { time, network, client } = bench;
+    bench.fanout(1, 10);
+    const working = client.watch("a");
+    await bench.settled(working.started);
+    network.crash("fanout1");
+    const full = network.connect("full");
+    const headers = serviceErrorHeaders({
+      code: statusOfCode("RESOURCE_EXHAUSTED"),
+      message: "full",
+      unknownOutcome: false,
+    });
+    let answers = true;
+    full.subscribe(subjects.api("watch", "create"), ({ reply }) => {
+      if (answers) full.publish(reply!, new Uint8Array(), { headers });
+    });
+    const fresh = client.watch("b");
+    time.advance(1100);
+    answers = false;
+    time.advance(11_000);
+    expect(fresh.isEnded).toBe(false);
+    answers = true;
+    time.advance(2100);
+    expect([fresh.isEnded, working.isEnded]).toEqual([true, false]);
+    await expect(fresh.started).rejects.toThrow("full");
   });
 
   it("continues with another fan-out and misses nothing", async () => {
