@@ -60,6 +60,19 @@ describe("LeaderTracker", () => {
     expect(bench.tracker.leader).toMatchObject({ member: 1n, term: 2 });
   });
 
+  it("finds the leader of disks that went back in time, although a node with a later term is gone", async () => {
+    const bench = new Bench();
+    const [first, second, third] = threeNodes(bench);
+    first.leads(9);
+    for (const follower of [second, third]) follower.follows(memberId(1), 9);
+    bench.settle();
+    await third.disconnect();
+    second.leads(3);
+    first.follows(memberId(2), 3);
+    bench.time.advance(4000);
+    expect(bench.tracker.leader).toMatchObject({ member: 2n, term: 3 });
+  });
+
   it("drops a leader that stepped down, but not one that a follower can't reach", () => {
     const bench = new Bench();
     const [first, second] = threeNodes(bench);

@@ -33,6 +33,7 @@ export class LeaderTracker {
   #newest: KnownLeader | undefined;
   #room: KnownRoom | undefined;
   #fullOfLeasesUntil = -Infinity;
+  #checkedLowerTermAt = -Infinity;
   #asking: Timer | undefined;
   #confirming: Timer | undefined;
   #closed = false;
@@ -103,6 +104,7 @@ export class LeaderTracker {
     if (leader === undefined) return;
     if (belief.leader === leader.member && belief.term === leader.term) this.#confirming?.cancel();
     else if (followed && !this.#view.follows(belief.sender)) this.#confirm(leader);
+    else if (belief.sender === leader.member && belief.term < leader.term) this.#checkLowerTerm(leader);
   }
 
   /** Called when the leader doesn't answer. Ignores it until a node names it again. Asks the nodes if no other leader is known. */
@@ -137,6 +139,14 @@ export class LeaderTracker {
     this.#ask();
   }
 
+  /** A lower term from the leader itself is late, or its disk has gone back in time. Then it answers each request with that term again. */
+  #checkLowerTerm(leader: LeaderAt): void {
+    const now = this.clock.now();
+    if (now - this.#checkedLowerTermAt < 2 * CONFIRM_MS) return;
+    this.#checkedLowerTermAt = now;
+    this.#confirm(leader);
+  }
+
   #changed(): void {
     this.#confirming?.cancel();
     this.#leader = this.#dated(this.#view.leader);
@@ -159,7 +169,9 @@ export class LeaderTracker {
     if (this.#leader !== undefined) return;
     this.#asking?.cancel();
     this.#asking = this.clock.setTimer(this.askIntervalMs, () => {
-      if (this.#leader === undefined) this.#ask();
+      if (this.#leader !== undefined) return;
+      if (this.#view.age()) this.#changed();
+      else this.#ask();
     });
   }
 }

@@ -11,6 +11,9 @@ export interface LeaderAt {
   readonly term: Term;
 }
 
+/** The view of a node counts no longer after this many requests that it has not answered. */
+const UNANSWERED_MAX = 10;
+
 /**
  * Finds the leader from the views of all nodes.
  *
@@ -19,7 +22,7 @@ export interface LeaderAt {
  * accepts it only if it leads that term.
  */
 export class LeaderView {
-  readonly #beliefs = new Map<MemberId, LeaderReport>();
+  readonly #beliefs = new Map<MemberId, LeaderReport & { unanswered: number }>();
   #leader: LeaderAt | undefined;
 
   get leader(): LeaderAt | undefined {
@@ -39,7 +42,8 @@ export class LeaderView {
   /** @returns Whether the leader or its term changed. */
   learn(belief: LeaderReport): boolean {
     if (isLateNotice(belief, this.#beliefs.get(belief.sender))) return false;
-    this.#beliefs.set(belief.sender, belief);
+    const { sender, term, leader } = belief;
+    this.#beliefs.set(sender, { sender, term, leader, unanswered: 0 });
     return this.#update();
   }
 
@@ -50,6 +54,17 @@ export class LeaderView {
         this.#beliefs.set(belief.sender, { ...belief, leader: undefined });
       }
     }
+    return this.#update();
+  }
+
+  /**
+   * Counts a request for notices, and drops the views that are not renewed. After disks have gone back in time, the term of a node that is
+   * gone may be above all that the cluster reaches.
+   */
+  age(): boolean {
+    for (const [sender, belief] of this.#beliefs)
+      if ((belief.unanswered += 1) > UNANSWERED_MAX)
+        this.#beliefs.set(sender, { sender, term: 0 as Term, leader: undefined, unanswered: 0 });
     return this.#update();
   }
 

@@ -275,6 +275,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { tracker, clock } = this.dependencies;
     const { leader } = tracker;
     if (leader === undefined) return;
+    // After disks have gone back in time, a member may win the same term again.
+    if (!isSame(leader, this.#restartedLeader)) this.#restartedLeader = undefined;
     if (!isSame(leader, this.#refusedBy)) {
       this.#refusedBy = undefined;
       this.#retryTimer.cancel();
