@@ -48,20 +48,26 @@ describe.each([
     expect(await repository.find(manifest.id)).toEqual(manifest);
   });
 
-  it("keeps the ancestors of a recovered cluster beside its backup, and removes them with it", async () => {
+  it("keeps the lineage of a cluster beside its backup, and removes it with the backup", async () => {
     const { store, repository, manifest: plain } = await build(key);
     const ancestors = [{ clusterId: 0xb0n, mark: 7, fork: { term: 2, index: 9, revision: 4, at: NOON } }];
     const manifest = await repository.write(
-      { ...headOf({ random: "00000002" }), ancestors },
+      { ...headOf({ random: "00000002" }), lineage: { ancestors } },
       chunksOf([]),
       () => endOf(),
     );
-    expect(await repository.ancestorsOf(manifest)).toEqual(ancestors);
-    expect(await repository.ancestorsOf(plain)).toEqual([]);
-    await store.write(`north/${plain.id}/ancestors`, store.read(`north/${manifest.id}/ancestors`));
-    expect(await repository.ancestorsOf(plain)).toEqual([]);
+    const marked = await repository.write(
+      { ...headOf({ random: "00000003" }), lineage: { mark: 5, ancestors: [] } },
+      chunksOf([]),
+      () => endOf(),
+    );
+    expect(await repository.lineageOf(manifest)).toEqual({ ancestors });
+    expect(await repository.lineageOf(marked)).toEqual({ mark: 5, ancestors: [] });
+    expect(await repository.lineageOf(plain)).toEqual({ ancestors: [] });
+    await store.write(`north/${plain.id}/lineage`, store.read(`north/${manifest.id}/lineage`));
+    expect(await repository.lineageOf(plain)).toEqual({ ancestors: [] });
 
-    for (const one of [plain, manifest]) await repository.remove(one);
+    for (const one of [plain, manifest, marked]) await repository.remove(one);
     const left = [];
     for await (const { name } of store.list("")) left.push(name);
     expect(left).toEqual([]);

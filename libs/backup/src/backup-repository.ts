@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { decodeAncestors, encodeAncestors, type BackupAncestor } from "./ancestors";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
 import { inOrder } from "./backup-order";
 import { decodeData, encodeData } from "./data-file";
 import { BackupDamagedError, BackupFormatError, BackupKeyError, NoSuchBackupError } from "./errors";
+import { decodeLineage, encodeLineage, UNKNOWN_LINEAGE, type BackupLineage } from "./lineage";
 import {
   decodeManifest,
   encodeManifest,
@@ -44,7 +44,7 @@ export interface RepositoryContents {
   readonly problems: readonly RepositoryProblem[];
 }
 
-const PARTS = ["data", "ancestors", "manifest"] as const;
+const PARTS = ["data", "lineage", "manifest"] as const;
 type Part = (typeof PARTS)[number];
 
 interface StoredPart {
@@ -77,7 +77,7 @@ export class BackupRepository {
    * @throws {BackupDamagedError} The data that was read back differs.
    */
   async write(
-    { ancestors = [], ...head }: BackupHead & { readonly ancestors?: readonly BackupAncestor[] | undefined },
+    { lineage = UNKNOWN_LINEAGE, ...head }: BackupHead & { readonly lineage?: BackupLineage | undefined },
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void = () => undefined,
@@ -100,8 +100,8 @@ export class BackupRepository {
     if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, "its manifest is too large");
     decodeManifest(id, encoded, key);
     await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
-    if (ancestors.length > 0)
-      await store.write(this.#name(id, "ancestors"), once(encodeAncestors(id, ancestors, key)));
+    if (lineage.mark !== undefined || lineage.ancestors.length > 0)
+      await store.write(this.#name(id, "lineage"), once(encodeLineage(id, lineage, key)));
     await store.write(this.#name(id, "manifest"), once(encoded));
     return manifest;
   }
@@ -182,12 +182,12 @@ export class BackupRepository {
       throw new BackupDamagedError(id, "its data doesn't match its manifest");
   }
 
-  /** Returns the clusters that the backup's cluster has replaced. A backup of an earlier build names none. @throws {BlobStoreError} */
-  async ancestorsOf({ id }: Pick<Manifest, "id">): Promise<BackupAncestor[]> {
+  /** A backup of an earlier build tells nothing. @throws {BlobStoreError} */
+  async lineageOf({ id }: Pick<Manifest, "id">): Promise<BackupLineage> {
     try {
-      return decodeAncestors(id, await this.#small(id, "ancestors"), this.options.key);
+      return decodeLineage(id, await this.#small(id, "lineage"), this.options.key);
     } catch (error) {
-      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return [];
+      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return UNKNOWN_LINEAGE;
       throw error;
     }
   }
@@ -202,8 +202,8 @@ export class BackupRepository {
     const { store } = this.dependencies;
     await store.delete(this.#name(id, "manifest"));
     await store.delete(this.#name(id, "data"));
-    // On a store with versions, each deletion would leave a marker, and few backups have this blob.
-    const name = this.#name(id, "ancestors");
+    // On a store with versions, each deletion would leave a marker, and not every backup has this blob.
+    const name = this.#name(id, "lineage");
     for await (const blob of store.list(`${this.#folder}/${id}/`))
       if (blob.name === name) await store.delete(name);
   }

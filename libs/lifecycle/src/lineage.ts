@@ -37,7 +37,7 @@ export interface Lineage extends ClusterIdentity {
   readonly ancestors: readonly Ancestor[];
 }
 
-/** The mark of an ancestor that was known only from a backup. A backup holds no mark, so this value matches every mark. */
+/** The mark of an ancestor of which only the id was known, as from a backup of an earlier build. It matches every mark. */
 export const ANY_MARK = 0xffff_ffff;
 
 /** A lineage names no more ancestors than this. Members of older ones are reported as another cluster. */

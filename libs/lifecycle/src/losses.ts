@@ -43,6 +43,11 @@ export function lossOf(other: FoundData, chosen: FoundData): Loss | undefined {
 
 function lossInOneCluster(other: FoundData, chosen: FoundData, relation: Relation): Loss | undefined {
   const parting = partingOf(other.changes, chosen.changes);
+  // Only after disks have gone back in time does the newer log have fewer revisions than another member has applied.
+  const isWhole = (chosen.unappliedEntries ?? 0) === 0 && chosen.mayHaveMore !== true;
+  const lacksRevisions = isWhole && (other.committed?.revision ?? 0) > chosen.revision;
+  if ((relation === "behind" || relation === "equal") && lacksRevisions)
+    return { kind: "acknowledged", fromRevision: undefined, isExact: false };
   if (relation === "behind" || relation === "equal")
     return parting !== undefined && parting.revision <= other.revision
       ? { kind: "unacknowledged", fromRevision: parting.revision }
@@ -87,8 +92,10 @@ function linesAgainst(chosen: FoundData, copies: readonly FoundData[]): string[]
 
 /** An earlier recovery or restore has left these data behind, and this choice changes nothing about that. */
 function wasGivenUp(other: FoundData, chosen: FoundData, { kind }: Loss): boolean {
-  const isOfAnother = kind !== "successor" && !isSameCluster(other.lineage, chosen.lineage);
-  return other.setAside !== undefined && chosen.setAside === undefined && isOfAnother;
+  if (other.setAside === undefined || chosen.setAside !== undefined) return false;
+  // A backup may be older than the data.
+  if (chosen.madeAt !== undefined) return ancestorIn(chosen.lineage, other.lineage) !== undefined;
+  return kind !== "successor" && !isSameCluster(other.lineage, chosen.lineage);
 }
 
 function lossText(other: FoundData, chosen: FoundData, loss: Loss): string {

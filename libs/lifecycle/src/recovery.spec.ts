@@ -1,6 +1,16 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
-import { lossLines } from "./losses";
-import { ancestorsOf, fullestFirst, livingReason, type FoundData, type Survey } from "./recovery";
+import { ANY_MARK } from "./lineage";
+import { lossLines, lossOf, type Loss } from "./losses";
+import type { Retirement } from "./record";
+import {
+  ancestorsOf,
+  fullestFirst,
+  livingReason,
+  mayPrecedeRestore,
+  recordedFacts,
+  type FoundData,
+  type Survey,
+} from "./recovery";
 
 const members = ["m1", "m2", "m3", "m3"].map((name, at) => ({
   ...{ id: BigInt(at + 1), name, peerUrls: [], clientUrls: [], role: roleOfLearnerFlag(at === 3) },
@@ -186,4 +196,202 @@ it("a recovered cluster replaces its source at the fork, and the ancestors of th
     { clusterId: 2n, mark: 7, fork },
     ...source.ancestors,
   ]);
+});
+
+it("a recovered cluster names each replaced cluster once, as exactly as it is known, and four at most", () => {
+  const fork = { term: 2, index: 9, revision: 4 };
+  const cluster = (clusterId: bigint, mark?: number, ...ancestors: bigint[]) => ({
+    ...{ clusterId, mark },
+    ancestors: ancestors.map((id) => ({ clusterId: id, fork })),
+  });
+  const others = [cluster(1n, ANY_MARK), cluster(2n, 8), cluster(2n, ANY_MARK), cluster(4n, undefined, 5n)];
+  expect(ancestorsOf(cluster(2n, 7, 1n), fork, others)).toEqual([
+    { clusterId: 2n, mark: 7, fork },
+    { clusterId: 1n, fork },
+    { clusterId: 2n, mark: 8 },
+    { clusterId: 4n },
+  ]);
+});
+
+it.each<[Partial<Retirement> | undefined, object]>([
+  [undefined, { hasOwnWrites: false }],
+  [{ cause: "diverged" }, { retiredAs: "diverged", hasOwnWrites: true }],
+  [{ cause: "diverged", clusterId: 9n }, { hasOwnWrites: false }],
+  [{ cause: "rolled-back" }, { retiredAs: "rolled-back", hasOwnWrites: false }],
+  [
+    { cause: "rolled-back", kept: {} },
+    { retiredAs: "rolled-back", hasOwnWrites: true },
+  ],
+  [
+    { cause: "replaced", kept: {} },
+    { retiredAs: "replaced", hasOwnWrites: false },
+  ],
+])("a retirement tells whether the data's own cluster lacks their writes: %#", (noted, facts) => {
+  const retirement = noted && ({ clusterId: 1n, ...noted } as Retirement);
+  expect(recordedFacts({ hasBegun: true, retirement }, 1n)).toEqual({
+    lineage: { clusterId: 1n, ancestors: [] },
+    ...facts,
+  });
+});
+
+describe("data that were set aside", () => {
+  const marked = { lineage: { clusterId: 1n, mark: 5, ancestors: [] } };
+
+  it.each<[string, Partial<FoundData>, Partial<FoundData>, boolean]>([
+    ["a higher revision without marks", { setAside }, { revision: 11 }, true],
+    ["the same revision without marks", { setAside }, {}, false],
+    ["a higher revision with the same mark", { setAside, ...marked }, { revision: 11, ...marked }, false],
+    ["other data that were set aside", { setAside }, { revision: 11, setAside }, false],
+    ["another cluster", { setAside }, { revision: 11, lineage: recovered }, false],
+    ["anything while they are in use", {}, { revision: 11 }, false],
+  ])("are compared for a restore with %s", (_, one, other, mayPrecede) => {
+    expect(mayPrecedeRestore(copy("a", 2, 10, one), copy("b", 2, 10, other))).toBe(mayPrecede);
+  });
+
+  it("are named as lost unless an earlier recovery or restore has given them up", () => {
+    const unrelated = { lineage: { clusterId: 7n, ancestors: [] } };
+    const lines = (chosen: Partial<FoundData>, other: Partial<FoundData>) => {
+      const copies = [copy("a", 2, 10, chosen), copy("b", 2, 12, { setAside, ...other })];
+      return lossLines(copies[0]!, { ...left, copies }).filter((line) => line.startsWith("LOST")).length;
+    };
+    expect([lines({}, unrelated), lines({ lineage: recovered }, {})]).toEqual([0, 0]);
+    expect([lines({ madeAt: 0 }, unrelated), lines({ madeAt: 0, lineage: recovered }, {})]).toEqual([1, 0]);
+    expect([lines({}, {}), lines({}, { lineage: recovered }), lines({ setAside }, unrelated)]).toEqual([
+      1, 1, 1,
+    ]);
+  });
+});
+
+describe("the loss of a choice", () => {
+  const from = (fromRevision: number | undefined, isExact = false): Loss => ({
+    kind: "acknowledged",
+    fromRevision,
+    isExact,
+  });
+  const successor = copy("a", 1, 1, { lineage: recovered });
+  const committing = (revision: number) => ({ committed: { index: revision, revision } });
+  const vague = { lineage: { clusterId: 2n, ancestors: [{ clusterId: 1n }] } };
+  const restored = { lineage: { clusterId: 1n, mark: 5, ancestors: [] } };
+
+  it.each<[string, FoundData, FoundData, Loss | undefined]>([
+    ["nothing up to the fork", successor, copy("b", 2, 10), undefined],
+    ["what may come after the fork", successor, copy("b", 2, 12), from(11)],
+    ["anything if the fork is unknown", copy("a", 1, 1, vague), copy("b", 2, 12), from(undefined)],
+    [
+      "anything of a sibling",
+      successor,
+      copy("b", 1, 1, { lineage: { ...recovered, clusterId: 3n } }),
+      from(undefined),
+    ],
+    [
+      "anything of data with writes of their own",
+      successor,
+      copy("b", 2, 12, { hasOwnWrites: true }),
+      from(undefined),
+    ],
+    [
+      "anything of a restore with an equal end",
+      copy("a", 2, 10, { setAside }),
+      copy("b", 2, 10, restored),
+      from(undefined),
+    ],
+    [
+      "the rest of a restore with a longer log",
+      copy("a", 2, 10, { setAside }),
+      copy("b", 2, 12, restored),
+      from(11, true),
+    ],
+    [
+      "anything of an older log with more revisions",
+      copy("a", 3, 12, { revision: 9 }),
+      copy("b", 2, 10, committing(10)),
+      from(undefined),
+    ],
+    [
+      "nothing of an older log while the newer one is applied",
+      copy("a", 3, 12, { revision: 9, unappliedEntries: 2 }),
+      copy("b", 2, 10, committing(10)),
+      undefined,
+    ],
+    ["nothing of a beginning", folder("a", 2, "abc"), folder("b", 2, "ab"), undefined],
+    [
+      "a single write of a deposed leader",
+      folder("a", 3, "ab"),
+      folder("b", 2, "ax", committing(2)),
+      { kind: "unacknowledged", fromRevision: 3 },
+    ],
+    [
+      "what follows its commit in an earlier term",
+      copy("a", 2, 10, committing(8)),
+      copy("b", 3, 12),
+      from(9),
+    ],
+    [
+      "what follows its commit if its log may be longer",
+      copy("a", 2, 10, { ...committing(8), mayHaveMore: true }),
+      copy("b", 2, 12),
+      from(9),
+    ],
+    [
+      "perhaps less if it has not applied all entries",
+      copy("a", 2, 10, { unappliedEntries: 1 }),
+      copy("b", 2, 12),
+      from(11),
+    ],
+    ["anything if its commit is unknown", copy("a", 2, 10), copy("b", 3, 12), from(undefined)],
+    [
+      "anything of a diverged copy without changes",
+      copy("a", 2, 10),
+      copy("b", 2, 12, { hasOwnWrites: true }),
+      from(undefined),
+    ],
+    [
+      "anything if the changes differ as far back as they are known",
+      folder("a", 2, "abc", committing(2)),
+      folder("b", 3, "axyz", { changes: { fromRevision: 4, hashes: [0, 0] } }),
+      from(undefined),
+    ],
+  ])("is %s", (_, chosen, other, loss) => {
+    expect(lossOf(other, chosen)).toEqual(loss);
+  });
+
+  it.each<[string, Partial<FoundData>, RegExp]>([
+    [
+      "entries that a running member has not applied",
+      { last: { term: 2, index: 14 }, unappliedEntries: 2 },
+      /the last 2 entries of its log\./,
+    ],
+    [
+      "a beginning that is only a bound",
+      { last: { term: 3, index: 12 } },
+      /revisions 9 to 12\. It can't be known which of them/,
+    ],
+    [
+      "an old backup of another cluster as a doubt",
+      { revision: 10, madeAt: 0, lineage: { clusterId: 7n, ancestors: [] } },
+      /^May be lost: what b has/,
+    ],
+    [
+      "a member that may have more",
+      { last: { term: 2, index: 9 }, mayHaveMore: true },
+      /^May be lost: .* only b received/,
+    ],
+    [
+      "a member that has more only once",
+      { mayHaveMore: true },
+      /^LOST: [^|]*\|With --use b, no copy above has more\.$/,
+    ],
+  ])("names %s", (_, other, text) => {
+    const copies = [copy("a", 2, 10, committing(8)), copy("b", 2, 12, other)];
+    expect(lossLines(copies[0]!, { ...left, copies }).join("|")).toMatch(text);
+  });
+
+  it("names no doubt about the chosen copy itself, a missing backup, or a successor that was found", () => {
+    const copies = [copy("a", 2, 10, { mayHaveMore: true })];
+    expect(lossLines(copies[0]!, { ...left, copies, gaps: [{ name: "backup", why: "" }] })).toEqual([]);
+    const replaced = copy("b", 2, 10, { retiredAs: "replaced" });
+    expect(lossLines(replaced, { ...left, copies: [replaced, successor] }).join()).not.toMatch(
+      /No copy is known/,
+    );
+  });
 });

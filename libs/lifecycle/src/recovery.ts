@@ -1,6 +1,14 @@
 import { type MemberRole, hasVote, includesMajority, type VoterSets } from "@quorate/quorum";
 import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
-import { ancestorIn, ANCESTORS_MAX, isSameCluster, type Ancestor, type Fork, type Lineage } from "./lineage";
+import {
+  ancestorIn,
+  ANCESTORS_MAX,
+  ANY_MARK,
+  isSameCluster,
+  type Ancestor,
+  type Fork,
+  type Lineage,
+} from "./lineage";
 import { lineageOf, type MemberRecord, type Retirement } from "./record";
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */
@@ -145,13 +153,23 @@ export function majorityAmong(
  * @param others The clusters of the other copies, and of the folder.
  */
 export function ancestorsOf(source: Lineage, fork: Fork, others: readonly Lineage[]): Ancestor[] {
-  const named = ({ clusterId, mark }: Lineage): Ancestor => ({ clusterId, mark });
-  const all = [{ ...named(source), fork }, ...others.map(named), ...source.ancestors];
+  const named = ({ clusterId, mark }: Lineage): Ancestor =>
+    source.ancestors.find((one) => standsFor(one, { clusterId, mark })) ?? { clusterId, mark };
+  const all = [
+    { clusterId: source.clusterId, mark: source.mark, fork },
+    ...others.map(named),
+    ...source.ancestors,
+  ];
   // A backup of an earlier cluster lacks what that cluster's successors have added, so their forks don't count.
   const forkless = others.flatMap(({ ancestors }) =>
     ancestors.map(({ clusterId, mark }) => ({ clusterId, mark })),
   );
   return [...all, ...forkless]
-    .filter(({ clusterId }, at, list) => list.findIndex((one) => one.clusterId === clusterId) === at)
+    .filter((ancestor, at, list) => list.findIndex((one) => standsFor(one, ancestor)) === at)
     .slice(0, ANCESTORS_MAX);
+}
+
+/** Whether a lineage that names `one` need not name `other`, because that is the same cluster, or only its id is known. */
+function standsFor(one: Ancestor, other: Ancestor): boolean {
+  return one.clusterId === other.clusterId && [one.mark, ANY_MARK].includes(other.mark);
 }

@@ -16,7 +16,8 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  * version instead.
  *
  * A raft-node reads no backups and no exports. Their formats, 2 and 3, are in `manifest.ts` of libs/backup and `export-format.ts` of
- * the command line. The blob `ancestors` beside a backup has format 1, in `ancestors.ts`. Small JSON files that only their own reader needs have format 1, beside their schema.
+ * the command line. The blob `lineage` beside a backup has format 1, in `lineage.ts`. Small JSON files that only their own reader needs
+ * have format 1, beside their schema.
  */
 export const FORMATS = {
   /**

@@ -257,7 +257,7 @@ export class BackupRun {
       formatVersion: formatOf(reading.revision, parent),
       parent: parent && { id: parent.id, sha256: parent.data.sha256 },
       clusterId: view.clusterId,
-      ancestors: view.ancestors,
+      lineage: view.lineage,
       memberId: reading.member,
       members: view.members.map(({ id: member, name, role }) => ({
         id: member,

@@ -1,12 +1,11 @@
-import type { BackupAncestor } from "@quorate/backup";
+import type { BackupLineage } from "@quorate/backup";
 import { NoSourceError, StateLostError, TwoClustersError } from "@quorate/state-source";
 import type { NodeStatus } from "@quorate/wire";
 
 /** The state of a cluster according to its members. */
 export interface ClusterView {
   readonly clusterId: bigint;
-  /** The clusters that it has replaced. */
-  readonly ancestors?: readonly BackupAncestor[] | undefined;
+  readonly lineage?: BackupLineage | undefined;
   readonly members: NodeStatus["members"];
   /** The newest revision that a member has applied. */
   readonly revision: number;

@@ -25,9 +25,9 @@ export class MemberSource {
   async survey(): Promise<ClusterView> {
     const statuses = await translated(this.#states.survey());
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
-    const { clusterId, members, appliedIndex } = newest;
+    const { clusterId, lineage, members, appliedIndex } = newest;
     const revision = maxOf(statuses.map((status) => status.revision));
-    return { clusterId, ancestors: newest.lineage?.ancestors, members, appliedIndex, revision };
+    return { clusterId, lineage, members, appliedIndex, revision };
   }
 
   /** Adds an event to the cluster's timeline. It is lost if no member answers. */

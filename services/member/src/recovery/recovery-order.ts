@@ -36,6 +36,8 @@ const ORDER = z.object({
   clusterId: HEX_ID,
   /** The clusters whose members shall join the new one. */
   formerIds: z.array(HEX_ID).readonly(),
+  /** Those of them whose mark is known. Missing from earlier builds. */
+  marked: z.array(z.object({ clusterId: HEX_ID, mark: z.int() })).optional(),
   /** The peer URLs of the other members. Missing from earlier builds. */
   formerPeers: TEXTS.optional(),
   /** The new revision, which counts as compacted. */
@@ -85,12 +87,10 @@ export function removeOrder(folder: string): void {
   syncDirectory(folder);
 }
 
-/** The copy from which a cluster is recovered. */
-interface Source {
+/** The copy from which a cluster is recovered. Only a backup gives its mark and its ancestors. */
+interface Source extends Partial<Pick<Lineage, "mark" | "ancestors">> {
   readonly clusterId: bigint;
   readonly fork: Fork;
-  /** Only for a backup: the clusters that its cluster has replaced. */
-  readonly ancestors?: Lineage["ancestors"];
   /** Only for data that were set aside. The folder's record is about other data. */
   readonly lineage?: Lineage | undefined;
 }
@@ -126,23 +126,18 @@ export async function stage(
 
 function recoveredLineage(folder: string, order: RecoveryOrder, source: Source): Lineage {
   const record = readMemberRecord(folder);
-  // Only a member's folder knows a mark. A backup doesn't.
-  const known = (clusterId: bigint): Lineage =>
-    clusterId === record.identity?.clusterId
-      ? lineageOf(record, clusterId)
-      : {
-          clusterId,
-          mark: ANY_MARK,
-          ancestors: clusterId === source.clusterId ? (source.ancestors ?? []) : [],
-        };
-  const others = order.formerIds.map((id) => known(parseHexId(id)));
+  const { clusterId, mark, ancestors = [], fork } = source;
+  const own = record.identity && lineageOf(record, record.identity.clusterId);
+  // A backup of an earlier build has no mark.
+  const isOfFolder = clusterId === own?.clusterId && mark === undefined;
+  const lineage = source.lineage ?? (isOfFolder ? own : { clusterId, mark: mark ?? ANY_MARK, ancestors });
+  const named = [
+    ...(order.marked ?? []),
+    ...order.formerIds.map((id) => ({ clusterId: id, mark: ANY_MARK })),
+  ].map((one) => ({ clusterId: parseHexId(one.clusterId), mark: one.mark, ancestors: [] }));
   return {
     clusterId: parseHexId(order.clusterId),
-    ancestors: ancestorsOf(
-      source.lineage ?? known(source.clusterId),
-      { ...source.fork, at: Date.now() },
-      others,
-    ),
+    ancestors: ancestorsOf(lineage, { ...fork, at: Date.now() }, own ? [own, ...named] : named),
   };
 }
 

@@ -195,7 +195,7 @@ async function findBackup(
     const copy = {
       name: BACKUP,
       where: `${manifest.id} in ${from}`,
-      lineage: { clusterId, ancestors: await point.repository.ancestorsOf(manifest) },
+      lineage: { clusterId, ...(await point.repository.lineageOf(manifest)) },
       revision,
       last: { term, index },
       committed: { index, revision },
@@ -273,6 +273,9 @@ function orderFor(
   const formerIds = [...(stored ? [stored] : []), ...replaced.map(({ lineage }) => lineage)].map(
     ({ clusterId }) => hexId(clusterId),
   );
+  const marked = replaced.flatMap(({ lineage: { clusterId, mark } }) =>
+    mark === undefined ? [] : { clusterId: hexId(clusterId), mark },
+  );
   const formerPeers = [
     ...members.flatMap(({ peerUrls }) => peerUrls),
     ...(readMemberRecord(folder).formerPeers ?? []),
@@ -284,6 +287,7 @@ function orderFor(
     memberId: hexId(stored?.memberId ?? randomBytes(8).readBigUInt64BE()),
     clusterId: hexId(drawClusterId(true)),
     formerIds: [...new Set(formerIds)],
+    marked,
     formerPeers: [...new Set(formerPeers)].filter((url) => !member.peerUrls.includes(url)),
     revision: maxOf(copies.map(({ revision }) => revision)) + given.bump,
     aside: freeFormerName(folder),
