@@ -16,12 +16,12 @@ class Manual {
   }
 
   /**
-   * Returns the only piece of code that contains `words`.
+   * Returns the piece of code that is `words`, or else the only one that contains them.
    *
    * @param filled What a reader puts in place of each placeholder, in this order.
    */
   quote(words: string, filled: Readonly<Record<string, string>> = {}): string {
-    const found = this.#code.filter((code) => code.includes(words));
+    const found = this.#code.includes(words) ? [words] : this.#code.filter((code) => code.includes(words));
     if (found.length !== 1) throw new Error(`${this.path} has "${words}" in ${found.length} pieces of code`);
     return Object.entries(filled).reduce(
       (code, [placeholder, value]) => code.replaceAll(placeholder, value),
