@@ -22,6 +22,11 @@ describe("a step", () => {
     ["may have voted", {}, { kind: "write", record: { hasBegun: false } }],
     ["would admit", {}, { kind: "set-aside", part: "data" }],
     ["recovered cluster", {}, { kind: "set-aside", part: "member" }],
+    [
+      "recovered cluster",
+      { record: { retirement: { cause: "replaced" } } },
+      { kind: "set-aside", part: "member" },
+    ],
   ])("is stopped if it breaks the rule about %s", (rule, folder, step) => {
     expect(() => checkStep(factsOf(folder), step as Step)).toThrow(rule);
   });

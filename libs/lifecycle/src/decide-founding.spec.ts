@@ -1,5 +1,7 @@
+import { IDENTITY } from "../testing/starting-member";
 import {
   decideFounding,
+  founderAnswer,
   type AskedFounder,
   type FounderAnswer,
   type FoundingDecision,
@@ -108,4 +110,13 @@ describe("a founder with an empty disk", () => {
       kind: "begin",
     });
   });
+});
+
+it("a founder says that it is empty until it has agreed, or knows who it is", () => {
+  const flags = { without: [3n], hasInitialBackup: true };
+  const record = { hasBegun: false, directoryId: "d" };
+  const agreement = { clusterId: 8n, directories: new Map() };
+  expect(founderAnswer(record, flags)).toEqual({ kind: "empty", directoryId: "d", ...flags });
+  expect(founderAnswer({ ...record, agreement }, flags)).toEqual({ kind: "begun", agreement });
+  expect(founderAnswer({ ...record, identity: IDENTITY }, flags)).toEqual({ kind: "begun" });
 });

@@ -1,62 +1,24 @@
-import { decide } from "./decide";
-import type { Answers, Facts, Flags, Folder, Greeting, MeasuredCopy, Notice } from "./facts";
+import {
+  copyUpTo,
+  FENCE,
+  FLAGS,
+  IDENTITY,
+  LEADER,
+  LINEAGE,
+  next,
+  RUN,
+  says,
+  successor,
+} from "../testing/starting-member";
+import type { Answers, Facts, Flags, Greeting } from "./facts";
 import { ANY_MARK } from "./lineage";
-import type { Identity, MemberRecord } from "./record";
 
-const FLAGS: Flags = {
-  ...{ name: "m1", peerUrls: ["http://m1"], cluster: "c", givenCluster: undefined, givenIds: undefined },
-  ...{ whenEmpty: "found", founders: [{ id: 1n, name: "m1" }], without: [], givenPeers: [], mustJoin: false },
-  ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false, hasOwnBroker: true },
-  ...{ loneWaitMs: 0, joinWaitMs: 0, clusterIdOf: () => 8n, brokersOf: (cluster) => cluster },
-};
-const IDENTITY: Identity = {
-  ...{ name: "m1", memberId: 1n, clusterId: 8n, cluster: "c" },
-  ...{ origin: "founder", hasRun: true, peers: ["http://m2"] },
-};
-const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
-const RUN: MemberRecord = { hasBegun: true, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
-const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
-const FORK = { term: 2, index: 10, revision: 6, at: 5000 };
-const FENCE = { part: "log", why: "", isOnlyCopy: false, memberId: 1n, explanation: "damaged" } as const;
-const SILENCE: Partial<Answers> = {
-  ...{
-    greetings: [],
-    callers: [],
-    founders: [],
-    notices: [],
-    members: "unconfirmed",
-    reports: [],
-    voters: [],
-  },
-  ...{ room: { hindrance: undefined }, copy: copyUpTo(10) },
-};
-
-function copyUpTo(index: number): MeasuredCopy {
-  const last = { term: 2, index };
-  return { last, committed: last, revision: index - 4, fromRevision: undefined };
-}
-
-function successor(mark: number): Greeting {
-  return {
-    url: "http://m2",
-    name: "m2",
-    cluster: "c",
-    brokerCluster: "c~9",
-    ancestors: [{ clusterId: 8n, mark, fork: FORK }],
-  };
-}
-
-/** Decides for a member that has run, hears nobody, and is connected, unless the arguments say otherwise. */
-function next(flags: Partial<Flags>, folder: Partial<Folder> = {}, heard = {}, more: Partial<Facts> = {}) {
-  return decide({
-    flags: { ...FLAGS, ...flags },
-    folder: { path: "dir", contents: "member", record: RUN, ...folder },
-    heard: { ...SILENCE, ...heard },
-    network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
-    drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
-    ...{ met: [], takeover: undefined, elapsedMs: 0, ...more },
-  });
-}
+it.each([
+  ["half-restored", /a restore into it was interrupted/],
+  ["half-taken-over", /a takeover into dir did not finish/],
+] as const)("no member starts in a folder that is %s", (contents, text) => {
+  expect(next({}, { contents })).toMatchObject({ kind: "refuse", ...says(text) });
+});
 
 describe("a member with data", () => {
   it("opens them, whatever the flags of a new cluster say", () => {

@@ -1,0 +1,266 @@
+import {
+  judgeFolder,
+  type EtcdFiles,
+  type FolderFacts,
+  type FolderFlags,
+  type OwnDirectory,
+} from "./judge-folder";
+
+interface Scene extends Partial<Omit<FolderFacts, "etcd" | "own"> & FolderFlags> {
+  readonly etcd?: Partial<EtcdFiles>;
+  readonly own?: Partial<OwnDirectory>;
+}
+
+const STORED = { memberId: 1n, clusterId: 8n, hasRun: true };
+const [RESTORED, TAKEN, LATER] = [
+  { term: 1, index: 3 },
+  { term: 4, index: 50 },
+  { term: 5, index: 51 },
+];
+const logTo = (last = TAKEN, memberId = 1n) => ({ memberId, last, snapshots: [{ term: 0, index: 0 }, last] });
+const [TOOK_OVER_AT, RAN_AT] = [10_000, 20_000];
+
+/** Returns the kind of the verdict, and its words. */
+function judged({ etcd, own, ...scene }: Scene): string {
+  const facts = {
+    ...{
+      paths: { folder: "f", member: "f/member", own: "f/quorate" },
+      halfRestored: undefined,
+      isNested: false,
+    },
+    ...{
+      contents: "quorate" as const,
+      stored: STORED,
+      anchored: undefined,
+      arrivedAt: 0,
+      ranAt: RAN_AT,
+      marksRestores: true,
+    },
+    ...{ initialClusterState: "new", forceNewCluster: false, ...scene },
+    etcd: { log: undefined, end: undefined, isSeen: false, ranAt: 0, writtenAt: 0, placedAt: 0, ...etcd },
+    own: own && {
+      ...{
+        isMarked: true,
+        needsMark: true,
+        hasData: true,
+        memberId: 1n,
+        taken: TAKEN,
+        takenAt: TOOK_OVER_AT,
+      },
+      ...{ hasPromised: true, isChosen: true, markedLogs: [], ranAt: RAN_AT, hasTrueTimes: true, ...own },
+    },
+  };
+  return Object.values(judgeFolder(facts, facts)).join(": ");
+}
+
+const [UNCHANGED, REMOVED, REPLACED] = [/^unchanged$/, /^outdated: .*removed$/, /^outdated: .*replaced$/];
+const MIXED = /^refused: Files were written into f.member over/;
+
+describe("a folder that Quorate began", () => {
+  const restore = { log: logTo(RESTORED) };
+  const earlier = { marksRestores: false };
+
+  it.each<[string, Scene, RegExp]>([
+    ["as it was left", { anchored: STORED }, UNCHANGED],
+    ["after a restore that broke off", { halfRestored: "f" }, /^refused: .*half of a backup/],
+    ["before the first start", { stored: undefined, contents: "etcd" }, UNCHANGED],
+    ["with foreign files", { contents: "other", etcd: restore }, UNCHANGED],
+    ["without the data of a member that has run", { contents: "nothing" }, REMOVED],
+    [
+      "without the data of a member that never ran",
+      { contents: "nothing", stored: { ...STORED, hasRun: false } },
+      UNCHANGED,
+    ],
+    ["with etcd's data in their place", { contents: "etcd" }, REPLACED],
+    [
+      "with the log of another member",
+      { anchored: { ...STORED, memberId: 2n }, forceNewCluster: true },
+      REPLACED,
+    ],
+    ["with the log of another cluster", { anchored: { ...STORED, clusterId: 9n } }, REPLACED],
+    [
+      "with a forcing that broke off",
+      { anchored: { ...STORED, clusterId: 9n }, forceNewCluster: true },
+      UNCHANGED,
+    ],
+    ["with the files of an etcd that ran by mistake", { etcd: { log: logTo() } }, UNCHANGED],
+    ["with a restore copied over its data", { etcd: restore }, MIXED],
+    ["with a restore that it has seen", { etcd: { ...restore, isSeen: true } }, UNCHANGED],
+    [
+      "of an earlier build, with a newer restore",
+      { ...earlier, etcd: { ...restore, placedAt: RAN_AT + 1 } },
+      MIXED,
+    ],
+    [
+      "of an earlier build, with an older restore",
+      { ...earlier, etcd: { ...restore, placedAt: RAN_AT } },
+      UNCHANGED,
+    ],
+    [
+      "of an earlier build, copied with new times",
+      { ...earlier, ranAt: undefined, etcd: restore },
+      UNCHANGED,
+    ],
+  ])("%s", (_, scene, verdict) => {
+    expect(judged(scene)).toMatch(verdict);
+  });
+});
+
+describe("a folder that was taken over", () => {
+  const taken = (scene: Scene): string =>
+    judged({
+      contents: "etcd",
+      stored: undefined,
+      ...scene,
+      own: { ...scene.own },
+      etcd: { log: logTo(), ...scene.etcd },
+    });
+  const unmarked = { isMarked: false };
+  const earlier = { isMarked: false, needsMark: false };
+  const unfinished = { hasData: false, isMarked: false, needsMark: false };
+  const [nothing, other] = [{ contents: "nothing" }, { contents: "other" }] as const;
+  const GONE = /^refused: .*the data of etcd are gone/;
+
+  it.each<[string, Scene, RegExp]>([
+    ["as it was left", {}, UNCHANGED],
+    ["whatever the times of etcd's files are", { etcd: { writtenAt: RAN_AT + 1 } }, UNCHANGED],
+    ["with another member/", { own: unmarked }, REPLACED],
+    ["with Quorate's data copied into member/", { contents: "quorate" }, MIXED],
+    ["with a member/ inside member/", { ...other, isNested: true }, /^refused: .*another directory "member"/],
+    ["with foreign files in place of member/", { ...other, own: unmarked }, /^refused: .*no whole data/],
+    ["with foreign files beside the mark", other, UNCHANGED],
+    ["with only the mark left", nothing, UNCHANGED],
+    ["without member/", { ...nothing, own: { ...unmarked, markedLogs: [TAKEN] } }, REMOVED],
+    [
+      "without member/ and a note of its end",
+      { ...nothing, own: { ...unmarked, taken: undefined, markedLogs: [LATER] } },
+      REMOVED,
+    ],
+    [
+      "with member/ renamed after etcd ran again",
+      { ...nothing, own: { ...unmarked, markedLogs: [TAKEN, LATER] } },
+      UNCHANGED,
+    ],
+    ["before the end of etcd's data was noted", { own: { taken: undefined } }, UNCHANGED],
+    ["without etcd's log", { etcd: { log: undefined } }, UNCHANGED],
+    ["with the log of another member", { etcd: { log: logTo(LATER, 2n) } }, REPLACED],
+    ["before it has a member id", { own: { memberId: undefined } }, UNCHANGED],
+    [
+      "with a log that lags behind a snapshot",
+      { etcd: { log: logTo(RESTORED), end: TAKEN, isSeen: true } },
+      UNCHANGED,
+    ],
+    [
+      "with a log that lags, and data that can't be read",
+      { etcd: { log: logTo({ term: 3, index: 9 }) } },
+      UNCHANGED,
+    ],
+    ["with data that end elsewhere than the log", { etcd: { end: LATER } }, UNCHANGED],
+    ["with older data of etcd", { etcd: { log: logTo(RESTORED), end: RESTORED } }, REPLACED],
+    [
+      "after etcd ran last",
+      { etcd: { log: logTo(LATER), ranAt: RAN_AT + 1 } },
+      /^diverged: .*of etcd are newer \(1970-01-01T00:00:20.001Z/,
+    ],
+    [
+      "after etcd ran in between",
+      { etcd: { log: logTo(LATER), ranAt: RAN_AT } },
+      /^diverged: .*of Quorate are newer/,
+    ],
+  ])("%s", (_, scene, verdict) => {
+    expect(taken(scene)).toMatch(verdict);
+  });
+
+  it.each<[string, Scene, RegExp]>([
+    ["founds no empty cluster after the choice", { ...nothing, own: unfinished }, GONE],
+    ["may join without data", { ...nothing, own: unfinished, initialClusterState: "existing" }, REMOVED],
+    [
+      "may start without data before the choice",
+      { ...nothing, own: { ...unfinished, isChosen: false } },
+      REMOVED,
+    ],
+    ["needs etcd's data beside the mark", { ...nothing, own: { hasData: false, isChosen: false } }, GONE],
+    ["needs etcd's data among foreign files", { ...other, own: { ...unfinished, isChosen: false } }, GONE],
+    [
+      "stops if etcd ran after a promise",
+      { own: { hasData: false }, etcd: { log: logTo(LATER) } },
+      /^refused: etcd has run again/,
+    ],
+    [
+      "begins again before a promise",
+      { own: { hasData: false, hasPromised: false }, etcd: { log: logTo(LATER) } },
+      /^outdated: etcd/,
+    ],
+  ])("only half %s", (_, scene, verdict) => {
+    expect(taken(scene)).toMatch(verdict);
+  });
+
+  it.each<[string, Scene, RegExp]>([
+    ["without member/", { ...nothing }, UNCHANGED],
+    ["with foreign files", { ...other }, UNCHANGED],
+    ["with a replacement that it has run beside", { contents: "quorate" }, /^ignored$/],
+    ["with a replacement since its last run", { contents: "quorate", arrivedAt: RAN_AT }, REPLACED],
+    [
+      "with a replacement, copied with new times",
+      { contents: "quorate", own: { hasTrueTimes: false } },
+      REPLACED,
+    ],
+    ["with a restore of the whole folder", { contents: "quorate", stored: STORED }, REPLACED],
+    ["with other data of etcd that it has run beside", { etcd: { log: logTo(TAKEN, 2n) } }, /^ignored$/],
+  ])("by an earlier build %s", (_, scene, verdict) => {
+    expect(taken({ ...scene, own: { ...earlier, ...scene.own } })).toMatch(verdict);
+  });
+
+  const old = { marksRestores: false };
+  const newer = { writtenAt: RAN_AT + 1 };
+
+  it.each<[string, Scene, RegExp]>([
+    ["knows the database that it has seen", { etcd: { ...newer, isSeen: true } }, UNCHANGED],
+    ["notices one that was copied over it, whatever its time", {}, MIXED],
+    ["notices one in its place", { own: earlier }, REPLACED],
+    [
+      "notices a restore of more members",
+      { etcd: { log: logTo({ term: 1, index: 5 }), end: { term: 1, index: 5 } } },
+      REPLACED,
+    ],
+    ["by an earlier build notices a newer database", { ...old, etcd: newer }, MIXED],
+    [
+      "by an earlier build ignores one that it has run beside",
+      { ...old, etcd: { writtenAt: RAN_AT } },
+      UNCHANGED,
+    ],
+    [
+      "by an earlier build ignores new times",
+      { ...old, etcd: newer, own: { hasTrueTimes: false } },
+      UNCHANGED,
+    ],
+    [
+      "by an earlier build ignores times within a second",
+      { ...old, etcd: newer, own: { takenAt: RAN_AT - 998 } },
+      UNCHANGED,
+    ],
+    [
+      "by an earlier build notices times a second apart",
+      { ...old, etcd: newer, own: { takenAt: RAN_AT - 999 } },
+      MIXED,
+    ],
+    [
+      "without a mark notices a later member/",
+      { ...old, etcd: newer, own: earlier, arrivedAt: RAN_AT + 1 },
+      REPLACED,
+    ],
+    [
+      "without a mark ignores an earlier member/",
+      { ...old, etcd: newer, own: earlier, arrivedAt: RAN_AT },
+      UNCHANGED,
+    ],
+  ])("from a restore %s", (_, scene, verdict) => {
+    expect(
+      taken({
+        ...scene,
+        own: { taken: RESTORED, ...scene.own },
+        etcd: { log: logTo(RESTORED), ...scene.etcd },
+      }),
+    ).toMatch(verdict);
+  });
+});

@@ -1,0 +1,63 @@
+import { factsOf, greeting, IDENTITY, LEADER, RUN } from "../testing/starting-member";
+import { leftUrls, safeUrls, stillVacated, vacatedBy, withMove, type Places } from "./moves";
+
+const own = (...urls: string[]) => urls.map((url) => ({ memberId: 1n, url }));
+const moving = (from: string[], to: string[], vacated = own()) =>
+  factsOf({ peerUrls: to }, { record: { ...RUN, peerUrls: from, vacated } });
+
+describe("a starting member", () => {
+  it("has left the addresses that neither it nor another member has now", () => {
+    expect(leftUrls(moving(["a", "b", "http://m2"], ["b", "c"]), IDENTITY)).toEqual(["a"]);
+  });
+
+  it("has left none if it starts at the address of another member", () => {
+    expect(leftUrls(moving(["a"], ["c", "http://m2"]), IDENTITY)).toEqual([]);
+  });
+
+  it("has returned if one of its addresses is a vacated one", () => {
+    expect(withMove(moving(["b"], ["c", "a"], own("a")), IDENTITY)).toHaveProperty("vacated", undefined);
+  });
+
+  it("notes eight addresses at most", () => {
+    const after = (count: number) =>
+      withMove(moving(["a"], ["b"], own(...Array.from("12345678").slice(0, count))), IDENTITY);
+    expect([after(7)?.vacated?.length, after(8)]).toEqual([8, undefined]);
+  });
+});
+
+it("a cautious member heeds only the greetings of its own brokers", () => {
+  const greetings = [greeting("m2"), ...["m3", "old"].map((name) => greeting(name, { brokerCluster: "d" }))];
+  expect(safeUrls(["http://m2", "http://m3"], greetings, { vacated: own("http://old") }, "c")).toEqual([
+    "http://m2",
+  ]);
+});
+
+it("all members list the vacated addresses in one order, so that none rewrites its record for ever", () => {
+  expect(vacatedBy([{ sender: 1n, vacated: own("b", "a", "c", "a") }])).toEqual(own("a", "b", "c"));
+});
+
+describe("a running member", () => {
+  const members = [
+    { id: 1n, peerUrls: ["new"] },
+    { id: 2n, peerUrls: ["m2"] },
+  ];
+  const notices = [{ ...LEADER, peerUrls: ["other", "m2"] }];
+  const flags = { peerUrls: ["new"], givenPeers: [] };
+
+  it.each<[string, Partial<Places>, boolean]>([
+    ["all members are where the list says", { notices }, false],
+    ["its flags still name the address", { notices, flags: { ...flags, givenPeers: ["http://old"] } }, true],
+    ["it knows no members yet", { members: [] }, true],
+    ["a member of an earlier build doesn't say where it is", { notices: [LEADER] }, true],
+    ["another member is at a listed address", { notices: [{ ...notices[0]!, sender: 3n }] }, true],
+    ["another process answers there", { greetings: [greeting("old")] }, true],
+    [
+      "the list has given the address to another member",
+      { members: [...members, { id: 3n, peerUrls: ["http://old"] }] },
+      false,
+    ],
+  ])("knows whether a move is over if %s", (_, more, isKept) => {
+    const places = { memberId: 1n, flags, members, notices: [], greetings: [], ...more };
+    expect(stillVacated(own("http://old"), places)).toEqual(isKept ? own("http://old") : []);
+  });
+});
