@@ -37,11 +37,6 @@ export class Applier {
     this.#isWhole = applied >= dependencies.log.compacted.index;
   }
 
-  /** False while the applied state is damaged or does not yet reach the start of the log. */
-  get isWhole(): boolean {
-    return this.#isWhole;
-  }
-
   get applied(): LogIndex {
     return this.#applied;
   }

@@ -1,6 +1,10 @@
 import { utf8 } from "@quorate/base";
 import { crcChainHash } from "../src/chain-hash";
+import { entrySize } from "../src/log/entry-size";
+import { RaftLog } from "../src/log/raft-log";
 import type { AppendMessage } from "../src/message";
+import { Persistence } from "../src/persistence";
+import type { RaftStart } from "../src/start";
 import type { Entry, EntryId, LogIndex, Term } from "../src/types";
 
 /** Returns a log with entries of the given terms. Another `mark` gives other data, so another history. */
@@ -39,4 +43,25 @@ export function append(
     entries: log.slice(previous, to),
     commit: facts.commit as LogIndex,
   };
+}
+
+/** Returns a log with these entries, of which memory has only those after `cachedAfter`. */
+export function raftLogOf(entries: readonly Entry[], { commit = 0, cachedAfter = 0, ...more } = {}): RaftLog {
+  const hardState = { term: 9 as Term, vote: undefined, commit: commit as LogIndex };
+  const start: RaftStart = {
+    ...{ hardState, configuration: { incoming: [], outgoing: [], learners: [] }, applied: 0 as LogIndex },
+    ...{ compacted: idAt([], 0), compactedChain: 0, tail: entries.slice(cachedAfter) },
+    termRuns: entries.filter(({ term }, at) => term !== entries[at - 1]?.term),
+    ...more,
+  };
+  const persistence = new Persistence(entries.length as LogIndex, hardState);
+  return new RaftLog({ cacheBytesMax: 0, fetchBytesMax: 1000 }, start, { persistence });
+}
+
+/** Returns entries of one term that each count for `bytes`. */
+export function sizedEntries(count: number, bytes: number): Entry[] {
+  return logOf(Array.from({ length: count }, () => 1)).map((entry) => ({
+    ...entry,
+    data: new Uint8Array(bytes - entrySize(entry) + entry.data.length),
+  }));
 }

@@ -30,6 +30,7 @@ export interface LoneMemberOptions {
   readonly uncommittedBytesMax?: number;
   readonly applyBytesMax?: number;
   readonly logKeepBytesMax?: number;
+  readonly pendingReadsMax?: number;
 }
 
 export const member = (id: number): MemberId => parseHexId(id.toString(16)) as MemberId;
@@ -67,6 +68,7 @@ export class LoneMember {
         memberId: member(1),
         applyBytesMax: options.applyBytesMax ?? RAFT_DEFAULTS.applyBytesMax,
         logKeepBytesMax: options.logKeepBytesMax ?? RAFT_DEFAULTS.logKeepBytesMax,
+        pendingReadsMax: options.pendingReadsMax ?? RAFT_DEFAULTS.pendingReadsMax,
         uncommittedBytesMax: options.uncommittedBytesMax ?? RAFT_DEFAULTS.uncommittedBytesMax,
       },
       {

@@ -112,3 +112,12 @@ describe("configuration changes", () => {
     });
   });
 });
+
+it("a step between joint configurations is safe only if both halves stay", () => {
+  const joint = (last: number) => ({
+    incoming: members.slice(0, 2),
+    outgoing: members.slice(1, last),
+    learners: [],
+  });
+  expect([isSafeStep(joint(3), joint(3)), isSafeStep(joint(3), joint(4))]).toEqual([true, false]);
+});

@@ -67,3 +67,29 @@ describe("ConfigurationEntries", () => {
     expect(entries.isUnappliedUpTo(index(10))).toBe(false);
   });
 });
+
+describe("the configuration entries of a log", () => {
+  const tail = [entry(1), entry(2, "configuration"), entry(3, "configuration"), entry(4, "configuration")];
+  const firstOf = (entries: ConfigurationEntries) => entries.firstBetween(index(0), index(9));
+
+  it("are forgotten once they are applied and committed", () => {
+    const entries = new ConfigurationEntries(tail, index(2), index(2));
+    expect(firstOf(entries)).toBe(3);
+    entries.applied(index(3));
+    expect(firstOf(entries)).toBe(4);
+  });
+
+  it("are kept before a truncation", () => {
+    const entries = new ConfigurationEntries(tail, index(0), index(0));
+    entries.truncatedFrom(index(3));
+    expect([firstOf(entries), entries.firstBetween(index(2), index(9))]).toEqual([2, undefined]);
+  });
+
+  it("may be anywhere before the tail", () => {
+    expect(new ConfigurationEntries([entry(3)], index(0), index(0)).firstBetween(index(1), index(2))).toBe(2);
+  });
+
+  it("count as applied up to the applied index, also if the log doesn't know that they are committed", () => {
+    expect(new ConfigurationEntries(tail, index(2), index(0)).isUnappliedUpTo(index(2))).toBe(false);
+  });
+});

@@ -47,7 +47,7 @@ export function expectNoConflict(log: RaftLog, entry: EntryId, isFirst = false):
  * Whether the log certainly lacks an entry. The terms of compacted entries are gone, but terms never fall within a log. So an entry at a
  * compacted index is certainly missing if its term is above that of the last compacted entry.
  */
-export function lacks(log: RaftLog, entry: EntryId): boolean {
+export function lacks(log: Pick<RaftLog, "compacted" | "contains">, entry: EntryId): boolean {
   return entry.index < log.compacted.index ? entry.term > log.compacted.term : !log.contains(entry);
 }
 

@@ -1,6 +1,6 @@
 import { around } from "@quorate/testing";
 import { RAFT_DEFAULTS } from "../options";
-import { logOf } from "../../testing/log-fixtures";
+import { logOf, sizedEntries } from "../../testing/log-fixtures";
 import type { Entry, LogIndex } from "../types";
 import { EntryCache } from "./entry-cache";
 import { entrySize } from "./entry-size";
@@ -37,6 +37,24 @@ describe("EntryCache", () => {
       expect(cache.at(at(4))?.data.length).toBe(entries[0]!.data.length);
     },
   );
+
+  it("doesn't count what it has truncated, and hides what it has evicted", () => {
+    const entries = sizedEntries(30, 100);
+    const cache = new EntryCache(at(1), 0);
+    for (const entry of entries) cache.append(entry);
+    cache.truncateFrom(at(21), 0);
+    cache.evict(at(20), 1900);
+    expect([cache.first, cache.at(at(1)), cache.at(at(2))]).toEqual([2, undefined, entries[1]]);
+  });
+
+  it("moves its start only for a compaction that reaches it", () => {
+    const cache = new EntryCache(at(5), undefined);
+    cache.compactTo(at(3), 33);
+    expect(cache.first).toBe(5);
+    cache.compactTo(at(4), 44);
+    cache.truncateFrom(at(5), 0);
+    expect(cache.chainAt(at(4))).toBe(44);
+  });
 
   it.each(around(RAFT_DEFAULTS.appendBytesMax))("cuts a slice at a limit of %i bytes", (bytes) => {
     const entries = entriesOf(bytes);

@@ -40,6 +40,19 @@ describe("TermRuns", () => {
     );
   });
 
+  it("keeps the terms from a compaction on", () => {
+    const runs = runsOf([1, 2, 2, 3]);
+    runs.compactTo(2 as LogIndex);
+    expect([2, 3, 4].map((index) => runs.termAt(index as LogIndex))).toEqual([2, 2, 3]);
+    expect(runs.lastWithTermAtMost(4 as LogIndex, 1 as Term)).toEqual(id(2, 3));
+    runs.truncateFrom(2 as LogIndex);
+    expect(runs.termAt(2 as LogIndex)).toBe(2);
+  });
+
+  it("refuses an entry that doesn't follow the start of the last term", () => {
+    expect(() => runsOf([1]).extend(id(2, 1))).toThrow("entries follow each other");
+  });
+
   it("refuses a term below that of the previous entry", () => {
     expect(() => runsOf([3, 2])).toThrow("terms never fall along the log");
   });

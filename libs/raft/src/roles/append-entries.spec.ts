@@ -5,6 +5,7 @@ import type { Message } from "../message";
 import { RAFT_DEFAULTS } from "../options";
 import { Raft } from "../raft";
 import { append, idAt, logOf } from "../../testing/log-fixtures";
+import { DivergedError } from "../log/divergence";
 import type { Entry, LogIndex, MemberId, Term } from "../types";
 
 const [self, leader, other] = [1n, 2n, 3n] as [MemberId, MemberId, MemberId];
@@ -93,6 +94,63 @@ describe("appending at a follower", () => {
     };
     expect(receive(raft, message).filter(({ kind }) => kind === "persist" || kind === "send")).toEqual([]);
     expect(raft.status()).toMatchObject({ damagedAppends: 1, last: { index: 0 } });
+  });
+
+  it.each([
+    ["skips an index", { index: 4 }],
+    ["has a lower term than the one before", { term: 1 }],
+    ["has a higher term than the message", { term: 3 }],
+  ])("drops a message if an entry %s", (_, change) => {
+    const log = logOf([2, 2]);
+    const raft = followerWith(log.slice(0, 1), 2);
+    const entry = { ...log[1]!, ...change } as Entry;
+    const entries = [{ ...entry, chain: crcChainHash(log[0]!.chain, entry) }];
+    receive(raft, { ...append(log, 1, 1, { term: 2, commit: 0 }), entries });
+    expect(raft.status()).toMatchObject({ damagedAppends: 1, last: { index: 1 } });
+  });
+
+  it("drops a message that skips entries which it holds", () => {
+    const log = logOf([1, 1, 1]);
+    const raft = followerWith(log, 1);
+    receive(raft, { ...append(log, 0, 0, { term: 1, commit: 0 }), entries: log.slice(2) });
+    expect(raft.status().damagedAppends).toBe(1);
+  });
+
+  it.each([
+    [0, false],
+    [1, true],
+    [2, true],
+  ])(
+    "with the commit index %i retires for another first entry of the same term: %p",
+    (commit, isDiverged) => {
+      const raft = followerWith(logOf([1, 1], "a"), 1, commit);
+      const other = (): unknown => receive(raft, append(logOf([1], "b"), 0, 1, { term: 1, commit: 0 }));
+      expect(other).toThrow(isDiverged ? DivergedError : /have one history/);
+    },
+  );
+
+  describe("behind its compaction", () => {
+    const log = logOf([1, 1, 1, 1]);
+
+    function compacted(): Raft {
+      const raft = followerWith(log, 2, 4);
+      raft.step({ kind: "compacted", at: idAt(log, 3), chain: log[2]!.chain });
+      return raft;
+    }
+
+    it.each([1, 2])("accepts up to its commit index a message that ends at entry %i", (to) => {
+      const effects = receive(compacted(), append(log, 1, to, { term: 2, commit: 0 }));
+      const outcome = { kind: "accepted", match: 4 };
+      expect(effects.find(({ kind }) => kind === "send")).toMatchObject({
+        envelopes: [{ message: { outcome } }],
+      });
+    });
+
+    it("stops at an entry with a later term than it has compacted, unless that is damaged", () => {
+      const message = append(logOf([1, 2]), 1, 2, { term: 2, commit: 0 });
+      expect(() => receive(compacted(), message)).toThrow(DivergedError);
+      expect(() => receive(compacted(), { ...message, previousChain: 5 })).not.toThrow();
+    });
   });
 
   it("stops if two members lead the same term", () => {

@@ -1,0 +1,54 @@
+import { raftLogOf, sizedEntries } from "../testing/log-fixtures";
+import { at } from "../testing/lone-member";
+import { Applier } from "./applier";
+
+/** Each hand-over has one entry, and two of them may be outstanding. */
+function applier(): Applier {
+  return new Applier({ applyBytesMax: 100 }, at(0), { log: raftLogOf(sizedEntries(9, 100), { commit: 9 }) });
+}
+
+/** Returns the first index of the next hand-over. */
+function next(of: Applier): number | undefined {
+  const effect = of.take();
+  return effect?.kind === "apply" ? effect.entries[0]!.index : undefined;
+}
+
+function busy(): Applier {
+  const made = applier();
+  expect([next(made), next(made), next(made)]).toEqual([1, 2, undefined]);
+  return made;
+}
+
+describe("Applier", () => {
+  it("hands entries over again only after a pause, and then limits them as before", () => {
+    const one = busy();
+    one.proceed();
+    one.pause();
+    expect([next(one), next(one), next(one)]).toEqual([3, 4, 5]);
+    one.proceed();
+    expect([next(one), next(one), next(one)]).toEqual([1, 2, undefined]);
+    one.proceed();
+    one.report(at(1));
+    expect(next(one)).toBe(3);
+  });
+
+  it("goes on behind a snapshot, also one before the entries that were only read", () => {
+    const one = busy();
+    one.pause();
+    one.suspend();
+    one.resume(at(1));
+    expect([next(one), next(one), next(one)]).toEqual([2, 3, undefined]);
+    one.suspend();
+    one.resume(at(3));
+    one.report(at(3));
+    expect(next(one)).toBe(4);
+  });
+
+  it("stops if the state goes back, or beyond what was handed over", () => {
+    const one = busy();
+    expect(() => one.report(at(3))).toThrow("only entries that were handed over");
+    one.report(at(2));
+    expect(() => one.report(at(1))).toThrow("never moves back");
+    expect(() => one.resume(at(1))).toThrow("does not take the state back");
+  });
+});

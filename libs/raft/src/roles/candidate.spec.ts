@@ -1,0 +1,68 @@
+import { at, LoneMember, member, term } from "../../testing/lone-member";
+
+const VOTE = { kind: "vote-response", term: term(1), granted: true } as const;
+const LAST = { term: term(0), index: at(0) };
+
+describe("a campaign", () => {
+  it("counts no vote as a pre-vote, and no pre-vote as a vote", () => {
+    const one = new LoneMember({ term: 1 });
+    one.tickUntilCampaign();
+    one.receive(2, VOTE);
+    expect(one.status.role).toBe("pre-candidate");
+    one.preVote(2, true);
+    one.preVote(3, true);
+    expect(one.status.role).toBe("candidate");
+  });
+
+  it("counts no pre-vote for another term", () => {
+    const one = new LoneMember({ term: 1 });
+    one.tickUntilCampaign();
+    one.receive(2, { kind: "pre-vote-response", term: term(1), granted: true, committed: undefined });
+    expect(one.status.role).toBe("pre-candidate");
+  });
+
+  it("counts the first answer of each voter", () => {
+    const one = new LoneMember();
+    one.stand(2);
+    one.receive(2, { ...VOTE, granted: false });
+    one.receive(2, VOTE);
+    expect(one.status.role).toBe("candidate");
+  });
+
+  it("ends when the members change", () => {
+    const one = new LoneMember();
+    one.stand(2);
+    one.step({ kind: "applied", index: at(0), configuration: one.status.configuration });
+    expect(one.status.role).toBe("follower");
+  });
+
+  it("ends at a heartbeat of the term's leader, whom the member then stays with", () => {
+    const one = new LoneMember({ term: 1 });
+    one.tickUntilCampaign();
+    one.step({ kind: "campaign", term: term(1) });
+    one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(0) });
+    one.receive(3, { kind: "vote", term: term(1), last: LAST, transfer: true });
+    expect(one.status).toMatchObject({ role: "follower", leader: member(2), vote: undefined });
+  });
+
+  it("doesn't begin for another term", () => {
+    const one = new LoneMember({ term: 2 });
+    one.step({ kind: "campaign", term: term(1) });
+    expect(one.status.role).toBe("follower");
+  });
+});
+
+describe("a voter", () => {
+  it("grants no pre-vote for a term that it has reached", () => {
+    const one = new LoneMember({ term: 1 });
+    one.tick(10);
+    one.receive(2, { kind: "pre-vote", term: term(1), last: LAST, committed: undefined });
+    expect(one.sent("pre-vote-response")).toMatchObject([{ message: { granted: false } }]);
+  });
+
+  it("stores a vote in a term that it has entered before", () => {
+    const one = new LoneMember({ term: 1 });
+    one.receive(2, { kind: "vote", term: term(1), last: LAST, transfer: true });
+    expect(one.did("persist")).toMatchObject([{ hardState: { vote: 2n } }]);
+  });
+});

@@ -1,0 +1,81 @@
+import { at } from "../../testing/lone-member";
+import type { StateView } from "../types";
+import { Peer } from "./peer";
+
+const VIEW = { index: 8 } as StateView;
+const probing = (): Peer => new Peer({ messagesMax: 9, bytesMax: 100 }, at(6), 0);
+
+function replicating(): Peer {
+  const peer = probing();
+  peer.accepted(at(5));
+  return peer;
+}
+
+function needingSnapshot(): Peer {
+  const peer = replicating();
+  peer.needSnapshot(1, at(8));
+  return peer;
+}
+
+describe("a peer", () => {
+  it("takes no more appends while their bytes fill its window", () => {
+    const peer = replicating();
+    for (const bytes of [60, 40]) peer.appended(1, bytes, at(0));
+    expect(peer.ready).toBe(false);
+    peer.accepted(at(6));
+    expect(peer.ready).toBe(true);
+  });
+
+  it("needs no append after it has answered a probe, or restarted and answered again", () => {
+    const peer = replicating();
+    expect(peer.appendDue).toBe(false);
+    for (const interrupt of [
+      () => peer.probe(),
+      () => peer.restarted(at(6)),
+      () => peer.needSnapshot(1, at(1)),
+    ]) {
+      peer.heartbeatAnswered(at(9));
+      interrupt();
+      peer.accepted(at(5));
+      expect(peer.appendDue).toBe(false);
+    }
+  });
+
+  it("ignores the rejection of an entry that it has accepted since", () => {
+    const peer = replicating();
+    peer.rejected(at(5), at(1));
+    expect(peer.progress.state).toBe("replicate");
+    peer.probe();
+    peer.appended(1, 10, at(0));
+    peer.rejected(at(5), at(1));
+    peer.probe();
+    expect(peer.progress).toMatchObject({ state: "probe", next: 6, paused: true });
+  });
+
+  it("that needs a snapshot gets no entries until it has acknowledged one", () => {
+    const peer = needingSnapshot();
+    peer.accepted(at(7));
+    peer.rejected(at(7), at(1));
+    peer.probe();
+    expect([peer.progress.state, peer.holdsAll(at(7))]).toEqual(["snapshot", false]);
+    expect(() => peer.appended(1, 10, at(0))).toThrow("no entries are sent");
+  });
+
+  it("takes only the view of its own transfer, and needs another once that is closed", () => {
+    const peer = needingSnapshot();
+    peer.snapshotOpened(2, VIEW);
+    expect(peer.progress).toHaveProperty("at", undefined);
+    peer.snapshotOpened(1, VIEW);
+    peer.heartbeatAnswered(at(9));
+    peer.snapshotClosed(3);
+    expect(peer.progress).toEqual({ state: "snapshot", match: 5, next: 8, transfer: 3, answered: false });
+  });
+
+  it("that needs no snapshot ignores what happens to views", () => {
+    const peer = probing();
+    peer.snapshotOpened(1, VIEW);
+    peer.snapshotOffered();
+    peer.snapshotClosed(3);
+    expect(peer.progress).toEqual(probing().progress);
+  });
+});
