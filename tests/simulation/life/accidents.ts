@@ -1,19 +1,24 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import { doctor, hasCopy, mayUpdate, recover } from "./commands";
+import { doctor, mayUpdate } from "./commands";
+import { backupOf, hasCopy, setAsideAt, settingAside } from "./copies";
 import { copyOf, emptyDisk, firstEntry, type Disk } from "./data";
 import { addedFlags, CLUSTER, FLAGS_CLUSTER_ID, forcingFlags, nodeFlags } from "./flags";
 import { checkLosses } from "./loss-check";
 import type { Machine } from "./machine";
+import { recover } from "./recover";
 import { Staging } from "./staging";
 import type { World } from "./world";
 
 const MACHINES_MAX = 7;
+const TERMS_BACK = 40;
 /** These pairs of accidents are harmful, and would be rare by chance alone. */
 const SEQUELS = {
   cutOffLeader: "panic",
   wipe: "lose",
   swapVolumes: "wipe",
   recoverAndStartOthers: "restartAll",
+  recover: "backUpAndLose",
+  backUpAndLose: "recover",
 } as const;
 
 /** An operator who has accidents. Each seed has its own few kinds, so that rare ones meet often. */
@@ -43,7 +48,11 @@ export class Accidents {
     if (!this.#snapshots.has(machine) || randomChance(world.prng, 0.2))
       this.#snapshots.set(machine, copyOf(machine.disk));
     world.nodes.forEach(mayUpdate);
-    checkLosses(this.#machines.filter(hasCopy));
+    checkLosses([
+      ...this.#machines.filter(hasCopy),
+      ...setAsideAt(machine),
+      ...(world.backup ? [world.backup] : []),
+    ]);
     this.all[kind](machine);
     for (const node of world.nodes) if (node.isStalled && node.leader) doctor(node.leader);
   }
@@ -95,6 +104,7 @@ export class Accidents {
     rollBack: (machine: Machine) => this.#swap(machine, this.#unsound(this.#snapshots.get(machine)!)),
     // The images of the machines are from different moments, and not all machines start at once.
     rollBackAll: () => {
+      this.world.termsAhead -= TERMS_BACK;
       for (const machine of this.#machines) {
         this.#swap(machine, this.#unsound(this.#snapshots.get(machine) ?? machine.disk));
         if (randomChance(this.world.prng, 0.3)) machine.end();
@@ -187,7 +197,7 @@ export class Accidents {
     },
     recover: (machine: Machine) => {
       if (this.world.isApart) this.all.force(machine);
-      else if (hasCopy(machine)) recover(machine, randomChance(this.world.prng, 0.3));
+      else recover(machine, randomChance(this.world.prng, 0.3));
     },
     force: (machine: Machine) => {
       if (!hasCopy(machine)) return;
@@ -210,6 +220,19 @@ export class Accidents {
       this.all.killAll();
       this.all.recover(machine);
       for (const other of this.world.machines) if (other.disk.order === undefined) other.start();
+    },
+    backUp: () => {
+      const leader = this.#machines.findLast(({ node }) => node?.leads)?.node;
+      if (leader !== undefined && !this.world.isApart) this.world.backup = backupOf(leader);
+    },
+    // The recovered cluster is backed up and lost.
+    backUpAndLose: () => {
+      this.all.backUp();
+      for (const machine of this.#machines)
+        if (machine.node?.lineage.ancestors.length) this.all.lose(machine);
+    },
+    compact: () => {
+      for (const { data } of this.world.nodes) if (data.commit > 0) data.compacted = data.commit;
     },
     restartAll: () => {
       for (const machine of this.world.machines) machine.restart();
@@ -283,7 +306,11 @@ export class Accidents {
         machine,
         world.isApart
           ? { record: { hasBegun: true, lineage: { clusterId, mark, ancestors: [] } }, data }
-          : { ...emptyDisk(), etcd: { member: { ...ids, cluster: CLUSTER, peers }, mark, data } },
+          : {
+              ...emptyDisk(),
+              setAside: settingAside(machine.disk),
+              etcd: { member: { ...ids, cluster: CLUSTER, peers }, mark, data },
+            },
       );
     }
   }

@@ -1,6 +1,7 @@
 import { randomChance, seededPrng } from "@quorate/base";
 import type { Flags, ClusterIdentity } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
+import type { Holder } from "./copies";
 import { firstEntry, type Data, type Origin } from "./data";
 
 /** The time, the random values and the past of one seed. */
@@ -13,6 +14,10 @@ export class Chronicle {
   changedAt = 0;
   /** A founder whose disk goes back to before its first start begins the same cluster again. */
   hasCopiedEmptyDisk = false;
+  /** The newest one. All clusters of a seed share their store of backups. */
+  backup: Holder | undefined;
+  /** What gateways see of a term is higher by this. It falls when all disks go back in time, and the terms themselves stay unique. */
+  termsAhead = 1000;
   readonly origins: Origin[] = [];
   /** The recovered clusters, each with the writes that it began with, and a write that all later ones exceed. */
   readonly recoveries: { readonly origin: Origin; readonly writes: bigint; readonly lastWrite: bigint }[] =
@@ -59,6 +64,10 @@ export class Chronicle {
       voters: new Set(),
     });
     return this.origins.at(-1)!;
+  }
+
+  originsOf({ clusterId, mark }: ClusterIdentity): Origin[] {
+    return this.origins.filter(({ identity }) => identity?.clusterId === clusterId && identity.mark === mark);
   }
 
   /** Returns what each founder of this cluster creates. */

@@ -1,24 +1,10 @@
 import { hexId, utf8 } from "@quorate/base";
 import { problemsOf, reserveOf, type MemberOverview, type Problem } from "@quorate/inspection";
-import {
-  ancestorsOf,
-  compareLogEnds,
-  fullestFirst,
-  lineageOf,
-  livingReason,
-  lossLines,
-  type FoundData,
-  type Survey,
-} from "@quorate/lifecycle";
 import { etcdserverpb } from "@quorate/protocol";
 import { roleIn } from "@quorate/quorum";
-import type { MemberId } from "@quorate/raft";
 import type { NodeStatus } from "@quorate/wire";
 import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
 import type { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
-import { appliedOf, endOf, firstEntry, includes, lastOf, type Data } from "./data";
-import { foundIn } from "./loss-check";
-import type { Machine } from "./machine";
 import type { Node } from "./node";
 import { check } from "./violation";
 
@@ -85,105 +71,4 @@ function isEndpointHealthy({ id, leader, isStalled, membership }: Node): boolean
   const probe = refusingProbeAtLearner(range, id, { queries, directory: { isLearner: () => false } });
   probe(HEALTH_PROBE, {} as Parameters<typeof probe>[1], () => undefined);
   return isServed;
-}
-
-export function hasCopy({ disk }: Machine): boolean {
-  return disk.data !== undefined && disk.data.log.length > 0 && disk.fence?.part !== "log";
-}
-
-/**
- * `quorate recover` on a machine. If a fuller copy is elsewhere, the operator goes there, unless `insists` gives `--use`.
- *
- * @returns Why nothing was done.
- */
-export function recover(machine: Machine, insists = false): string | undefined {
-  if (machine.disk.order !== undefined) return undefined;
-  const { survey, holders } = surveyFrom(machine);
-  const reason = livingReason(survey);
-  if (reason !== undefined) return reason;
-  const chosen = insists ? survey.copies[0]! : fullestFirst(survey.copies)[0]!;
-  const holder = holders.get(chosen)!;
-  if (holder !== machine) return recover(holder);
-
-  const data = machine.disk.data!;
-  const origin = data.origin!;
-  const lost = [...holders.values()].find(
-    ({ disk }) => !includes(lastOf(data).writes, lastOf(disk.data!).writes & origin.acknowledged),
-  );
-  const saysLost = lossLines(chosen, survey).some((line) => line.startsWith("LOST"));
-  check(
-    lost === undefined || !origin.isSound || (insists && saysLost),
-    () => `recover on ${machine.name} loses a write that ${lost!.name} has, and doesn't say so`,
-  );
-  stage(machine, data, survey);
-  return undefined;
-}
-
-function surveyFrom(machine: Machine): { survey: Survey; holders: Map<FoundData, Machine> } {
-  const own = machine.disk.data!;
-  const listed = machine.node?.membership ?? lastOf(own).membership;
-  // A member that runs asks the others through its broker, and the list of the fullest copy counts.
-  const heard =
-    machine.node
-      ?.peers()
-      .filter(({ id, data }) => data.commit > 0 && listed.members.some((one) => one.id === id)) ?? [];
-  const [fullest] = [...(machine.node ? [machine.node] : []), ...heard].sort((a, b) =>
-    compareLogEnds(endOf(b.data), endOf(a.data)),
-  );
-  const { members: all, configuration } = fullest?.membership ?? listed;
-  const members = all.map((member) => ({ ...member, role: roleIn(configuration, member.id) }));
-  const joint = configuration.outgoing.length > 0 ? configuration : undefined;
-  const others = [...listed.members, ...members]
-    .flatMap(({ peerUrls }) => machine.world.network.reach(machine, peerUrls[0]!) ?? [])
-    .filter((other) => other !== machine && other.node?.data.origin === own.origin);
-  const holders = new Map([machine, ...new Set(others)].map((one) => [copyIn(one, one === machine), one]));
-  const nodes = [...holders.values()].flatMap(({ node }) => node ?? []);
-  const copies = [...holders.keys()];
-  const gaps = members
-    .filter(({ id }) => !copies.some(({ memberId }) => memberId === id))
-    .map(({ id, name }) => ({ name, memberId: id, why: "no answer" }));
-  const led = nodes.find(({ leader }) => leader !== undefined)?.machine.name;
-  return { holders, survey: { members, joint, copies, gaps, led, running: nodes.map(({ id }) => id) } };
-}
-
-function copyIn(machine: Machine, isHere: boolean): FoundData {
-  return { ...foundIn(machine, machine.node ? "running" : "whole"), ...(isHere && { folder: machine.name }) };
-}
-
-function stage({ world, disk, name, url }: Machine, data: Data, { members }: Survey): void {
-  const { record } = disk;
-  const { memberId } = data;
-  const clusterId = 2n * world.nextId() + 1n;
-  const origin = world.newOrigin("recovered", [data.origin!, ...data.origin!.replaces]);
-  const source = lineageOf(record, data.clusterId);
-  const fork = { ...endOf(data), revision: appliedOf(data).revision, at: world.now };
-  const formerPeers = [...members.flatMap(({ peerUrls }) => peerUrls), ...(record.formerPeers ?? [])];
-  const self = { id: memberId as MemberId, name, peerUrls: [url], clientUrls: [] };
-  world.recoveries.push({ origin, writes: lastOf(data).writes, lastWrite: world.nextWrite() });
-  world.note(`${name} is recovered as ${origin.name}`);
-  disk.order = {
-    data: {
-      memberId,
-      clusterId,
-      origin,
-      term: 1,
-      commit: 1,
-      starts: 0,
-      log: [firstEntry(clusterId, [self], lastOf(data))],
-    },
-    record: {
-      hasBegun: true,
-      identity: {
-        name,
-        memberId,
-        clusterId,
-        cluster: record.identity!.cluster,
-        origin: "founder",
-        hasRun: true,
-        peers: [],
-      },
-      lineage: { clusterId, ancestors: ancestorsOf(source, fork, [source]) },
-      formerPeers: [...new Set(formerPeers)].filter((peer) => peer !== url),
-    },
-  };
 }

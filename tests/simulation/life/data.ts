@@ -1,4 +1,11 @@
-import { NO_RECORD, type Fence, type Folder, type LogEnd, type MemberRecord } from "@quorate/lifecycle";
+import {
+  NO_RECORD,
+  type ClusterIdentity,
+  type Fence,
+  type Folder,
+  type LogEnd,
+  type MemberRecord,
+} from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
 
@@ -21,6 +28,8 @@ export interface Data {
   log: readonly Entry[];
   commit: number;
   starts: number;
+  /** The last entry that was dropped from the log. The history of the keys begins there, too. */
+  compacted?: number;
   /** When it last had a leader. */
   ledAt?: number;
 }
@@ -28,8 +37,10 @@ export interface Data {
 /** One founding, restore, forcing or recovery. */
 export interface Origin {
   readonly name: string;
-  /** The histories that the operator has replaced by this one with `quorate recover`. */
+  /** The histories that the operator has replaced by this one with `quorate recover`. The first one is its source. */
   readonly replaces: readonly Origin[];
+  /** Set once a member has run in it. */
+  identity?: ClusterIdentity;
   acknowledged: bigint;
   /** The members that have voted or acknowledged an entry. */
   readonly voters: Set<MemberId>;
@@ -43,6 +54,8 @@ export interface Disk {
   data?: Data | undefined;
   fence?: Fence | undefined;
   hasSetAside?: boolean;
+  /** The copies that it has given up, as far as they can be read. */
+  setAside?: readonly Disk[];
   /** What `quorate recover` has staged. */
   order?: Disk | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */

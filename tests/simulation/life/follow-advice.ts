@@ -2,11 +2,13 @@ import { hexId, parseHexId, randomPick } from "@quorate/base";
 import type { Remedy } from "@quorate/lifecycle";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { doctor, hasCopy, recover } from "./commands";
+import { doctor } from "./commands";
+import { hasCopy } from "./copies";
 import { emptyDisk } from "./data";
 import { addedFlags, forcingFlags, nodeFlags } from "./flags";
 import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
+import { recover } from "./recover";
 import { checkReadiness } from "./rules";
 import { check } from "./violation";
 import type { World } from "./world";
@@ -72,6 +74,7 @@ export async function followAdvice(world: World): Promise<void> {
 
 /** A gateway that runs apart serves the cluster that is left, at the latest after the restart that its log advises. */
 async function checkGateway(world: World): Promise<void> {
+  check(!world.gateways.isMisled, () => "the gateway keeps to a term that the cluster has not reached");
   if (world.gateways.areServing) return;
   world.gateways.restart(world.machines[0]!.flags.cluster);
   await settle(world);
@@ -181,6 +184,13 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   if (text.includes("Leave the flag out")) return startWith(machine, { forceNewCluster: false });
   if (text.includes("Choose another --name")) return startWith(machine, { name: `${flags.name}-b` });
   if (!text.includes("has the same peer URL. Give each member its own")) return undefined;
+  const isDisplaced = ({ id, machine: { url } }: Node): boolean =>
+    url !== machine.url &&
+    leader!.membership.members.some((one) => one.id === id && one.peerUrls[0] === machine.url);
+  check(
+    world.leaders.length !== 1 || !leader!.acknowledging().some(isDisplaced),
+    () => `${machine.name} is sent away from an address that nobody else has`,
+  );
   machine.url += "-b";
   return startWith(machine, { peerUrls: [machine.url] });
 }

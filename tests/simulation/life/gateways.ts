@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
-import type { ClusterIdentity } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import type { BrokerLink, LinkMessage, LinkReceiver, Transport } from "@quorate/transport";
 import { decodeLeaderNotice, encodeLeaderNotice, Subjects, type LeaderNotice } from "@quorate/wire";
@@ -8,6 +8,7 @@ import { withinCluster, type ClusterScope } from "../../../libs/service/src/one-
 import { LeaderView } from "../../../services/kv-gateway/src/routing/leader-view";
 import type { Origin } from "./data";
 import { CLUSTER } from "./flags";
+import { GatewayMemory } from "./gateway-memory";
 import type { Node, Place } from "./node";
 import { check } from "./violation";
 
@@ -32,6 +33,11 @@ export class Gateways {
     return this.#apart?.isServing ?? true;
   }
 
+  /** Whether a gateway that runs apart misses a leader which a new gateway would find. */
+  get isMisled(): boolean {
+    return this.#apart !== undefined && this.#apart.isServing && !this.#apart.memory.findsLeader;
+  }
+
   tick(): void {
     if (this.#apart !== undefined) return this.#apart.tick();
     for (const { node, name } of this.world.machines) {
@@ -47,6 +53,7 @@ export class Gateways {
 /** A gateway at the broker of the first machine. It chooses its cluster with the real `ClusterBinding`. */
 class GatewayApart {
   isServing = false;
+  memory!: GatewayMemory;
   #binding!: ClusterBinding;
   #served: Origin | undefined;
   #timer: { readonly at: number; readonly run: () => void } | undefined;
@@ -64,6 +71,10 @@ class GatewayApart {
     if (this.#next !== undefined) this.#bind(this.#next);
     const takers = takersOfPut(this.#binding, this.#nodes());
     this.isServing = takers.length > 0;
+    const { clusterIdentity } = this.#binding;
+    this.memory.tick(
+      this.#nodes().filter(({ lineage }) => clusterIdentity && isSameCluster(lineage, clusterIdentity)),
+    );
     for (const taker of takers)
       check(
         (this.#served ??= taker) === taker,
@@ -92,6 +103,7 @@ class GatewayApart {
       },
     };
     this.#next = undefined;
+    this.memory = new GatewayMemory(this.world, SUBJECTS);
     this.#binding = new ClusterBinding(
       { clusterIdentity },
       { clock: { setTimer, now: () => this.world.now } as Clock, logger: NO_LOG, replaced },

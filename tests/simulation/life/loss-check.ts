@@ -1,15 +1,10 @@
-import { lineageOf, lossOf, type FoundData } from "@quorate/lifecycle";
-import { appliedOf, endOf, lastOf, type Data } from "./data";
-import type { Place } from "./node";
+import { lossLines, lossOf, type FoundData, type Survey } from "@quorate/lifecycle";
+import { foundIn, putsOf, SIGHTS, type Holder, type Sight } from "./copies";
+import { lastOf } from "./data";
 import { check } from "./violation";
 
-/** How much `quorate recover` sees of a copy: a folder with all revisions, a compacted folder, or the status of a running member. */
-const SIGHTS = ["whole", "compacted", "running"] as const;
-type Sight = (typeof SIGHTS)[number];
-const KEPT_REVISIONS = 2;
-
 /** Whichever of these copies an operator chooses, `quorate recover` tells the truth about what each other one has beyond it. */
-export function checkLosses(holders: readonly Place[]): void {
+export function checkLosses(holders: readonly Holder[]): void {
   for (const sight of SIGHTS) {
     const copies = holders.map((holder) => foundIn(holder, sight));
     holders.forEach((chosen, at) =>
@@ -21,14 +16,15 @@ export function checkLosses(holders: readonly Place[]): void {
 }
 
 function checkLoss(
-  [other, found]: [Place, FoundData],
-  [chosen, chosenFound]: [Place, FoundData],
+  [other, found]: [Holder, FoundData],
+  [chosen, chosenFound]: [Holder, FoundData],
   sight: Sight,
 ): void {
   const [data, chosenData] = [other.disk.data!, chosen.disk.data!];
   const origin = data.origin!;
   // After a disk has gone back in time, only the changes themselves tell two copies apart.
-  if (!origin.isSound && (sight !== "whole" || origin !== chosenData.origin)) return;
+  const seesChanges = sight === "whole" && other.kind !== "backup" && chosen.kind !== "backup";
+  if (!origin.isSound && (!seesChanges || origin !== chosenData.origin)) return;
   const loss = lossOf(found, chosenFound);
   const lacking = putsOf(data).filter(({ write }) => (write & lastOf(chosenData).writes) === 0n);
   const lost = lacking.find(({ write }) => (write & origin.acknowledged) !== 0n)?.revision;
@@ -46,32 +42,31 @@ function checkLoss(
   }
 }
 
-export function foundIn({ name, disk }: Place, sight: Sight): FoundData {
-  const data = disk.data!;
-  const { record } = disk;
-  const committed = { index: data.commit, revision: appliedOf(data).revision };
-  const found = {
-    name,
-    memberId: data.memberId,
-    where: "",
-    lineage: lineageOf(record, data.clusterId),
-    last: endOf(data),
-    committed,
-  };
-  if (sight === "running")
-    return { ...found, revision: committed.revision, unappliedEntries: data.log.length - data.commit };
-  const { revision } = lastOf(data);
-  const hashes = putsOf(data)
-    .slice(sight === "compacted" ? -KEPT_REVISIONS : 0)
-    .map(({ write }) => write.toString(2).length);
-  const retiredAs = record.retirement?.clusterId === data.clusterId ? record.retirement.cause : undefined;
-  const changes = { fromRevision: revision + 1 - hashes.length, hashes };
-  return { ...found, revision, changes, retiredAs, hasOwnWrites: retiredAs === "diverged" };
-}
-
-function putsOf({ log }: Data): { readonly revision: number; readonly write: bigint }[] {
-  return log.flatMap(({ revision, writes }, at) => {
-    const write = writes ^ (log[at - 1]?.writes ?? writes);
-    return write === 0n ? [] : [{ revision, write }];
-  });
+/** Checks the choice of `quorate recover` among all that it has found, and the lines that it prints about that choice. */
+export function checkChoice(
+  chosen: FoundData,
+  survey: Survey,
+  holders: ReadonlyMap<FoundData, Holder>,
+  isDefault: boolean,
+): void {
+  const data = holders.get(chosen)!.disk.data!;
+  const lines = lossLines(chosen, survey);
+  const otherChoices = lines.findIndex((line) => line.startsWith("With --use"));
+  const told = otherChoices < 0 ? lines : lines.slice(0, otherChoices);
+  for (const { name, kind, disk } of holders.values()) {
+    const origin = disk.data!.origin!;
+    const isSuccessor = origin.replaces[0] === data.origin;
+    check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
+    const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
+    if (lacking === 0n || !origin.isSound) continue;
+    const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;
+    check(!isDefault || origin !== data.origin, loses);
+    const isEarlier =
+      holders.get(chosen)!.kind === "backup" ? data.origin!.replaces.includes(origin) : !isSuccessor;
+    const wasGivenUp = kind === "set-aside" && origin !== data.origin && isEarlier;
+    check(
+      wasGivenUp || told.some((line) => line.includes(`what ${name} has`)),
+      () => `${loses()}, and doesn't say so`,
+    );
+  }
 }

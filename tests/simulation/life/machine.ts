@@ -218,6 +218,7 @@ export class Machine {
     if (how === "create") checkFirstStart(this, memberId, lineage);
     if (how === "create" && identity.origin === "founder")
       Object.assign(data, { ...world.foundingOf(lineage, this.flags), commit: 1, term: 1 });
+    if (data.origin !== undefined) data.origin.identity ??= lineage;
     data.starts += 1;
     disk.data = data;
     disk.record = { ...disk.record, hasBegun: true, ...(how === "force" && { lineage }) };

@@ -9,8 +9,9 @@ import {
   type Retirement,
   type Verdict,
 } from "@quorate/lifecycle";
-import { isJoint, type MemberId } from "@quorate/raft";
+import { isJoint, type EntryId, type MemberId } from "@quorate/raft";
 import type { Membership, MembershipChange } from "@quorate/state-machine";
+import { lacks } from "../../../libs/raft/src/log/divergence";
 import { judgeRequest, nextStep, type Situation } from "../../../services/raft-node/src/healing/heal-rules";
 import { HealthRecord } from "../../../services/raft-node/src/healing/health-record";
 import { applicantOf } from "../../../services/raft-node/src/lifecycle/base-host";
@@ -273,7 +274,7 @@ export class Node {
     const admitsNoOthers = !machine.flags.autoHeal && lineage.ancestors.length === 0;
     return {
       ...{ membership, isDisputed: false, now: machine.world.now, limits: { ...LIMITS, admitsNoOthers } },
-      copy: { lineage, last: endOf(data), lacks: ({ term, index }) => data.log[index - 1]?.term !== term },
+      copy: { lineage, last: endOf(data), lacks: (entry) => lacks(logOf(data), entry as EntryId) },
       healthOf: (member) => this.#health.healthOf(member),
     };
   }
@@ -301,4 +302,9 @@ export class Node {
     machine.disk.record = { ...machine.disk.record, retirement: { ...found, clusterId: data.clusterId } };
     machine.restart();
   }
+}
+
+function logOf({ log, compacted: index = 0 }: Data): Parameters<typeof lacks>[0] {
+  const contains = (entry: EntryId): boolean => log[entry.index - 1]?.term === entry.term;
+  return { compacted: { index, term: log[index - 1]?.term ?? 0 }, contains } as Parameters<typeof lacks>[0];
 }

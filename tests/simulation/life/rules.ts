@@ -61,8 +61,10 @@ export function checkSetAside({ disk, name, world }: Place, admitting: Node | un
   const kept = record.retirement?.kept;
   if (admitting !== undefined) {
     const isHeld = includes(lastOf(admitting.data).writes, appliedOf(data).writes);
+    // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index it has.
+    const isUnknowable = !origin.isSound && data.commit < (admitting.data.compacted ?? 0);
     check(
-      isHeld || kept !== undefined,
+      isHeld || isUnknowable || kept !== undefined,
       () => `${name} sets aside writes that its leader lacks, and doesn't say so`,
     );
     return;

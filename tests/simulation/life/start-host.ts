@@ -19,7 +19,8 @@ import type { MemberId } from "@quorate/raft";
 import { pastOf } from "../../../services/raft-node/src/healing/ask-leader";
 import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
-import { appliedOf, emptyDisk, endOf, lastOf } from "./data";
+import { settingAside } from "./copies";
+import { appliedOf, endOf, lastOf } from "./data";
 import type { Node, Place } from "./node";
 import { checkRecordFiles } from "./record-files";
 import { checkFirstStart, checkFounding, checkGivingWay, checkSetAside } from "./rules";
@@ -135,7 +136,8 @@ export class StartHost implements LifecycleHost {
       // `member.json` and `recovered.json` lie beside the data.
       const hasIdentity = part === "data" && !machine.world.isApart;
       const record = { ...NO_RECORD, rejoin, rivalId, identity: hasIdentity ? identity : undefined };
-      Object.assign(machine.disk, { ...emptyDisk(), record, data: undefined, fence: undefined });
+      const setAside = settingAside(machine.disk);
+      Object.assign(machine.disk, { record, setAside, data: undefined, fence: undefined });
       machine.disk.hasSetAside = part === "data";
     }
     if (part === "member") this.#disconnect();
@@ -259,11 +261,12 @@ export class StartHost implements LifecycleHost {
   #measure(fromIndex: number | undefined): Answers["copy"] {
     const { data, fence } = this.machine.disk;
     if (data === undefined || fence !== undefined) return "unreadable";
+    const isInLog = fromIndex !== undefined && fromIndex > (data.compacted ?? 0);
     return {
       last: endOf(data),
       committed: { term: appliedOf(data).term, index: data.commit },
       revision: lastOf(data).revision,
-      fromRevision: fromIndex && (data.log[fromIndex - 2]?.revision ?? 0) + 1,
+      fromRevision: isInLog ? (data.log[fromIndex - 2]?.revision ?? 0) + 1 : undefined,
       ledAt: data.ledAt,
     };
   }
