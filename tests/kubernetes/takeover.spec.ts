@@ -59,6 +59,7 @@ describe("three control planes with etcd", () => {
     for (const [at, machine] of cluster.machines.entries()) {
       await machine.shell(command("finish"));
       await untilStoreRuns(cluster, QUORATE_IMAGE, at + 1);
+      await shell("kubectl wait --for condition=Ready nodes --all --timeout 120s");
     }
     await cluster.upgrade();
     await untilStoreRuns(cluster, QUORATE_IMAGE);
