@@ -62,9 +62,9 @@ describe("a forced member", () => {
 describe("a member whose cluster was recovered elsewhere", () => {
   const heard = { greetings: [greeting("m2", { brokerCluster: "c~11", ancestors: [{ clusterId: 9n }] })] };
 
-  it("gives way if it has no leader, once its next start would find the successor", () => {
+  it("gives way if it has no leader, and lets its next start find the successor", () => {
     const changes = { formerPeers: ["http://m2"] };
-    expect(reviewed({ heard }, 3, false)).toEqual({ step: { kind: "change", changes } });
+    expect(reviewed({ heard }, 3, false)).toEqual({ step: { kind: "restart", changes } });
     const record = { hasBegun: true, ...changes };
     expect(reviewed({ heard, record }, 3, false)).toEqual({ step: { kind: "restart" } });
   });

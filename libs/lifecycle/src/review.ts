@@ -39,9 +39,9 @@ export interface RunningFacts {
 }
 
 export interface Review {
-  /** "restart": the next start decides anew. */
+  /** "restart": the next start decides anew, after the changes of the record. */
   readonly step?:
-    | { readonly kind: "restart" }
+    | { readonly kind: "restart"; readonly changes?: Partial<MemberRecord> }
     | { readonly kind: "change"; readonly changes: Partial<MemberRecord> }
     | Refusal
     | undefined;
@@ -97,7 +97,7 @@ export function review(facts: RunningFacts): Review {
 function restartTowards(url: string, { identity, formerPeers = [] }: MemberRecord): Review["step"] {
   return [...(identity?.peers ?? []), ...formerPeers].includes(url)
     ? { kind: "restart" }
-    : { kind: "change", changes: { formerPeers: [...formerPeers, url] } };
+    : { kind: "restart", changes: { formerPeers: [...formerPeers, url] } };
 }
 
 /** Returns the peer URLs at which a running member listens for other clusters. */

@@ -1,8 +1,7 @@
 import { randomChance, seededPrng } from "@quorate/base";
 import type { Flags, ClusterIdentity } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import type { Holder } from "./copies";
-import { firstEntry, type Data, type Origin } from "./data";
+import { firstEntry, type Data, type Holder, type Origin } from "./data";
 
 /** The time, the random values and the past of one seed. */
 export class Chronicle {

@@ -1,13 +1,6 @@
 import { BACKUP, lineageOf, recordedFacts, type FoundData } from "@quorate/lifecycle";
-import { appliedOf, endOf, lastOf, type Data, type Disk } from "./data";
+import { appliedOf, endOf, lastOf, type Data, type Disk, type Holder } from "./data";
 import type { Node } from "./node";
-
-/** A member's folder, a backup, or data that were set aside. */
-export interface Holder {
-  readonly name: string;
-  readonly disk: Disk;
-  readonly kind?: "backup" | "set-aside";
-}
 
 /** How much `quorate recover` sees of a copy: a folder with all revisions, a compacted folder, or the status of a running member. */
 export const SIGHTS = ["whole", "compacted", "running"] as const;

@@ -63,6 +63,13 @@ export interface Disk {
     { readonly member: NonNullable<Folder["etcd"]>; readonly mark: number; readonly data: Data } | undefined;
 }
 
+/** A member's folder, a backup, or data that were set aside. */
+export interface Holder {
+  readonly name: string;
+  readonly disk: Disk;
+  readonly kind?: "backup" | "set-aside";
+}
+
 export function emptyDisk(): Disk {
   return { record: NO_RECORD };
 }

@@ -1,6 +1,6 @@
 import { lossLines, lossOf, type FoundData, type Survey } from "@quorate/lifecycle";
-import { foundIn, putsOf, SIGHTS, type Holder, type Sight } from "./copies";
-import { lastOf } from "./data";
+import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
+import { lastOf, type Holder } from "./data";
 import { check } from "./violation";
 
 /** Whichever of these copies an operator chooses, `quorate recover` tells the truth about what each other one has beyond it. */

@@ -145,9 +145,9 @@ export class Machine {
     this.rival = rival;
     for (const url of calls) this.host!.called.add(url);
     if (calls.length > 0 || step?.kind === "change") world.network.changed();
-    if (step?.kind === "change") disk.record = { ...disk.record, ...step.changes };
-    else if (step?.kind === "restart") this.restart();
-    else if (step !== undefined) this.end(step);
+    if (step?.kind === "refuse") return this.end(step);
+    if (step?.changes !== undefined) disk.record = { ...disk.record, ...step.changes };
+    if (step?.kind === "restart") this.restart();
   }
 
   linkedNodes(): readonly Node[] {

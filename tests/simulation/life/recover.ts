@@ -10,8 +10,8 @@ import {
 } from "@quorate/lifecycle";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { foundIn, hasCopy, setAsideAt, settingAside, type Holder } from "./copies";
-import { appliedOf, endOf, firstEntry, lastOf } from "./data";
+import { foundIn, hasCopy, setAsideAt, settingAside } from "./copies";
+import { appliedOf, endOf, firstEntry, lastOf, type Holder } from "./data";
 import { checkChoice } from "./loss-check";
 import { Machine } from "./machine";
 

@@ -13,7 +13,7 @@ describe("a broker that accepts a connection, and is slow to greet", () => {
 
     const patient = greetings.of(url, 200, 60_000);
     expect(await greetings.of(url, 300)).toMatchObject({ code: "silent" });
-    for (const socket of sockets) socket.end('INFO {"cluster":"c","server_name":"m2"}\r\n');
-    expect(await patient).toEqual({ cluster: "c", server: "m2" });
+    for (const socket of sockets) socket.end('INFO {"cluster":"c","server_name":"m2","server_id":"N1"}\r\n');
+    expect(await patient).toEqual({ cluster: "c", server: "m2", id: "N1" });
   });
 });

@@ -166,11 +166,12 @@ export class RivalClusterMonitor implements Disposable {
     const { step, otherCluster, meetsOtherBrokers, rival, calls = [] } = review(facts);
     const now = clock.now();
     this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? now) : undefined;
-    if (step?.kind === "change") {
+    if (step?.kind !== "refuse" && step?.changes !== undefined) {
       const record = { ...host.record(), ...step.changes };
       await host.write(record);
       this.#record = record;
-    } else if (step !== undefined) {
+    }
+    if (step !== undefined && step.kind !== "change") {
       this[Symbol.dispose]();
       return step.kind === "restart" ? restart() : refused(step);
     }
