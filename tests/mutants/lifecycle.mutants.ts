@@ -118,7 +118,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "former-member-drops-later-writes",
     breaks: "writes after a recovery stay in use",
     file: "libs/lifecycle/src/with-data.ts",
-    find: "(copy.ledAt ?? 0) > fork.at",
+    find: "(copy.ledAt ?? 0) > replacedAt",
     replace: "(copy.ledAt ?? 0) < 0",
     ...LIVES,
   },

@@ -50,7 +50,9 @@ describe.each([
 
   it("keeps the lineage of a cluster beside its backup, and removes it with the backup", async () => {
     const { store, repository, manifest: plain } = await build(key);
-    const ancestors = [{ clusterId: 0xb0n, mark: 7, fork: { term: 2, index: 9, revision: 4, at: NOON } }];
+    const ancestors = [
+      { clusterId: 0xb0n, mark: 7, fork: { term: 2, index: 9, revision: 4 }, replacedAt: NOON },
+    ];
     const manifest = await repository.write(
       { ...headOf({ random: "00000002" }), lineage: { ancestors } },
       chunksOf([]),

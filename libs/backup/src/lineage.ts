@@ -26,9 +26,9 @@ interface BackupAncestor {
         readonly term: number;
         readonly index: number;
         readonly revision: number;
-        readonly at?: number | undefined;
       }
     | undefined;
+  readonly replacedAt?: number | undefined;
 }
 
 const FORMAT = 1;
@@ -41,7 +41,8 @@ const schema = z.object({
     z.object({
       clusterId: z.string().regex(/^[0-9a-f]{1,16}$/),
       mark: count.optional(),
-      fork: z.object({ term: count, index: count, revision: count, at: count.optional() }).optional(),
+      fork: z.object({ term: count, index: count, revision: count }).optional(),
+      replacedAt: count.optional(),
     }),
   ),
 });

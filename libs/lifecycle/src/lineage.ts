@@ -21,14 +21,14 @@ export interface LogEnd {
 export interface Fork extends LogEnd {
   /** The newest revision that this copy knew to be committed. */
   readonly revision: number;
-  /** When the new cluster was made, in milliseconds since 1970. Missing from earlier builds. */
-  readonly at?: number | undefined;
 }
 
 /** A cluster that `quorate recover` has replaced. */
 export interface Ancestor extends ClusterIdentity {
   /** `undefined`: an earlier build did the recovery, or the new cluster was made from another ancestor. */
   readonly fork?: Fork | undefined;
+  /** The time of the recovery, in milliseconds since 1970. `undefined`: an earlier build did it. */
+  readonly replacedAt?: number | undefined;
 }
 
 /** A cluster with those that it replaces. */

@@ -192,8 +192,8 @@ describe("the copies of a cluster", () => {
 it("a recovered cluster replaces its source at the fork, and the ancestors of the source", () => {
   const fork = { term: 2, index: 9, revision: 4 };
   const source = { clusterId: 2n, mark: 7, ancestors: [{ clusterId: 1n, fork: { ...fork, index: 3 } }] };
-  expect(ancestorsOf(source, fork, [source])).toEqual([
-    { clusterId: 2n, mark: 7, fork },
+  expect(ancestorsOf(source, fork, [source], 50)).toEqual([
+    { clusterId: 2n, mark: 7, fork, replacedAt: 50 },
     ...source.ancestors,
   ]);
 });
@@ -205,11 +205,11 @@ it("a recovered cluster names each replaced cluster once, as exactly as it is kn
     ancestors: ancestors.map((id) => ({ clusterId: id, fork })),
   });
   const others = [cluster(1n, ANY_MARK), cluster(2n, 8), cluster(2n, ANY_MARK), cluster(4n, undefined, 5n)];
-  expect(ancestorsOf(cluster(2n, 7, 1n), fork, others)).toEqual([
-    { clusterId: 2n, mark: 7, fork },
+  expect(ancestorsOf(cluster(2n, 7, 1n), fork, others, 50)).toEqual([
+    { clusterId: 2n, mark: 7, fork, replacedAt: 50 },
     { clusterId: 1n, fork },
-    { clusterId: 2n, mark: 8 },
-    { clusterId: 4n },
+    { clusterId: 2n, mark: 8, replacedAt: 50 },
+    { clusterId: 4n, replacedAt: 50 },
   ]);
 });
 

@@ -151,18 +151,24 @@ export function majorityAmong(
  *
  * @param source The cluster of the chosen copy, which ends at `fork`.
  * @param others The clusters of the other copies, and of the folder.
+ * @param replacedAt The time of this recovery.
  */
-export function ancestorsOf(source: Lineage, fork: Fork, others: readonly Lineage[]): Ancestor[] {
+export function ancestorsOf(
+  source: Lineage,
+  fork: Fork,
+  others: readonly Lineage[],
+  replacedAt: number,
+): Ancestor[] {
   const named = ({ clusterId, mark }: Lineage): Ancestor =>
-    source.ancestors.find((one) => standsFor(one, { clusterId, mark })) ?? { clusterId, mark };
+    source.ancestors.find((one) => standsFor(one, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
   const all = [
-    { clusterId: source.clusterId, mark: source.mark, fork },
+    { clusterId: source.clusterId, mark: source.mark, fork, replacedAt },
     ...others.map(named),
     ...source.ancestors,
   ];
   // A backup of an earlier cluster lacks what that cluster's successors have added, so their forks don't count.
   const forkless = others.flatMap(({ ancestors }) =>
-    ancestors.map(({ clusterId, mark }) => ({ clusterId, mark })),
+    ancestors.map(({ clusterId, mark }) => ({ clusterId, mark, replacedAt })),
   );
   return [...all, ...forkless]
     .filter((ancestor, at, list) => list.findIndex((one) => standsFor(one, ancestor)) === at)

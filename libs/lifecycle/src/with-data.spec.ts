@@ -2,7 +2,7 @@ import {
   asks,
   copyUpTo,
   FENCE,
-  FORK,
+  REPLACED_AT,
   greeting,
   IDENTITY,
   LEADER,
@@ -167,7 +167,7 @@ describe("--force-new-cluster", () => {
 
 describe("a member of a replaced cluster", () => {
   const greetings = [successor(5)];
-  const late = { ...copyUpTo(12), ledAt: FORK.at + 1 };
+  const late = { ...copyUpTo(12), ledAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
     expect(next({}, {}, { greetings, copy: undefined })).toEqual(asks("copy"));
@@ -183,6 +183,16 @@ describe("a member of a replaced cluster", () => {
         cause: "replaced",
         clusterId: 8n,
       });
+  });
+
+  it("keeps later writes also if the new cluster was made from another ancestor", () => {
+    const forkless = greeting("m3", { ancestors: [{ clusterId: 8n, mark: 5, replacedAt: REPLACED_AT }] });
+    expect(next({}, {}, { greetings: [forkless], copy: late })).toHaveProperty("record.rivalId", 8n);
+    const early = { ...late, ledAt: REPLACED_AT };
+    expect(next({}, {}, { greetings: [forkless], copy: early })).toHaveProperty(
+      "record.retirement.cause",
+      "replaced",
+    );
   });
 
   it("gives way with later writes if its data are retired, and keeps the first note of them", () => {

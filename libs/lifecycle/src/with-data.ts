@@ -25,7 +25,7 @@ import { apply, askForAdmission, mustApply, requestedRoleOf } from "./admission"
 import { compareCopies } from "./compare-copies";
 import type { Answers, Facts, Network } from "./facts";
 import { findNetwork } from "./find-network";
-import type { Fork } from "./lineage";
+import type { Ancestor } from "./lineage";
 import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
 import { lineageOf, lineageMarkOf, NO_RECORD, type Identity, type Retirement } from "./record";
 import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
@@ -225,7 +225,7 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
   // The successor's own id and log don't matter, only where it has left this cluster.
   const successor = { lineage: { clusterId: 0n, ancestors: best.ancestors }, last: { term: 0, index: 0 } };
   const hasMore = copy === "unreadable" || compareCopies({ lineage, ...copy }, successor) === "diverged";
-  if (hasMore && record.retirement === undefined && hasServedSince(fork, copy))
+  if (hasMore && record.retirement === undefined && hasServedSince(best.replaced, copy))
     return { kind: "write", record: { ...record, rivalId: clusterId } };
   const kept = hasMore ? keptOf(copy, fork && fork.revision + 1) : undefined;
   // Writes that an earlier cluster lacked are missing in its successor too.
@@ -238,9 +238,9 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
  * Whether the replaced cluster has gone on after the recovery. The operator has given up only the writes before it, and no log can tell
  * those from later ones. So this compares the clocks of two machines. If they differ, the writes are still kept and reported.
  */
-function hasServedSince(fork: Fork | undefined, copy: Answers["copy"]): boolean {
-  if (copy === "unreadable" || fork?.at === undefined) return false;
-  return copy.revision > fork.revision && (copy.ledAt ?? 0) > fork.at;
+function hasServedSince({ fork, replacedAt }: Ancestor, copy: Answers["copy"]): boolean {
+  if (copy === "unreadable" || replacedAt === undefined) return false;
+  return copy.revision > (fork?.revision ?? 0) && (copy.ledAt ?? 0) > replacedAt;
 }
 
 /** Sets unusable data aside. A log stays in place until the leader would admit this member again: a cluster without a majority may need it. */

@@ -16,7 +16,8 @@ export const IDENTITY: Identity = {
 export const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
 export const RUN: MemberRecord = { hasBegun: true, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
 export const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
-export const FORK = { term: 2, index: 10, revision: 6, at: 5000 };
+const FORK = { term: 2, index: 10, revision: 6 };
+export const REPLACED_AT = 5000;
 export const FENCE = {
   part: "log",
   why: "",
@@ -63,7 +64,7 @@ export function successor(mark: number): Greeting {
     name: "m2",
     cluster: "c",
     brokerCluster: "c~9",
-    ancestors: [{ clusterId: 8n, mark, fork: FORK }],
+    ancestors: [{ clusterId: 8n, mark, fork: FORK, replacedAt: REPLACED_AT }],
   };
 }
 

@@ -97,7 +97,7 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
   ];
   const origin = world.newOrigin("recovered", [...replaced, ...replaced.flatMap(({ replaces }) => replaces)]);
   const others = [...own, ...inUse.map(([{ lineage }]) => ({ ...lineage, ancestors: [] }))];
-  const fork = { ...endOf(data), revision: appliedOf(data).revision, at: world.now };
+  const fork = { ...endOf(data), revision: appliedOf(data).revision };
   const formerPeers = [...members.flatMap(({ peerUrls }) => peerUrls), ...(record.formerPeers ?? [])];
   const log = [
     firstEntry(clusterId, [{ id: memberId, name, peerUrls: [url], clientUrls: [] }], lastOf(data)),
@@ -111,7 +111,7 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
     record: {
       hasBegun: true,
       identity: { ...ids, name, cluster: clusterOf(machine), origin: "founder", hasRun: true, peers: [] },
-      lineage: { clusterId, ancestors: ancestorsOf(chosen.lineage, fork, others) },
+      lineage: { clusterId, ancestors: ancestorsOf(chosen.lineage, fork, others, world.now) },
       formerPeers: [...new Set(formerPeers)].filter((peer) => peer !== url),
     },
   };

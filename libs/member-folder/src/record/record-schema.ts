@@ -4,8 +4,8 @@ import * as z from "zod";
 const COUNT = z.number().optional();
 const URLS = z.array(z.string());
 const CLUSTER_IDENTITY = z.object({ clusterId: ID, mark: COUNT });
-const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number(), at: COUNT });
-const ANCESTORS = z.array(CLUSTER_IDENTITY.extend({ fork: FORK.optional() }));
+const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
+const ANCESTORS = z.array(CLUSTER_IDENTITY.extend({ fork: FORK.optional(), replacedAt: COUNT }));
 export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
 /** The fields of an agreement, as founders store it and tell it to each other. */
 export const AGREEMENT = z.object({

@@ -61,26 +61,30 @@ function wireIdentity({
   clusterId,
   mark = 0,
   fork,
+  replacedAt,
 }: Ancestor): quorate.internal.v1.ClusterIdentity.$Properties {
   const end = fork && {
     forkTerm: fork.term,
     forkIndex: fork.index,
     forkRevision: fork.revision,
-    forkAt: fork.at ?? null,
   };
-  return { clusterId: wireId(clusterId), mark, ...end };
+  return { clusterId: wireId(clusterId), mark, ...end, replacedAt: replacedAt ?? null };
 }
 
 function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
-  const { clusterId, mark, forkTerm, forkIndex, forkRevision, forkAt } = clusterIdentity;
-  const at = counterOf(forkAt ?? 0, "fork_at");
+  const { clusterId, mark, forkTerm, forkIndex, forkRevision } = clusterIdentity;
+  const replacedAt = counterOf(clusterIdentity.replacedAt ?? 0, "replaced_at");
   const fork = {
     term: termOf(forkTerm),
     index: counterOf(forkIndex, "index"),
     revision: revisionOf(forkRevision ?? 0),
-    ...(at > 0 && { at }),
   };
-  return { clusterId: unsignedId(clusterId ?? 0), ...(mark ? { mark } : {}), ...(fork.term > 0 && { fork }) };
+  return {
+    clusterId: unsignedId(clusterId ?? 0),
+    ...(mark ? { mark } : {}),
+    ...(fork.term > 0 && { fork }),
+    ...(replacedAt > 0 && { replacedAt }),
+  };
 }
 
 function rivalOf({

@@ -57,8 +57,8 @@ describe("the name by which brokers know each other", () => {
 
 describe("the name of a recovered member's broker", () => {
   const ancestors = [
-    { clusterId: 0xa1n, mark: 7, fork: { term: 2, index: 9, revision: 4 } },
-    { clusterId: 0xb2n },
+    { clusterId: 0xa1n, mark: 7, fork: { term: 2, index: 9, revision: 4 }, replacedAt: 5000 },
+    { clusterId: 0xb2n, replacedAt: 6000 },
   ];
 
   it("carries the ancestors, and their ids where earlier builds look for them", () => {

@@ -137,7 +137,7 @@ function recoveredLineage(folder: string, order: RecoveryOrder, source: Source):
   ].map((one) => ({ clusterId: parseHexId(one.clusterId), mark: one.mark, ancestors: [] }));
   return {
     clusterId: parseHexId(order.clusterId),
-    ancestors: ancestorsOf(lineage, { ...fork, at: Date.now() }, own ? [own, ...named] : named),
+    ancestors: ancestorsOf(lineage, fork, own ? [own, ...named] : named, Date.now()),
   };
 }
 
