@@ -56,8 +56,23 @@ const GATE = [
 /** This comparison with etcd takes minutes. The gate has a shorter one. */
 const NOT_IN_GATE = ["tests/compatibility/membership/long-walk.spec.ts"];
 
+/** These specs stand beside quick ones, but are slow. They belong to `system`, so that `npm test` and the gate stay short. */
+const NOT_QUICK = [
+  "libs/backup/src/blobs/s3-blob-store.spec.ts",
+  "libs/client/src/queue/queue-cost.spec.ts",
+  "libs/client/src/queue/queue-simulation.spec.ts",
+  "libs/client/src/transact/busy-keys.spec.ts",
+  "libs/state-machine/src/little-memory.spec.ts",
+  "services/backup-agent/src/agent.spec.ts",
+  "services/kv-gateway/src/api/watch/large-revision.spec.ts",
+  "services/kv-gateway/src/fair-shares.spec.ts",
+  "services/quorate/src/admin/export/key-pages.spec.ts",
+  "tests/structure/ci-steps.spec.ts",
+];
+
 const isIn = (starts, path) => starts.some((start) => path.startsWith(start));
-const tierOf = (path) => Object.keys(TIERS).find((tier) => isIn(TIERS[tier], path)) ?? "system";
+const tierOf = (path) =>
+  Object.keys(TIERS).find((tier) => isIn(TIERS[tier], path) && !NOT_QUICK.includes(path)) ?? "system";
 
 /**
  * Whether a run includes a spec.

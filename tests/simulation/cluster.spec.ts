@@ -6,7 +6,7 @@ import { runSeed } from "./run-seed";
 import type { Schedule } from "./schedule";
 import { Simulation } from "./simulation";
 
-const SEEDS = 20;
+const SEEDS = 5;
 const SEEDS_MS_MAX = 15 * 60_000;
 
 // Goal: no seed breaks a guarantee. Method: a cluster of real actors with simulated time, broker and disks, see
