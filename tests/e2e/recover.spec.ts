@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { cpSync, existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, renameSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 
@@ -138,75 +138,6 @@ describe("quorate recover", () => {
         return answer.kvs && answer;
       });
       expect(Number(header?.revision)).toBeGreaterThan(BUMP);
-    },
-    240_000,
-  );
-
-  it.concurrent(
-    "takes data that were set aside, if the recovered member is lost before the others have fetched its data",
-    async () => {
-      await using cluster = await MemberCluster.plan({ members: 3 });
-      const folder = (name: string): string => cluster.planOf(name).dataDir;
-      cluster.startFounders();
-      await cluster.leader();
-      await ask(cluster, "m2", "kv/put", KEY);
-      await Promise.all(cluster.founders.map((name) => cluster.stop(name)));
-      expect(await quorate("recover", "--data-dir", folder("m1"), "--use", "m1", "--yes")).toMatchObject({
-        exitCode: 0,
-      });
-      cluster.start("m1");
-      await eventually(
-        "the recovered member",
-        WITHIN,
-        async () => (await ask(cluster, "m1", "kv/range", KEY)).header,
-      );
-      cluster.start("m2");
-      await eventually("m2 to give way", WITHIN, () =>
-        existsSync(join(folder("m2"), "former-1/member/raft")),
-      );
-      await Promise.all([cluster.kill("m1"), cluster.kill("m2")]);
-      await cluster.wipe("m1");
-      // Whatever m2 had fetched by then is lost, too.
-      for (const name of ["member", "member.json"])
-        rmSync(join(folder("m2"), name), { recursive: true, force: true });
-
-      expect(await quorate("recover", "--data-dir", folder("m2"), "--yes")).toMatchObject({
-        exitCode: 0,
-        stdout: expect.stringMatching(/The copy of m2\/former-1 becomes.*all writes since an earlier/s),
-      });
-      cluster.start("m2");
-      await eventually("m2 to serve", WITHIN, async () => (await ask(cluster, "m2", "kv/range", KEY)).kvs);
-      cluster.start("m1");
-      cluster.start("m3");
-      for (const name of ["m1", "m3"])
-        await eventually(
-          `${name} to have the key`,
-          WITHIN,
-          async () => (await ask(cluster, name, "kv/range", KEY)).kvs,
-        );
-    },
-    240_000,
-  );
-
-  it.concurrent(
-    "prefers the backup of a recovered cluster to a disk from before that recovery",
-    async () => {
-      await using cluster = await MemberCluster.plan({ members: 2 });
-      const folder = (name: string): string => cluster.planOf(name).dataDir;
-      const backups = join(folder("m1"), "../backups");
-      cluster.startFounders();
-      await cluster.leader();
-      await Promise.all(cluster.founders.map((name) => cluster.stop(name)));
-      expect(await quorate("recover", "--data-dir", folder("m1"), "--yes")).toMatchObject({ exitCode: 0 });
-      cluster.start("m1");
-      await eventually("a write", WITHIN, async () => (await ask(cluster, "m1", "kv/put", KEY)).header);
-      await quorate("backup", "now", "--data-dir", folder("m1"), "--target", backups);
-      await cluster.kill("m1");
-
-      const { stdout } = await quorate("recover", "--data-dir", folder("m2"), "--from", backups, "--yes");
-      expect(stdout).toContain("The backup becomes the cluster");
-      cluster.start("m2");
-      await eventually("the key", WITHIN, async () => (await ask(cluster, "m2", "kv/range", KEY)).kvs);
     },
     240_000,
   );

@@ -1,11 +1,15 @@
-import { cpSync, renameSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, renameSync, rmSync, symlinkSync, utimesSync } from "node:fs";
+import { join } from "node:path";
 
+import { succeed } from "../harness/child-process";
+import { nodeExecutable, serviceMain } from "../harness/repository";
 import { SecuredMembers, type SecuredOptions } from "../harness/secured-members";
 import { commandsIn, follow, readKeptWrites } from "./advice";
 
 jest.setTimeout(600_000);
 
 const THREE = ["m1", "m2", "m3"];
+const TWO_HOURS_MS = 7_200_000;
 
 function walk(
   title: string,
@@ -179,6 +183,82 @@ describe("former members that have acknowledged writes after a recovery", () => 
       expect((await operator.untilListed("m2")).keys).toContain(key);
     },
   );
+});
+
+describe("a recovered cluster that is lost", () => {
+  walk("comes back from its backup, and not from a disk from before the recovery", {}, async (cluster) => {
+    const { members, operator } = cluster;
+    const backups = `${cluster.pathOf("m1")}.backups`;
+    await cluster.kill(...THREE);
+    expect(await cluster.recover("m1")).toMatchObject({ exitCode: 0 });
+    members.start("m1");
+    await operator.write("m1");
+    const quorate = (...words: readonly string[]): Promise<string> =>
+      succeed(nodeExecutable, [serviceMain("quorate"), ...words, ...operator.login]);
+    await quorate("backup", "now", "--data-dir", cluster.pathOf("m1"), "--target", backups);
+    await cluster.kill("m1");
+    for (const name of ["m1", "m3"]) await members.wipe(name);
+
+    expect(await quorate("recover", "--data-dir", cluster.pathOf("m2"), "--from", backups, "--yes")).toMatch(
+      /The backup becomes the cluster.*May be lost/s,
+    );
+    members.start("m2");
+    await operator.write("m2");
+    start(cluster, "m1", "m3");
+    await operator.untilHealthy(THREE);
+  });
+
+  walk("comes back from data that were set aside, if nobody had fetched its own", {}, async (cluster) => {
+    const { members, operator } = cluster;
+    await cluster.kill(...THREE);
+    expect(await cluster.recover("m1")).toMatchObject({ exitCode: 0 });
+    members.start("m1");
+    await operator.untilListed("m1");
+    members.start("m2");
+    await operator.until("m2 to give way", () => existsSync(cluster.pathOf("m2", "former-1/member/raft")));
+    await cluster.kill("m1", "m2");
+    await members.wipe("m1");
+    // Whatever m2 had fetched by then is lost, too.
+    for (const name of ["member", "member.json"])
+      rmSync(cluster.pathOf("m2", name), { recursive: true, force: true });
+
+    expect(await cluster.recover("m2")).toMatchObject({
+      exitCode: 0,
+      stdout: expect.stringMatching(/The copy of m2\/former-1 becomes.*all writes since an earlier/s),
+    });
+    members.start("m2");
+    await operator.write("m2");
+    start(cluster, "m1", "m3");
+    await operator.untilHealthy(THREE);
+  });
+});
+
+describe("members that a snapshot was restored into while the clock was two hours fast", () => {
+  walk("start a second time, with the writes since the restore", {}, async (cluster) => {
+    const { members, operator } = cluster;
+    const [snapshot, etcdctl] = [`${cluster.pathOf("m1")}.db`, cluster.pathOf("m1", "../etcdctl")];
+    symlinkSync(serviceMain("quorate"), etcdctl);
+    const endpoints = `--endpoints=https://${cluster.addressOf("m1")}`;
+    await succeed(nodeExecutable, [etcdctl, "snapshot", "save", snapshot, endpoints, ...operator.login]);
+    await cluster.kill(...THREE);
+    const founders = members.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+    const later = new Date(Date.now() + TWO_HOURS_MS);
+    for (const { name, peerUrl, dataDir } of members.plans) {
+      await members.wipe(name);
+      await succeed(nodeExecutable, [
+        ...[etcdctl, "snapshot", "restore", snapshot, "--name", name, "--data-dir", dataDir],
+        ...["--initial-cluster", founders, "--initial-advertise-peer-urls", peerUrl],
+      ]);
+      for (const file of readdirSync(dataDir, { recursive: true, encoding: "utf8" }))
+        utimesSync(join(dataDir, file), later, later);
+    }
+    start(cluster, ...THREE);
+    await operator.write("m1");
+
+    await cluster.kill(...THREE);
+    start(cluster, ...THREE);
+    await operator.untilHealthy(THREE);
+  });
 });
 
 describe("a forced member beside a majority of five", () => {
