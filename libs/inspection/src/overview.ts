@@ -116,8 +116,9 @@ export interface MachineFacts {
   readonly settings: Readonly<Record<string, string>>;
   /** Set while this member meets another cluster of the same name. */
   readonly otherCluster?: OtherCluster | undefined;
-  /** The peer URLs that it advertises, and those that it or other members have left. Missing from earlier builds. */
+  /** The peer URLs that it advertises. Missing from earlier builds. */
   readonly peerUrls?: readonly string[] | undefined;
+  /** The peer URLs that it or other members have left. Missing from earlier builds. */
   readonly vacated?: readonly string[] | undefined;
   /** The last entry of its log, by which `quorate recover` ranks its copy. Missing from earlier builds. */
   readonly lastEntry?: LogEnd | undefined;

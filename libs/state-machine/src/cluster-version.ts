@@ -2,8 +2,8 @@
  * The cluster version is part of the replicated membership. It decides by which rules entries are applied, and changes at one place
  * in the log. So members of different builds apply the same entries in the same way.
  *
- * The effects of an entry under an earlier version must never change. New behaviour gets the next number and a name in `SINCE`. The
- * code checks `membership.clusterVersion >= SINCE.name` where the behaviour begins.
+ * The effects of an entry under an earlier version must never change. New behaviour raises `CLUSTER_VERSION_MAX`, and gets a name
+ * in `SINCE`. The code checks `membership.clusterVersion >= SINCE.name` where the behaviour begins.
  *
  * New behaviour is a new command, a new field that changes how a command is applied, a new error, and everything else that changes
  * the effect hash.
