@@ -154,7 +154,7 @@ const WAIT = { withinMs: 30_000 };
 
   it("run only the specs that have not passed, and print their times", async () => {
     const [first, second] = ["tests/checkers/effort.spec.ts", "tests/checkers/leases.spec.ts"];
-    const jest = `'${nodeExecutable}' node_modules/jest/bin/jest.js --config tests/jest.config.cjs --runInBand`;
+    const jest = `QUORATE_TIER=quick '${nodeExecutable}' node_modules/jest/bin/jest.js --config tests/jest.config.cjs --runInBand`;
     declareSteps(
       `specs() { (cd '${repositoryRoot}' && ${jest} $(<"$OLDPWD/specs.log") 2>&1) && work end; }`,
       "check specs specs",
