@@ -85,6 +85,7 @@ export class ApiCalls {
     const fields = {
       kind,
       minRevision: context.mayLag === true ? 0 : this.dependencies.newest.revision,
+      isUnseen: context.mayLag,
       bytes,
       startedAt,
       deadline,

@@ -75,6 +75,8 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly deadline: Instant;
   /** A serializable read must show at least this revision. Default: 0. */
   readonly minRevision?: number;
+  /** True if no client gets the revision of the answer, so that later answers may be older. */
+  readonly isUnseen?: boolean | undefined;
   /** Set if the call is traced. */
   readonly traceContext?: TraceContext;
   /** Set while authentication is on. */
@@ -100,6 +102,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   readonly startedAt: Instant;
   readonly deadline: Instant;
   readonly minRevision: number;
+  readonly isUnseen: boolean;
   readonly traceContext: TraceContext | undefined;
   readonly caller: Caller | undefined;
   readonly certifiedName: string | undefined;
@@ -143,6 +146,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.startedAt = fields.startedAt;
     this.deadline = fields.deadline;
     this.minRevision = fields.minRevision ?? 0;
+    this.isUnseen = fields.isUnseen ?? false;
     this.traceContext = fields.traceContext;
     this.caller = fields.caller;
     this.certifiedName = fields.certifiedName;

@@ -16,7 +16,8 @@ const OPTIONS: ReaderOptions = {
 function start(
   options: Partial<ReaderOptions> = {},
   targets: Partial<ReadTargetsOptions> = {},
-): { bench: Bench; reader: Reader; nodes: ScriptedNode[] } {
+): { bench: Bench; reader: Reader; nodes: ScriptedNode[]; newest: NewestRevision } {
+  const newest = new NewestRevision();
   const bench = new Bench();
   const nodes = bench.nodes(3);
   const { transport, subjects, time, directory, tracker } = bench;
@@ -28,7 +29,7 @@ function start(
       clock: time,
       scheduler: time,
       answerAs: () => memberId(3),
-      newest: new NewestRevision(),
+      newest,
       targets: new ReadTargets(
         { preference: "spread", homeMember: undefined, learners: false, avoidMs: 1000, ...targets },
         directory,
@@ -40,7 +41,7 @@ function start(
   nodes[0]!.leads(5);
   for (const node of nodes.slice(1)) node.follows(memberId(1), 5);
   bench.time.advance(300); // the directory has asked for the members
-  return { bench, reader, nodes };
+  return { bench, reader, nodes, newest };
 }
 
 function readsOf(nodes: readonly ScriptedNode[]): number[] {
@@ -58,6 +59,17 @@ describe("Reader", () => {
     expect(ranges.map(({ seen }) => seen)).toEqual(
       [2, 3, 4].map((revision) => ({ ok: responseAt(revision) })),
     );
+  });
+
+  it("notes the revision of an answer only if a client gets it", () => {
+    const { bench, reader, newest } = start();
+    const unseen = () => Object.assign(bench.range("a").call, { isUnseen: true });
+    reader.tell(unseen());
+    bench.settle();
+    expect(newest.revision).toBe(0);
+    for (const call of [unseen(), bench.range("b").call]) reader.tell(call);
+    bench.settle();
+    expect(newest.revision).toBeGreaterThan(0);
   });
 
   it("spreads batches over the members", () => {

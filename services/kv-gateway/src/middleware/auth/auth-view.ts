@@ -74,13 +74,15 @@ export class AuthView {
   /** Answers with the last known users and roles, or those of any member. Enough for requests that members check again. */
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
-    this.#read("serializable", this.requestTimeoutMs, done);
+    this.#read("serializable", this.requestTimeoutMs, done, { isUnseen: true });
   }
 
   /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */
   recent(done: AccessCallback): void {
     if (this.tracker.leader === undefined) return this.known(done);
-    this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(done) : done(result)));
+    this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(done) : done(result)), {
+      isUnseen: true,
+    });
   }
 
   /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
@@ -166,15 +168,23 @@ export class AuthView {
     if (this.#isClosed) return;
 
     this.#timer = this.clock.setTimer(delayMs, () =>
-      this.#read("serializable", this.requestTimeoutMs, () => this.#refreshLater(REFRESH_MS)),
+      this.#read("serializable", this.requestTimeoutMs, () => this.#refreshLater(REFRESH_MS), {
+        isUnseen: true,
+      }),
     );
   }
 
-  #read(reader: "linearizable" | "serializable", timeoutMs: number, done: AuthCallback): void {
+  #read(
+    reader: "linearizable" | "serializable",
+    timeoutMs: number,
+    done: AuthCallback,
+    { isUnseen = false } = {},
+  ): void {
     const startedAt = this.clock.now();
     const before = this.#access;
     const call: ReadCall = new RoutedCall({
       kind: "auth",
+      isUnseen,
       bytes: EMPTY_BYTES,
       startedAt,
       deadline: startedAt + timeoutMs,

@@ -63,6 +63,7 @@ export class QuotaView {
     const startedAt = this.clock.now();
     const call: ReadCall = new RoutedCall({
       kind: "quotas",
+      isUnseen: true,
       bytes: encodeQuotaQuery({ from }, true),
       startedAt,
       deadline: startedAt + this.requestTimeoutMs,
