@@ -41,6 +41,7 @@ export async function forceNewCluster(
   if (identity.memberId !== memberId) refuse(`it belongs to member ${hexId(identity.memberId)}`);
   const { position, membership, auth } = await lookAtState(dataDir, compacted.index);
   const getsKey = auth.isEnabled && membership.clusterVersion >= SINCE.tokenKey;
+  const listed = membership.members.find(({ id }) => id === memberId)?.peerUrls ?? [];
 
   const plan = planNewCluster(
     { start: log.start, position },
@@ -49,6 +50,7 @@ export async function forceNewCluster(
       clusterName: cluster,
       mayKeepName: options.isInMember,
       member: self,
+      hasMoved: options.isInMember === true && !listed.some((url) => self.peerUrls.includes(url)),
       tokenKey: getsKey ? drawTokenKey() : undefined,
     },
   );
@@ -71,8 +73,9 @@ export async function forceNewCluster(
       const lost = membership.members.filter(({ id }) => id !== memberId);
       return logger.error(
         "--force-new-cluster: this member is the only one of a new cluster now. Writes that only the other members held are lost. " +
-          "Writes that this member held without an acknowledgement have taken effect. Remove the option, and add new members. Never " +
-          "start the old members again. Keep their data until you are sure that nothing is missing here, because they may hold newer writes",
+          "Writes that this member held without an acknowledgement have taken effect. Remove the option, and add new members. Unless this is " +
+          "a copy of a cluster that lives, never start the old members again. Keep their data until you are sure that nothing is missing " +
+          "here, because they may hold newer writes",
         {
           cluster,
           clusterId: hexId(clusterId),

@@ -12,6 +12,8 @@ export interface NewClusterRequest {
   readonly mayKeepName?: boolean | undefined;
   /** The surviving member, in case its state does not know it yet. */
   readonly member: ClusterMember;
+  /** Its peer URLs are not those in the list of members. */
+  readonly hasMoved?: boolean | undefined;
   /** Replaces the key of tokens, which the old members have too. */
   readonly tokenKey?: string | undefined;
 }
@@ -84,7 +86,16 @@ export function planNewCluster(
     data: encodeMembershipEntry({ changeId: 0n, change }),
   } as const;
   const refounding = { ...entry, chain: crcChainHash(last.chain, entry) };
-  const entries = [refounding, ...(tokenKey === undefined ? [] : [keyEntryAfter(refounding, tokenKey)])];
+  const entries: Entry[] = [refounding];
+  // A copy that becomes a cluster of its own must not list its original's address, or its new members would join the original. Under the
+  // old name the list stays, as in etcd, whose operators often force without giving any address.
+  if (request.hasMoved === true && identity.clusterName !== clusterName) {
+    const update = { kind: "update", id: member.id, peerUrls: member.peerUrls } as const;
+    entries.push(
+      entryAfter(refounding, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
+    );
+  }
+  if (tokenKey !== undefined) entries.push(entryAfter(entries.at(-1)!, "command", keyCommand(tokenKey)));
   return {
     kind: "due",
     identity: { ...identity, clusterId, clusterName, refoundedFrom: identity.clusterId },
@@ -99,10 +110,13 @@ export function planNewCluster(
 
 type Entry = LogWrite["entries"][number];
 
-function keyEntryAfter({ index, term, chain }: Entry, tokenKey: string): Entry {
+function keyCommand(tokenKey: string): Uint8Array {
   const bytes = encodeAuthCommand({ action: "set-token-key", tokenKey, replaces: true });
-  const data = encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
-  const entry = { index: (index + 1) as LogIndex, term, type: "command", data } as const;
+  return encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
+}
+
+function entryAfter({ index, term, chain }: Entry, type: Entry["type"], data: Uint8Array): Entry {
+  const entry = { index: (index + 1) as LogIndex, term, type, data };
   return { ...entry, chain: crcChainHash(chain, entry) };
 }
 
