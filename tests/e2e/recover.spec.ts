@@ -21,7 +21,11 @@ function quorate(...words: readonly string[]): Promise<Finished> {
 interface Answer {
   readonly header?: { readonly revision: string; readonly cluster_id: string };
   readonly kvs?: readonly unknown[];
-  readonly members?: readonly { readonly name?: string; readonly isLearner?: boolean }[];
+  readonly members?: readonly {
+    readonly name?: string;
+    readonly isLearner?: boolean;
+    readonly peerURLs?: readonly string[];
+  }[];
   readonly token?: string;
   readonly message?: string;
 }
@@ -160,12 +164,51 @@ describe("quorate recover", () => {
       renameSync(dataDir, aside);
       renameSync(image, dataDir);
       await write("same", "x", "y", "z");
+      const folders = [aside, dataDir, `${dataDir}.typo`].flatMap((one) => ["--data-dir", one]);
+      const both = await quorate("recover", ...folders, "--dry-run");
+      expect(both.stdout).toContain("LOST: what m1:2 has beyond this copy: revisions 4 to 5.");
+      expect(both.stdout).toMatch(/\.typo +it doesn't exist/);
       renameSync(aside, join(dataDir, "former-1"));
 
       const { stdout } = await quorate("recover", "--data-dir", dataDir, "--dry-run");
       expect(stdout).toContain("LOST: what m1/former-1 has beyond this copy: revisions 4 to 5.");
       expect(stdout).toContain("LOST: what m1 has beyond this copy: revisions 4 to 6.");
       expect(stdout).not.toContain("loses nothing");
+
+      renameSync(join(dataDir, "former-1", "member"), join(dataDir, "member.old-1"));
+      const underKubeadm = await quorate("recover", "--data-dir", dataDir, "--dry-run");
+      expect(underKubeadm.stdout).toContain("LOST: what m1/member.old-1 has beyond this copy");
+    },
+    240_000,
+  );
+
+  it.concurrent(
+    "finds the cluster's backup behind a later one of its copy, which a new token gives its own address",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 1 }, 1);
+      const [original, copy] = [cluster.planOf("m1"), cluster.planOf("m2")];
+      const [image, backups] = [`${original.dataDir}.image`, `${original.dataDir}.backups`];
+      const write = async (name: string, ...flags: readonly string[]): Promise<void> => {
+        cluster.start(name, ...flags);
+        await eventually("a write", WITHIN, async () => (await ask(cluster, name, "kv/put", KEY)).header);
+      };
+      await write("m1");
+      await cluster.stop("m1");
+      for (const to of [image, copy.dataDir]) cpSync(original.dataDir, to, { recursive: true });
+      for (const [name, ...flags] of [["m1"], ["m2", "--force-new-cluster"]] as const) {
+        await write(name, ...flags);
+        const words = ["--data-dir", cluster.planOf(name).dataDir, "--target", backups];
+        expect(await quorate("backup", "now", ...words)).toMatchObject({ exitCode: 0 });
+        await cluster.stop(name);
+      }
+      expect((await quorate("recover", "--data-dir", image, "--from", backups, "--yes")).stdout).toMatch(
+        /The older-backup becomes the cluster.*Recovered/s,
+      );
+
+      await write("m2", "--force-new-cluster", "--initial-cluster-token", "staging");
+      expect((await ask(cluster, "m2", "cluster/member/list", {})).members).toMatchObject([
+        { peerURLs: [copy.peerUrl] },
+      ]);
     },
     240_000,
   );

@@ -196,6 +196,15 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     unsimulated: "only one seed in thousands heals a member that has the flag",
   },
   {
+    name: "file-time-tells-a-new-restore",
+    breaks: "a restore with a fast clock starts a second time",
+    file: "libs/lifecycle/src/judge-folder.ts",
+    find: " || etcd.isSeen) return UNCHANGED;\n  if (facts.marksRestores) return isMarked ? mixed(facts) : REPLACED;",
+    replace: ") return UNCHANGED;",
+    suites: ["unit:lifecycle/judge-folder"],
+    unsimulated: "only the seeds of judge-folder.spec.ts draw the times of files",
+  },
+  {
     name: "record-needs-its-directory",
     breaks: "a reinstalled machine joins a recovered cluster",
     file: "libs/member-folder/src/member-record.ts",

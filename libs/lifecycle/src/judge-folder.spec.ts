@@ -1,3 +1,4 @@
+import { randomPick, seededPrng } from "@quorate/base";
 import {
   judgeFolder,
   type EtcdFiles,
@@ -263,4 +264,29 @@ describe("a folder that was taken over", () => {
       }),
     ).toMatch(verdict);
   });
+});
+
+it("judges a folder of this build alike, whatever the clocks were when its files were written", () => {
+  const verdicts = new Set<string>();
+  for (let seed = 1; seed <= 2000; seed += 1) {
+    const prng = seededPrng(seed);
+    const pick = <const T>(...values: T[]): T => randomPick(prng, values);
+    const time = () => pick(0, TOOK_OVER_AT, RAN_AT, RAN_AT + 7_200_000);
+    const contents = pick("nothing", "etcd", "quorate", "other");
+    const etcd = { log: logTo(pick(RESTORED, TAKEN, LATER), pick(1n, 2n)), isSeen: pick(true, false) };
+    const own = { isMarked: pick(true, false), hasData: pick(true, false), taken: pick(RESTORED, TAKEN) };
+    const isTakenOver = pick(true, false);
+    const kindAtDrawnTimes = () =>
+      judged({
+        ...{ contents, arrivedAt: time(), ranAt: time() },
+        etcd: { ...etcd, ranAt: time(), writtenAt: time(), placedAt: time() },
+        ...(isTakenOver && {
+          own: { ...own, takenAt: time(), ranAt: time(), hasTrueTimes: pick(true, false) },
+        }),
+      }).split(":")[0]!;
+    const kind = kindAtDrawnTimes();
+    expect([seed, kindAtDrawnTimes()]).toEqual([seed, kind]);
+    verdicts.add(kind);
+  }
+  expect([...verdicts].sort()).toEqual(["diverged", "outdated", "refused", "unchanged"]);
 });

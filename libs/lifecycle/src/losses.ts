@@ -71,10 +71,14 @@ export function lossLines(chosen: FoundData, survey: Survey): string[] {
   return [
     ...own,
     ...unseenLines(chosen, survey),
+    ...uncomparedLines(chosen, copies),
     ...choices.flatMap((choice) => {
       const lines = linesAgainst(choice, copies);
+      const except = copies.some((other) => other !== choice && lossOf(other, choice))
+        ? ", except what was given up earlier"
+        : "";
       return lines.length === 0
-        ? [`With --use ${choice.name}, no copy above has more.`]
+        ? [`With --use ${choice.name}, no copy above has more${except}.`]
         : [`With --use ${choice.name} instead:`, ...lines.map((line) => `  ${line}`)];
     }),
     ...restartLines(survey),
@@ -154,6 +158,18 @@ function unseenLines(chosen: FoundData, { copies, gaps }: Survey): string[] {
   ];
 }
 
+/** The ends of two logs prove that one contains the other only if no disk has gone back in time. */
+function uncomparedLines(chosen: FoundData, copies: readonly FoundData[]): string[] {
+  const names = copies
+    .filter((copy) => copy !== chosen && copy.mayHaveMore !== true && lossOf(copy, chosen) === undefined)
+    .filter(({ changes }) => partingOf(changes, chosen.changes) === undefined)
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [
+    `Not compared: the writes of ${names.join(", ")}. This copy has all that were acknowledged, unless a disk has gone back in time.`,
+  ];
+}
+
 /** A majority that can still vote needs no recovery, if the leader that it would elect has all that was found. */
 function restartLines(survey: Survey): string[] {
   const voting = survey.copies.filter(
@@ -167,6 +183,7 @@ function restartLines(survey: Survey): string[] {
   const lines = linesAgainst(fullestFirst(voting)[0]!, survey.copies);
   if (lines.some((line) => line.startsWith(LOST))) return [];
   return [
-    `Note: ${majority} ${majority.includes(", ") ? "are" : "is"} a majority. If you can start them, do that instead: it loses nothing.`,
+    `Note: ${majority} ${majority.includes(", ") ? "are" : "is"} a majority. If you can start them, do that instead: ` +
+      "it loses nothing, unless a disk has gone back in time.",
   ];
 }

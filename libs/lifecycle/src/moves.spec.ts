@@ -1,5 +1,13 @@
 import { factsOf, greeting, IDENTITY, LEADER, RUN } from "../testing/starting-member";
-import { leftUrls, safeUrls, stillVacated, vacatedBy, withMove, type Places } from "./moves";
+import {
+  leftUrls,
+  safeUrls,
+  stillVacated,
+  urlsAfterRecovery,
+  vacatedBy,
+  withMove,
+  type Places,
+} from "./moves";
 
 const own = (...urls: string[]) => urls.map((url) => ({ memberId: 1n, url }));
 const moving = (from: string[], to: string[], vacated = own()) =>
@@ -59,5 +67,23 @@ describe("a running member", () => {
   ])("knows whether a move is over if %s", (_, more, isKept) => {
     const places = { memberId: 1n, flags, members, notices: [], greetings: [], ...more };
     expect(stillVacated(own("http://old"), places)).toEqual(isKept ? own("http://old") : []);
+  });
+});
+
+describe("a recovered member", () => {
+  const listed = ["a", "b", "c"];
+
+  it("keeps its listed address, and calls all others", () => {
+    expect(urlsAfterRecovery({ peerUrls: ["x"], formerPeers: ["c", "d"] }, ["a"], listed)).toEqual({
+      peerUrls: ["a"],
+      formerPeers: ["b", "c", "d"],
+    });
+  });
+
+  it("neither takes nor calls an address at which its original may run", () => {
+    expect(urlsAfterRecovery({ peerUrls: ["x"], vacated: own("a", "b") }, ["a"], listed)).toEqual({
+      peerUrls: ["x"],
+      formerPeers: ["c"],
+    });
   });
 });

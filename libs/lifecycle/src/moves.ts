@@ -84,6 +84,23 @@ export function withoutOriginals(
   return greetings.filter(({ url }) => !vacatedUrls(record).includes(url));
 }
 
+/**
+ * Returns the addresses of a member that is recovered, and those at which it calls the former members. The list of members in a copy
+ * names the original, which must not be told that it has been replaced.
+ *
+ * @param own The member's addresses in the list. @param listed All addresses in the list.
+ */
+export function urlsAfterRecovery(
+  record: Pick<MemberRecord, "vacated" | "peerUrls" | "formerPeers">,
+  own: readonly string[],
+  listed: readonly string[],
+): Record<"peerUrls" | "formerPeers", readonly string[]> {
+  const vacated = vacatedUrls(record);
+  const peerUrls = own.some((url) => vacated.includes(url)) ? (record.peerUrls ?? own) : own;
+  const known = new Set([...listed, ...(record.formerPeers ?? [])]);
+  return { peerUrls, formerPeers: [...known].filter((url) => ![...peerUrls, ...vacated].includes(url)) };
+}
+
 /** Merges what the members have told. A member that is heard knows best what it has vacated itself. */
 export function vacatedBy(tellers: readonly Pick<Notice, "sender" | "vacated">[]): Vacated[] {
   const told = tellers.flatMap(({ sender, vacated = [] }) =>

@@ -172,8 +172,16 @@ describe("the copies of a cluster", () => {
   });
 
   it("count no retired member for a majority", () => {
-    const copies = [copy("m1", 2, 10), copy("m2", 2, 10, { retiredAs: "rolled-back" })];
+    const copies = [folder("m1", 2, "ab"), folder("m2", 2, "ab", { retiredAs: "rolled-back" })];
     expect(lossLines(copies[0]!, { ...left, copies })).toEqual([]);
+  });
+
+  it("name the copies of which only the end of the log is known", () => {
+    const copies = [folder("m1", 5, "abcd"), copy("m2", 3, 3), folder("m3", 5, "ab"), copy("backup", 2, 2)];
+    expect(lossLines(copies[0]!, { ...left, copies })).toEqual([
+      expect.stringMatching(/^Not compared: the writes of m2, backup\. /),
+      expect.stringMatching(/loses nothing, unless a disk has gone back in time/),
+    ]);
   });
 
   it("name the members' writes if a backup of an earlier cluster is chosen", () => {
@@ -246,6 +254,13 @@ describe("data that were set aside", () => {
     ["anything while they are in use", {}, { revision: 11 }, false],
   ])("are compared for a restore with %s", (_, one, other, mayPrecede) => {
     expect(mayPrecedeRestore(copy("a", 2, 10, one), copy("b", 2, 10, other))).toBe(mayPrecede);
+  });
+
+  it("are not denied when another choice is offered", () => {
+    const copies = [copy("a", 2, 12, { setAside }), copy("b", 1, 1, { lineage: recovered })];
+    expect(lossLines(copies[0]!, { ...left, copies })).toContain(
+      "With --use b, no copy above has more, except what was given up earlier.",
+    );
   });
 
   it("are named as lost unless an earlier recovery or restore has given them up", () => {

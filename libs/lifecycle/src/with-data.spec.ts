@@ -207,6 +207,18 @@ describe("a member of a replaced cluster", () => {
     );
   });
 
+  it("keeps the writes that it has taken on older disks since the recovery, or reports them", () => {
+    const record = (copy: ReturnType<typeof copyUpTo>) => next({}, {}, { greetings, copy });
+    expect(record({ ...late, revision: 4 })).toHaveProperty("record.rivalId", 8n);
+    const short = { ...late, ...copyUpTo(9), revision: 4 };
+    expect(record(short)).toHaveProperty("record.retirement.kept", { toRevision: 4 });
+    for (const copy of [
+      { ...short, ledAt: REPLACED_AT },
+      { ...late, ...copyUpTo(10) },
+    ])
+      expect(record(copy)).toHaveProperty("record.retirement", { cause: "replaced", clusterId: 8n });
+  });
+
   it("gives way if the successor has all its entries, whatever the clocks say", () => {
     const copy = { ...late, ...copyUpTo(10), revision: 8 };
     expect(next({}, {}, { greetings, copy })).toHaveProperty("record.retirement.cause", "replaced");

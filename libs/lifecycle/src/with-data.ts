@@ -22,7 +22,7 @@
  */
 import { hexId } from "@quorate/base";
 import { apply, askForAdmission, mustApply, requestedRoleOf } from "./admission";
-import { compareCopies } from "./compare-copies";
+import { compareCopies, compareLogEnds } from "./compare-copies";
 import type { Answers, Facts, Network } from "./facts";
 import { findNetwork } from "./find-network";
 import type { Ancestor } from "./lineage";
@@ -227,7 +227,11 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
   const hasMore = copy === "unreadable" || compareCopies({ lineage, ...copy }, successor) === "diverged";
   if (hasMore && record.retirement === undefined && hasServedSince(best.replaced, copy))
     return { kind: "write", record: { ...record, rivalId: clusterId } };
-  const kept = hasMore ? keptOf(copy, fork && fork.revision + 1) : undefined;
+  const kept = mayHaveGoneBack(best.replaced, copy)
+    ? keptOf(copy, undefined)
+    : hasMore
+      ? keptOf(copy, fork && fork.revision + 1)
+      : undefined;
   // Writes that an earlier cluster lacked are missing in its successor too.
   const earlier = record.retirement?.kept;
   const retirement = { cause: "replaced", clusterId, kept: earlier ?? kept } as const;
@@ -238,9 +242,23 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
  * Whether the replaced cluster has gone on after the recovery. The operator has given up only the writes before it, and no log can tell
  * those from later ones. So this compares the clocks of two machines. If they differ, the writes are still kept and reported.
  */
-function hasServedSince({ fork, replacedAt }: Ancestor, copy: Answers["copy"]): boolean {
-  if (copy === "unreadable" || replacedAt === undefined) return false;
-  return copy.revision > (fork?.revision ?? 0) && (copy.ledAt ?? 0) > replacedAt;
+function hasServedSince(replaced: Ancestor, copy: Answers["copy"]): boolean {
+  // A later log with fewer revisions than the fork comes from disks that went back in time.
+  return copy !== "unreadable" && copy.revision !== replaced.fork?.revision && wasLedSince(replaced, copy);
+}
+
+/**
+ * Whether a log that ends before the fork may still have writes of its own. Members that return from older disks elect a leader in a term
+ * that the fork has passed. A member that only lags looks the same, so this is a reason to report its data, but not to keep them in use.
+ */
+function mayHaveGoneBack(replaced: Ancestor, copy: Answers["copy"]): boolean {
+  const { fork } = replaced;
+  if (copy === "unreadable" || fork === undefined) return false;
+  return compareLogEnds(copy.last, fork) < 0 && wasLedSince(replaced, copy);
+}
+
+function wasLedSince({ replacedAt = Infinity }: Ancestor, copy: Exclude<Answers["copy"], string>): boolean {
+  return (copy.ledAt ?? 0) > replacedAt;
 }
 
 /** Sets unusable data aside. A log stays in place until the leader would admit this member again: a cluster without a majority may need it. */

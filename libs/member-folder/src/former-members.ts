@@ -17,3 +17,11 @@ export function formerNodeDirectories(folder: string): string[] {
     join(folder, name, INSIDE_ETCD, "member"),
   ]);
 }
+
+/** Returns the places to which `quorate-kubeadm` may have moved data, for a restore or the way back to etcd. */
+export function replacedNodeDirectories(folder: string): string[] {
+  return [
+    ...asideNames(folder, "member.old-").map((name) => join(folder, name)),
+    ...asideNames(folder, `${INSIDE_ETCD}.old-`).map((name) => join(folder, name, "member")),
+  ];
+}

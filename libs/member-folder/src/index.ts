@@ -21,7 +21,12 @@ export {
   ownDirectoryIn,
   TAKEOVER_FILE,
 } from "./member-directory";
-export { FORMER_PREFIX, formerNodeDirectories, freeFormerName } from "./former-members";
+export {
+  FORMER_PREFIX,
+  formerNodeDirectories,
+  freeFormerName,
+  replacedNodeDirectories,
+} from "./former-members";
 export { readMemberRecord, writeMemberRecord } from "./member-record";
 export { readNodeFolder } from "./node-folder";
 export { AnchorFile } from "./node/anchor-file";

@@ -58,14 +58,16 @@ export function checkChoice(
     const isSuccessor = origin.replaces[0] === data.origin;
     check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
     const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
-    if (lacking === 0n || !origin.isSound) continue;
+    if (lacking === 0n) continue;
     const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;
-    check(!isDefault || origin !== data.origin, loses);
+    check(!isDefault || !origin.isSound || origin !== data.origin, loses);
+    // After a disk has gone back in time, a doubt may be all that can be known.
+    const mention = origin.isSound ? `what ${name} has` : name;
     const isEarlier =
       holders.get(chosen)!.kind === "backup" ? data.origin!.replaces.includes(origin) : !isSuccessor;
     const wasGivenUp = kind === "set-aside" && origin !== data.origin && isEarlier;
     check(
-      wasGivenUp || told.some((line) => line.includes(`what ${name} has`)),
+      wasGivenUp || told.some((line) => !line.startsWith("Note") && line.includes(mention)),
       () => `${loses()}, and doesn't say so`,
     );
   }

@@ -5,6 +5,7 @@ import {
   fullestFirst,
   lineageOf,
   livingReason,
+  urlsAfterRecovery,
   type FoundData,
   type Survey,
 } from "@quorate/lifecycle";
@@ -98,7 +99,7 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
   const origin = world.newOrigin("recovered", [...replaced, ...replaced.flatMap(({ replaces }) => replaces)]);
   const others = [...own, ...inUse.map(([{ lineage }]) => ({ ...lineage, ancestors: [] }))];
   const fork = { ...endOf(data), revision: appliedOf(data).revision };
-  const formerPeers = [...members.flatMap(({ peerUrls }) => peerUrls), ...(record.formerPeers ?? [])];
+  const listed = members.flatMap(({ peerUrls }) => peerUrls);
   const log = [
     firstEntry(clusterId, [{ id: memberId, name, peerUrls: [url], clientUrls: [] }], lastOf(data)),
   ];
@@ -112,7 +113,7 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
       hasBegun: true,
       identity: { ...ids, name, cluster: clusterOf(machine), origin: "founder", hasRun: true, peers: [] },
       lineage: { clusterId, ancestors: ancestorsOf(chosen.lineage, fork, others, world.now) },
-      formerPeers: [...new Set(formerPeers)].filter((peer) => peer !== url),
+      formerPeers: urlsAfterRecovery(record, [url], listed).formerPeers,
     },
   };
 }

@@ -1,13 +1,15 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { targetAddressOf } from "@quorate/backup-agent";
-import { hexId, maxOf, messageOf, parseHexId, pause, printable } from "@quorate/base";
+import { hexId, maxOf, messageOf, pause, printable } from "@quorate/base";
 import {
   BACKUP,
   fullestFirst,
+  isCautious,
   livingReason,
   lossLines,
+  remedyText,
+  urlsAfterRecovery,
   type FoundData,
   type Survey,
 } from "@quorate/lifecycle";
@@ -32,24 +34,18 @@ import {
   readMember,
   readMemberRecord,
 } from "@quorate/member-folder";
-import { roleIn } from "@quorate/quorum";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { BrokerConnection } from "../backup/broker-connection";
-import { membershipIn } from "../restore/former-members";
 import { countOf } from "../restore/restore-flags";
-import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
+import type { OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
+import { findBackups, type BackupFlags } from "./find-backups";
 import { holderOf, survey, surveyLines } from "./survey";
-import { named, type SurveyAnswer } from "./survey-answer";
 import { shellWord } from "../../terminal/command-name";
 
-interface RecoverFlags extends Omit<ConnectionFlags, "dataDir"> {
+interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
   readonly dataDir?: readonly string[];
-  readonly from?: string;
-  readonly clusterOf?: string;
-  readonly encryptionKeyFile?: string;
   readonly name?: string;
   readonly use?: string;
   readonly bumpRevision: string;
@@ -73,6 +69,7 @@ export function recoverCommand(): Command {
     )
     .option("--from <url>", "store of the backups (that of the running backup agent)")
     .option("--cluster-of <name>", "name of the cluster that was backed up (the members' cluster name)")
+    .option("--backup <id>", "look at this backup (the newest)")
     .option("--encryption-key-file <file>", "file with the key of the backups")
     .option(
       "--name <name>",
@@ -99,28 +96,36 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const folders = foldersOf(dataDir);
   const begun = folders.find((folder) => readOrder(folder) !== undefined);
   if (begun !== undefined) {
-    say(`A recovery in ${begun} was confirmed, and has not finished. It goes on now.`);
-    return flags.dryRun === true ? undefined : await finish(begun, readOrder(begun)!);
+    say(`A recovery in ${begun} was confirmed, and has not finished.`);
+    if (flags.dryRun === true) return say("Without --dry-run, the command finishes it.");
+    say("It goes on now, with the copy that was chosen then.");
+    return await finish(begun, readOrder(begun)!);
   }
   await using stack = new AsyncDisposableStack();
-  const backup = await findBackup(folders, flags, stack);
-  const look = (): Promise<Survey> => lookAround(() => survey(folders, backup.finding, connection));
+  const backups = await findBackups(folders, flags, stack);
+  const look = (): Promise<Survey> => lookAround(() => survey(folders, backups, connection));
   const found = await look();
   say(...surveyLines(found));
   const chosen = choose(found, flags.use);
   const folder = chosen.folder ?? folders[0]!;
+  const backup = backups.find(({ copy }) => copy?.where === chosen.where)?.point;
   const order = orderFor(folder, found, {
     name: flags.name ?? process.env["ETCD_NAME"],
     chosen,
     bump,
-    backup: backup.point,
+    backup,
   });
   say(
-    `${chosen.name === BACKUP ? "The backup" : `The copy of ${chosen.name}`} becomes the cluster, with ${order.name} in ${folder} as its only member.`,
+    `The ${backup ? "" : "copy of "}${chosen.name} becomes the cluster, with ${order.name} in ${folder} as its only member.`,
     `It goes on at revision ${order.revision}. All earlier ones count as compacted, so watchers and caches read anew.`,
     "The other members set their data aside and join it. Nothing is deleted.",
     ...lossLines(chosen, found),
   );
+  if (isCautious(readMemberRecord(folder)))
+    say(
+      "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
+        remedyText({ kind: "separate-copy" }),
+    );
   if (flags.dryRun === true) return say("This was a dry run. Nothing was changed.");
   if (flags.yes !== true) {
     await confirm("Recover the cluster? Type yes: ");
@@ -134,7 +139,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const wasRunning = holderOf(folder) !== undefined;
   const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
-  if (chosen.folder === undefined) await stage(folder, order, backup.point!.state, source).catch(unchanged);
+  if (chosen.folder === undefined) await stage(folder, order, backup!.state, source).catch(unchanged);
   else if (chosen.setAside === undefined) writeOrder(folder, order);
   else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
   await finish(folder, order, wasRunning);
@@ -166,57 +171,6 @@ async function lookAround(ask: () => Promise<Survey>): Promise<Survey> {
   );
 }
 
-/** A store that was given must be readable. One that an agent names may be on another machine. */
-async function findBackup(
-  folders: readonly string[],
-  flags: RecoverFlags,
-  stack: AsyncDisposableStack,
-): Promise<{ readonly finding: SurveyAnswer; readonly point?: OpenRestorePoint }> {
-  const from = flags.from ?? (await agentTarget(folders));
-  if (from === undefined)
-    return { finding: { gap: { name: BACKUP, why: "no agent answers; give the store with --from" } } };
-  try {
-    const clusterOf =
-      flags.clusterOf ?? folders.map((folder) => readMember(ownDirectoryIn(folder))?.cluster).find(Boolean);
-    const { encryptionKeyFile } = flags;
-    const point = stack.use(
-      await openRestorePoint({
-        from,
-        ...(clusterOf && { clusterOf }),
-        ...(encryptionKeyFile && { encryptionKeyFile }),
-      }),
-    );
-    const manifest = point.point.chain.at(-1)!;
-    const { clusterId, revision, appliedTerm: term, appliedIndex: index, createdAt: madeAt } = manifest;
-    const row = await membershipIn(point.repository.read(manifest));
-    const members = row?.members.map((member) =>
-      named({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
-    );
-    const copy = {
-      name: BACKUP,
-      where: `${manifest.id} in ${from}`,
-      lineage: { clusterId, ...(await point.repository.lineageOf(manifest)) },
-      revision,
-      last: { term, index },
-      committed: { index, revision },
-      madeAt,
-    };
-    return { finding: { copy, members: members ?? [] }, point };
-  } catch (error) {
-    if (flags.from !== undefined) throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
-    return { finding: { gap: { name: BACKUP, why: `${from}: ${messageOf(error)}` } } };
-  }
-}
-
-async function agentTarget(folders: readonly string[]): Promise<string | undefined> {
-  for (const login of folders.flatMap((folder) => memberLogin(folder, "admin", "inner") ?? [])) {
-    await using agents = await BrokerConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
-    const status = await agents?.status().catch(() => undefined);
-    if (status !== undefined) return targetAddressOf(status);
-  }
-  return undefined;
-}
-
 function choose({ copies, gaps }: Survey, use: string | undefined): FoundData {
   const chosen = fullestFirst(copies).find(({ name }) => use === undefined || name === use);
   if (chosen === undefined)
@@ -232,7 +186,7 @@ function choose({ copies, gaps }: Survey, use: string | undefined): FoundData {
       `${unasked.join(", ")} runs, and may have a fuller copy. Give --user, --cacert, --cert and --key to ask it, or start the member ` +
         `here, which then asks it. To go on without it, give --use ${shellWord(chosen.name)}.`,
     );
-  if (chosen.folder === undefined && chosen.name !== BACKUP)
+  if (chosen.folder === undefined && chosen.madeAt === undefined)
     throw new CommandError(
       `The copy of ${chosen.name} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`,
     );
@@ -276,19 +230,15 @@ function orderFor(
   const marked = replaced.flatMap(({ lineage: { clusterId, mark } }) =>
     mark === undefined ? [] : { clusterId: hexId(clusterId), mark },
   );
-  const formerPeers = [
-    ...members.flatMap(({ peerUrls }) => peerUrls),
-    ...(readMemberRecord(folder).formerPeers ?? []),
-  ];
+  const listed = members.flatMap(({ peerUrls }) => peerUrls);
   return {
     name: member.name,
-    peerUrls: member.peerUrls,
+    ...urlsAfterRecovery(readMemberRecord(folder), member.peerUrls, listed),
     cluster: owner?.cluster ?? given.backup!.clusterOf,
     memberId: hexId(stored?.memberId ?? randomBytes(8).readBigUInt64BE()),
     clusterId: hexId(drawClusterId(true)),
     formerIds: [...new Set(formerIds)],
     marked,
-    formerPeers: [...new Set(formerPeers)].filter((url) => !member.peerUrls.includes(url)),
     revision: maxOf(copies.map(({ revision }) => revision)) + given.bump,
     aside: freeFormerName(folder),
     isStaged: false,

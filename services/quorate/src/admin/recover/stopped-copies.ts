@@ -7,6 +7,7 @@ import {
   hasBegun,
   ownDirectoryIn,
   readRecord,
+  replacedNodeDirectories,
   setAsideIn,
 } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
@@ -36,7 +37,11 @@ export async function readStopped(
 
 /** Reads the data that members have given up in this folder. They are all that is left if their replacement is lost too early. */
 export async function readSetAside(folder: string): Promise<SurveyAnswer[]> {
-  const nodeDirs = [join(ownDirectoryIn(folder), "member"), ...formerNodeDirectories(folder)];
+  const nodeDirs = [
+    join(ownDirectoryIn(folder), "member"),
+    ...formerNodeDirectories(folder),
+    ...replacedNodeDirectories(folder),
+  ];
   const answers: SurveyAnswer[] = [];
   for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(setAsideIn)]) {
     const place = relative(folder, directory).replace(/\/member$/, "");

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
@@ -6,6 +7,7 @@ import {
   lineageOf,
   recordedFacts,
   type FoundData,
+  type Gap,
   type KnownMember,
   type MemberRecord,
   type Survey,
@@ -36,11 +38,20 @@ const ANSWER_MS = 2000;
 /** Asks the folders, the members that their brokers reach, and then all others at their addresses. Nothing is changed. */
 export async function survey(
   folders: readonly string[],
-  backup: SurveyAnswer,
+  backups: readonly SurveyAnswer[],
   flags: ConnectionFlags,
 ): Promise<Survey> {
   const found: SurveyAnswer[] = [];
-  for (const folder of folders) pushAll(found, (await askFolder(folder)).map(unlessBlank));
+  const empty: Gap[] = [];
+  for (const folder of folders) {
+    const answers = await askFolder(folder);
+    pushAll(found, answers.map(unlessBlank));
+    if (answers.length === 0)
+      empty.push({
+        name: folder,
+        why: existsSync(folder) ? "no member has data in use there" : "it doesn't exist",
+      });
+  }
   const clusters = new Set(found.flatMap(({ copy }) => (copy ? hexId(copy.lineage.clusterId) : [])));
   if (clusters.size > 1)
     throw new CommandError(
@@ -51,7 +62,7 @@ export async function survey(
   for (const folder of folders) pushAll(setAside, await readSetAside(folder));
   // The newest list of members is that of data in use.
   const { members = [], joint } =
-    fullestWithMembers(found) ?? fullestWithMembers([backup]) ?? fullestWithMembers(setAside) ?? {};
+    fullestWithMembers(found) ?? fullestWithMembers(backups) ?? fullestWithMembers(setAside) ?? {};
   // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
   const isFound = (member: KnownMember): boolean =>
     found.some((finding) => idOf(finding) === member.id) ||
@@ -64,22 +75,36 @@ export async function survey(
         .map(async (one) => (await askRetired(one, folders)) ?? askAddresses(one, flags)),
     ),
   );
-  found.push(backup);
-  // A member may have been heard through another's broker, and be here with its folder, too.
-  const best = found
-    .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
-    .filter((finding, at, all) => all.findIndex((other) => idOf(other) === idOf(finding)) === at);
+  const answers = [...eachOnce(found), ...backups, ...setAside];
   const replaced = members
     .filter(({ id }) => !found.some((finding) => idOf(finding) === id))
     .map(({ id, name }) => ({ name, memberId: id, why: `its data as member ${hexId(id)} were not found` }));
   return {
     members,
     joint,
-    copies: [...best, ...setAside].flatMap(({ copy }) => copy ?? []),
-    gaps: [...[...best, ...setAside].flatMap(({ gap }) => gap ?? []), ...replaced],
+    copies: withOwnNames(answers.flatMap(({ copy }) => copy ?? [])),
+    gaps: [...answers.flatMap(({ gap }) => gap ?? []), ...replaced, ...empty],
     running: found.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
     led: found.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
+}
+
+/** A running member may have been heard through several brokers. But each stopped folder counts, since a member may have left several. */
+function eachOnce(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
+  const keyOf = (answer: SurveyAnswer): string | bigint | undefined =>
+    (answer.isRunning === undefined ? answer.copy?.folder : undefined) ?? idOf(answer);
+  return answers
+    .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
+    .filter((answer, at, all) => all.findIndex((other) => keyOf(other) === keyOf(answer)) === at);
+}
+
+/** Numbers the copies that share a name, so that `--use` can choose each. The fullest of them keeps the plain name. */
+function withOwnNames(copies: readonly FoundData[]): FoundData[] {
+  const ranked = fullestFirst(copies);
+  return copies.map((copy) => {
+    const rank = ranked.filter(({ name }) => name === copy.name).indexOf(copy);
+    return rank === 0 ? copy : { ...copy, name: `${copy.name}:${rank + 1}` };
+  });
 }
 
 /** A member that was admitted and has fetched nothing yet belongs to the newest cluster, but must not pass for its fullest copy. */
@@ -112,7 +137,6 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
   ];
 }
 
-/** `undefined` for the backup. */
 function idOf({ copy, gap }: SurveyAnswer): bigint | undefined {
   return (copy ?? gap)?.memberId;
 }
