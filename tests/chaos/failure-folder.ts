@@ -8,7 +8,8 @@ import type { RecordedRun } from "../checkers/recorded-run";
 /**
  * Keeps the evidence of a failed run: recorded calls, faults, logs and data directories. The folder is `QUORATE_CHAOS`,
  * or a temporary one.
- * || @returns The folder of this run.
+ *
+ * @returns The folder of this run.
  */
 export function keepFailure(failure: {
   readonly cluster: { readonly dataDir: string };

@@ -65,7 +65,7 @@ export interface RoundReport {
 const CHECKERS = ["revisions", "linearizability", "watches", "durability"];
 const GATEWAYS = 3;
 const FANOUTS = 2;
-/** Calls of each load before the first fault. A count, because a busy machine needs longer. */
+/** Calls of each load before the first fault, and after the last one. A count, because a busy machine needs longer. */
 const CALM_OPERATIONS = 20;
 const CALM_WITHIN_MS = 60_000;
 
@@ -128,6 +128,7 @@ export async function judgeRound<Name>(
   try {
     await loads.untilAnswered(CALM_OPERATIONS, CALM_WITHIN_MS);
     done = await stage.play({ history, loads, note: noted });
+    await loads.untilAnswered(CALM_OPERATIONS, CALM_WITHIN_MS);
     noted("everything is whole: comes to rest");
     await loads.stop();
     run = await history.collected();

@@ -30,7 +30,8 @@ const BREATH_MS = [300, 2500] as const;
 
 /**
  * Waits for a while, then plays periods with some faults at once or none. All faults of a period end with it.
- * || @returns The number of faults, by name.
+ *
+ * @returns The number of faults, by name.
  * @throws {NotInTimeError} The cluster did not recover after its faults had ended.
  */
 export async function runSchedule(
