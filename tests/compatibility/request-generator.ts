@@ -56,7 +56,8 @@ export function latin1(text: string): Uint8Array {
 /**
  * Makes an endless sequence of requests from a seed. It learns the store's revisions, and so uses past, compacted and
  * future ones and their neighbours.
- * || All requests can come from real gRPC clients: a `range_end` is absent or has at least one byte.
+ *
+ * All requests can come from real gRPC clients: a `range_end` is absent or has at least one byte.
  */
 export class RequestGenerator {
   readonly #prng: Prng;

@@ -10,7 +10,8 @@ const sortedBy = ["key", "version", "createRevision", "modRevision", "value"] as
 /**
  * Removes from an answer everything that the API leaves open. Keys with equal sort fields may come in any order, and a
  * limit may keep any of them.
- * || If a limit may have cut a group of equal keys, only their sort field stays. Other groups stay whole, in key order.
+ *
+ * If a limit may have cut a group of equal keys, only their sort field stays. Other groups stay whole, in key order.
  */
 export function withoutOrderOfTies(request: KvRequest, body: Plain): Plain {
   if (request.method === "range") return sortTies(request.request, body as Fields);

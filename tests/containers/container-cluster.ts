@@ -112,7 +112,8 @@ export class ContainerCluster implements AddressedCluster, AsyncDisposable {
 
   /**
    * Waits until every gateway acknowledges a write and every member has applied the leader's entries.
-   * || @throws {NotInTimeError}
+   *
+   * @throws {NotInTimeError}
    */
   async untilWhole(withinMs = WHOLE_WITHIN_MS): Promise<void> {
     await Promise.all(this.namesOf("kv-gateway").map((name) => untilWritable(this.address(name), withinMs)));

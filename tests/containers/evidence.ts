@@ -31,7 +31,8 @@ export async function orKeepEvidence<T>(
 /**
  * Keeps the evidence of a failed trial: recorded calls, faults and the output of all containers. The folder is
  * `QUORATE_CONTAINERS_EVIDENCE`, or a temporary one.
- * || @returns The folder, and the last lines of each container.
+ *
+ * @returns The folder, and the last lines of each container.
  */
 async function keepEvidence(
   cluster: ContainerCluster,

@@ -28,7 +28,8 @@ export interface ComposeFile {
 
 /**
  * Reads a compose file like Docker Compose with only these variables set.
- * || @throws {Error} A variable has no default.
+ *
+ * @throws {Error} A variable has no default.
  */
 export function readComposeFile(name: string, variables: Variables = {}): ComposeFile {
   const content: unknown = parse(readFileSync(join(COMPOSE_FOLDER, name), "utf8"), { merge: true });

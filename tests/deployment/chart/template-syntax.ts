@@ -40,7 +40,8 @@ interface Piece {
 /**
  * Parses the part of Go's template language that the chart uses. It refuses everything else, so that no text gets a
  * wrong meaning.
- * || @throws {Error} The text can't be parsed; the message names the file.
+ *
+ * @throws {Error} The text can't be parsed; the message names the file.
  */
 export function parseTemplate(file: string, text: string, into: Templates): void {
   const parser = new Parser(file, piecesOf(text), into);

@@ -29,8 +29,10 @@ export interface Step {
 /**
  * Lists the steps from the present state to the declared one: removes surplus pods, replaces wrong ones, creates
  * missing ones, then updates the status. Empty if nothing is to do.
- * || An unreadable declaration stays with all its pods, because its author did not mean to delete them.
- * || @param by The controller's name.
+ *
+ * An unreadable declaration stays with all its pods, because its author did not mean to delete them.
+ *
+ * @param by The controller's name.
  */
 export function stepsFor(observed: Observed, by: string): Step[] {
   const { name, deployment, pods } = observed;

@@ -27,7 +27,8 @@ export interface Verdict {
 
 /**
  * Decodes `input` and checks the promises of `target`.
- * || @param isThorough Also measures memory, which takes longer than most decoders.
+ *
+ * @param isThorough Also measures memory, which takes longer than most decoders.
  */
 export function judge(target: FuzzTarget, input: Uint8Array, isThorough: boolean): Verdict {
   const started = performance.now();

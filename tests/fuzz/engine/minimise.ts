@@ -5,7 +5,8 @@ const MS_MAX = 5_000;
 
 /**
  * Makes a failing `input` smaller: removes parts, from halves down to single bytes, then replaces the rest by zeroes.
- * || @param attemptsMax The most calls of `fails`.
+ *
+ * @param attemptsMax The most calls of `fails`.
  */
 export function minimise(
   input: Uint8Array,

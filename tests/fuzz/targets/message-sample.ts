@@ -7,7 +7,8 @@ const DEPTH_MAX = 3;
 /**
  * Encodings of the message `type` in which every field has a value. There is one for each member of a oneof, because a
  * decoder keeps only the last. The empty message is included.
- * || @param type Full name: `etcdserverpb.TxnRequest`.
+ *
+ * @param type Full name: `etcdserverpb.TxnRequest`.
  */
 export function samplesOf(type: string): readonly Uint8Array[] {
   const message = findMessageType(type);

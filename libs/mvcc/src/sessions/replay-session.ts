@@ -5,7 +5,7 @@ import type { Event, Revision } from "../model/types";
 import type { ValueLayout } from "../rows/value-layout";
 import type { ReadView, WriteBatch } from "../model/view";
 
-/** An event doesn't fit the store: it belongs to another history, or events before it are missing. */
+/** An event doesn't fit the store: it comes from other data, or events before it are missing. */
 export class ReplayMismatchError extends Error {
   override readonly name = "ReplayMismatchError";
   readonly code = "replay-mismatch";

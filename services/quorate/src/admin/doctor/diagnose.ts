@@ -14,7 +14,7 @@ import {
 } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
-import { roleOfLearnerFlag } from "@quorate/quorum";
+import { hasVote, roleOfLearnerFlag } from "@quorate/quorum";
 
 /** A member, and what it has answered at its client address. */
 export interface ExaminedMember {
@@ -98,7 +98,9 @@ function overviewFromStatuses({ members, alarms }: ClusterFacts): Overview {
 
 function majorityFinding(overview: Overview, facts: ClusterFacts): Finding {
   const { voters, up, spare, state } = reserveOf(overview.members);
-  const examined = facts.members.filter(({ member }) => !member.isLearner);
+  const examined = facts.members.filter(({ member }) =>
+    hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
+  );
   const unasked = examined.filter(isUnasked).length;
   if (facts.overview === undefined && unasked > 0)
     return ok("majority", `there is a leader; ${unasked} of ${voters} voters have no client address to ask`);
