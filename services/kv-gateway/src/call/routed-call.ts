@@ -75,7 +75,7 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly deadline: Instant;
   /** A serializable read must show at least this revision. Default: 0. */
   readonly minRevision?: number;
-  /** True if no client gets the revision of the answer, so that later answers may be older. */
+  /** True if no client gets the revision of the answer. */
   readonly isUnseen?: boolean | undefined;
   /** Set if the call is traced. */
   readonly traceContext?: TraceContext;

@@ -10,10 +10,16 @@ import { decodeCompactRequest } from "@quorate/wire";
  */
 export class NewestRevision implements SeenRevision {
   #revision = 0 as Revision;
+  #toldRevision = 0 as Revision;
   #compactRevision = 0 as Revision;
 
   get revision(): Revision {
     return this.#revision;
+  }
+
+  /** Leaves out what the gateway has read for itself, perhaps at another member. That must not hide the lag of its own member. */
+  get toldRevision(): Revision {
+    return this.#toldRevision;
   }
 
   get compactRevision(): Revision {
@@ -26,20 +32,22 @@ export class NewestRevision implements SeenRevision {
     if (revision > this.#compactRevision) this.#compactRevision = revision;
   }
 
-  /** Records a revision that a client is about to get. */
-  note(revision: number): void {
+  /** Records a revision that a client is about to get, unless it `isUnseen`. */
+  note(revision: number, isUnseen = false): void {
+    if (!isUnseen && revision > this.#toldRevision) this.#toldRevision = revision as Revision;
     if (revision > this.#revision) this.#revision = revision as Revision;
   }
 
   /** The same for the answers to one batch. */
   noteAll(
     results: readonly ({ readonly ok: true; readonly bytes: Uint8Array } | { readonly ok: false })[],
+    areUnseen = false,
   ): void {
     // The last answer that has a revision has the highest one.
     for (let at = results.length - 1; at >= 0; at -= 1) {
       const result = results[at]!;
       const revision = result.ok ? headerRevisionOf(result.bytes) : 0;
-      if (revision > 0) return this.note(revision);
+      if (revision > 0) return this.note(revision, areUnseen);
     }
   }
 }

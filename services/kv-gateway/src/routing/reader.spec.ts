@@ -61,15 +61,15 @@ describe("Reader", () => {
     );
   });
 
-  it("notes the revision of an answer only if a client gets it", () => {
+  it("takes the revision of an answer for told only if a client gets it", () => {
     const { bench, reader, newest } = start();
     const unseen = () => Object.assign(bench.range("a").call, { isUnseen: true });
     reader.tell(unseen());
     bench.settle();
-    expect(newest.revision).toBe(0);
+    expect([newest.revision, newest.toldRevision]).toEqual([2, 0]);
     for (const call of [unseen(), bench.range("b").call]) reader.tell(call);
     bench.settle();
-    expect(newest.revision).toBeGreaterThan(0);
+    expect(newest.toldRevision).toBeGreaterThan(0);
   });
 
   it("spreads batches over the members", () => {

@@ -176,8 +176,8 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       targets.answered(member);
       const isLasting = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
-      // Otherwise the status of a member that lags would name a revision that the gateway has only read for itself, at another member.
-      if (!batch.calls.every((call) => call.isUnseen)) this.dependencies.newest.noteAll(answer.results);
+      const areUnseen = batch.calls.every((call) => call.isUnseen);
+      this.dependencies.newest.noteAll(answer.results, areUnseen);
       const source = { member, lost: definite("timeout-connection-lost") };
       answer.results.forEach((outcome, at) =>
         settleFromResult(batch.calls[at]!, outcome, source, this.dependencies, isLasting),

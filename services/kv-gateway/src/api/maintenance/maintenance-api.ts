@@ -43,7 +43,7 @@ export class MaintenanceApi {
     private readonly directory: MemberDirectory,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
-    private readonly newest: Pick<NewestRevision, "revision" | "note">,
+    private readonly newest: Pick<NewestRevision, "revision" | "toldRevision" | "note">,
   ) {
     this.#leaderStatus = new LeaderStatus(queries, clock);
   }
@@ -133,7 +133,7 @@ export class MaintenanceApi {
 
   #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: AnswerCallback): undefined {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
-    const { revision } = this.newest;
+    const revision = this.newest.toldRevision;
     const tell = (status: NodeStatus): void => {
       this.newest.note(status.revision);
       // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.

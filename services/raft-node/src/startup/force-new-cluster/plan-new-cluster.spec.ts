@@ -60,19 +60,19 @@ describe("a new cluster from a surviving member", () => {
   });
 
   it("lists a moved member at its new address only if the cluster gets a new name", () => {
-    const moved = {
-      ...request,
-      hasMoved: true,
-      mayKeepName: true,
-      member: { ...survivor, peerUrls: ["http://b"] },
-    };
-    const changesFor = (clusterName: string) => {
-      const { plan } = planOn(survivorDisk(9, 5), 5, { ...moved, clusterName });
+    const moved = { ...request, hasMoved: true, mayKeepName: true };
+    const changesFor = (clusterName: string, url = "http://b") => {
+      const { plan } = planOn(survivorDisk(9, 5), 5, {
+        ...moved,
+        clusterName,
+        member: { ...survivor, peerUrls: [url] },
+      });
       if (plan.kind !== "due") throw new Error(plan.kind);
       return plan.write.entries.slice(1).map(({ data }) => decodeMembershipEntry(data).change);
     };
     expect(changesFor("staging")).toEqual([{ kind: "update", id: 2n, peerUrls: ["http://b"] }]);
     expect(changesFor("north")).toEqual([]);
+    expect(changesFor("staging", "http://localhost:2380")).toEqual([]);
   });
 
   it("leaves a log with which the member elects itself once it has applied the change", () => {

@@ -4,6 +4,9 @@ import type { AppliedPosition, ClusterMember } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
 import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
 
+/** What a member advertises if the operator forces it without its usual flags. */
+const NO_ADDRESS = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
+
 /** The new cluster. */
 export interface NewClusterRequest {
   readonly clusterId: bigint;
@@ -88,8 +91,9 @@ export function planNewCluster(
   const refounding = { ...entry, chain: crcChainHash(last.chain, entry) };
   const entries: Entry[] = [refounding];
   // A copy that becomes a cluster of its own must not list its original's address, or its new members would join the original. Under the
-  // old name the list stays, as in etcd, whose operators often force without giving any address.
-  if (request.hasMoved === true && identity.clusterName !== clusterName) {
+  // old name the list stays, as in etcd.
+  const hasAddress = !member.peerUrls.some((url) => NO_ADDRESS.test(url));
+  if (request.hasMoved === true && hasAddress && identity.clusterName !== clusterName) {
     const update = { kind: "update", id: member.id, peerUrls: member.peerUrls } as const;
     entries.push(
       entryAfter(refounding, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
