@@ -288,6 +288,12 @@ describe("an empty member that a person has added", () => {
       );
     });
 
+    it("repeats a first start unless it has run elsewhere since", () => {
+      const begun = noting({ identity: { ...IDENTITY, hasRun: false, origin: "joined" } });
+      expect(next(healing, begun, { notices: [LEADER], past: "never-ran" })).toMatchObject(joinsAs(1n));
+      expect(next(node, begun, { notices: [LEADER], past: "has-run" })).toHaveProperty("remedy.id", "1");
+    });
+
     it("begins if the founders may have agreed on this directory", () => {
       expect(next(node, EMPTY, { notices: [LEADER], past: "has-founded" })).toMatchObject(joinsAs(1n));
       expect(next(node, UNUSED, { notices: [LEADER], past: "has-run" })).toHaveProperty("remedy.id", "1");

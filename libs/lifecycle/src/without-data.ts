@@ -90,11 +90,13 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
   const { flags, folder, heard, drawn } = facts;
   const { memberId, clusterId } = ids;
   const first = (): Step => begin(facts, { ...ids, origin: "joined" });
-  if (folder.record.identity !== undefined) return first();
+  // A first start that broke off goes on, unless the member has since run in another directory, such as the mount point of this one.
+  const isRepeated = folder.record.identity !== undefined;
   if (heard.notices === undefined) return ask({ about: "notices" });
   const members = heard.notices
     .filter((notice) => isOfCluster(notice, { clusterId }))
     .map(({ sender }) => sender);
+  if (isRepeated && members.length === 0) return first();
   // Only its members know the cluster's mark. Without that, this member would take messages of any cluster with the same id.
   if (members.length === 0)
     return {
@@ -111,7 +113,7 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
   // Without a leader, the majority may need this member.
   const isAwaited =
     heard.past !== "unknown" && heard.notices.every(({ sender, leader }) => sender !== leader);
-  if (!flags.autoHeal || isAwaited) return first();
+  if (!flags.autoHeal || isAwaited || isRepeated) return first();
   // It may have healed before, and lost its data under a later id. The leader then knows its name.
   const verdict = askForAdmission(facts, "trial", { id: drawn.memberId, requestedRole: "return", clusterId });
   if (verdict.kind === "granted") return apply(facts);

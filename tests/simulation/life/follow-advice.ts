@@ -126,10 +126,14 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
 }
 
 /** All machines that exist have been started. So "if it won't come, remove it" is what is left. */
-function removeLost({ leader, membership, machine }: Node, names: readonly string[]): Done | undefined {
+function removeLost(asked: Node, names: readonly string[]): Done | undefined {
+  const { leader, membership, machine } = asked;
+  // After a swap of volumes, two members may share a name. The command in the advice has the id of the silent one.
+  const answering = [asked, ...asked.peers()].map(({ id }) => id);
   const lost = membership.members.find(
     ({ id, name, peerUrls }) =>
       names.includes(name || `member ${hexId(id)}`) &&
+      !answering.includes(id) &&
       !machine.world.machines.some(({ url, node }) => url === peerUrls[0] && node === undefined),
   );
   return lost && leader?.command({ kind: "remove", id: lost.id })
@@ -166,6 +170,9 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   const { flags } = machine;
   const [leader] = world.leaders;
   if (text === "removed" && world.nodes.length === 0) return startWith(machine, forcingFlags(machine));
+  const [, removed] = /Run `quorate member remove (\w+)`\. To add/.exec(text) ?? [];
+  if (removed !== undefined && leader?.command({ kind: "remove", id: parseHexId(removed) as MemberId }))
+    return { member: `member ${removed}`, commands: 1 };
   if (/^removed$|start it with an empty directory and --join/.test(text)) return startAnew(machine, leader);
   if (text === CLAIMED) return startAnew(machine, leader);
   if (text === OTHER_MEMBER) {

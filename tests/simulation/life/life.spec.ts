@@ -15,6 +15,13 @@ describe("members whose operator has accidents, and then follows the advice", ()
     120_000,
   );
 
+  it.each([
+    [41434, "a rollback loses the name of a raft-node"],
+    [60529, "a first start that broke off returns after its member has run elsewhere"],
+  ])("pass the rare seed %i, in which %s", async (seed) => {
+    await expect(runLife(seed)).resolves.toBeUndefined();
+  });
+
   it("do the same in each run of a seed", async () => {
     const traces: string[][] = [[], []];
     for (const trace of traces) await runLife(7, (line) => trace.push(line));

@@ -326,3 +326,10 @@ describe("a member that leaves", () => {
     expect(leaves(seen(applied(founded(3), RAISE)))).toEqual(verdict("refused", "only voter"));
   });
 });
+
+it("advises the removal of a raft-node whose name the cluster has forgotten", () => {
+  const members = three.members.map((one) => (one.id === 3n ? { ...one, name: "" } : one));
+  expect(asks(seen({ ...three, members }, { 3: GONE }), { formerId: idOf(3), peerUrls: [] })).toEqual(
+    verdict("refused", "`quorate member remove 3`"),
+  );
+});

@@ -308,7 +308,7 @@ function placeOf(
 /** Returns the place of an applicant that is no member, or why it gets none. */
 function newPlace(applicant: Applicant, situation: Situation): Place | string {
   const { name, wish } = applicant;
-  const { departures, configuration } = situation.membership;
+  const { members, departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return `the cluster has ${LEARNERS_MAX} learners already`;
   // If a spare has replaced a silent voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
@@ -317,6 +317,10 @@ function newPlace(applicant: Applicant, situation: Situation): Place | string {
   const doubtful = mayReplace(applicant) ? doubtfulVoter(situation) : undefined;
   if (doubtful !== undefined) return { standing: "spare", replaces: doubtful };
   if (wish === "voter") return { standing: "joining" };
+  // Disks that went back in time may have lost the entry with its name. Another start under the listed id would only retire again.
+  const listed = members.find((one) => one.id === applicant.formerId && one.name === "");
+  if (listed !== undefined)
+    return `the cluster doesn't know ${label(listed)} as ${name}. Run \`quorate member remove ${hexId(listed.id)}\`. To add it again, ${ADD}`;
   return `the cluster has no member named ${name}. To add one, ${ADD}`;
 }
 
