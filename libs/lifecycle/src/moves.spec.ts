@@ -1,5 +1,6 @@
 import { factsOf, greeting, IDENTITY, LEADER, RUN } from "../testing/starting-member";
 import {
+  isRelistedByForce,
   leftUrls,
   safeUrls,
   stillVacated,
@@ -87,3 +88,18 @@ describe("a recovered member", () => {
     });
   });
 });
+
+it.each([
+  ["a", true, false],
+  ["b", false, true],
+  ["c", false, false],
+  ["c", true, true],
+  ["http://localhost:2380", true, false],
+  ["http://0.0.0.0:2380", true, false],
+])(
+  "the member of address a is forced at %s, with a new name: %s; the list changes: %s",
+  (url, isRenamed, changes) => {
+    const members = ["a", "b"].map((listed, at) => ({ id: BigInt(at + 1), peerUrls: [listed] }));
+    expect(isRelistedByForce({ id: 1n, peerUrls: [url] }, members, isRenamed)).toBe(changes);
+  },
+);

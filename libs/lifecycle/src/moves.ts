@@ -101,6 +101,23 @@ export function urlsAfterRecovery(
   return { peerUrls, formerPeers: [...known].filter((url) => ![...peerUrls, ...vacated].includes(url)) };
 }
 
+/** What a member advertises if the operator forces it without its usual flags. */
+const NO_ADDRESS = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
+
+/**
+ * Whether `--force-new-cluster` replaces the member's address in the list. As in etcd, it usually doesn't. But new members call the listed
+ * address, which is that of another machine if the data are a copy with a new name, or were swapped with those of another member.
+ */
+export function isRelistedByForce(
+  self: Places["members"][number],
+  members: Places["members"],
+  isRenamed: boolean,
+): boolean {
+  const holder = members.find(({ peerUrls }) => peerUrls.some((url) => self.peerUrls.includes(url)));
+  if (self.peerUrls.some((url) => NO_ADDRESS.test(url))) return false;
+  return holder === undefined ? isRenamed : holder.id !== self.id;
+}
+
 /** Merges what the members have told. A member that is heard knows best what it has vacated itself. */
 export function vacatedBy(tellers: readonly Pick<Notice, "sender" | "vacated">[]): Vacated[] {
   const told = tellers.flatMap(({ sender, vacated = [] }) =>

@@ -115,6 +115,9 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
     case "choose-cluster":
       return chooseCluster(world);
     case "choose-data":
+      // The advice shows how much each side has, and nobody gives up the only data.
+      if (!world.machines.some((other) => other !== machine && hasCopy(other)))
+        return startWith(machine, forcingFlags(machine));
       return startAnew(machine, world.leaders[0] ?? world.nodes[0]);
     // Data of the cluster live, so it must not begin empty.
     case "start-founders":

@@ -18,6 +18,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
   it.each([
     [41434, "a rollback loses the name of a raft-node"],
     [60529, "a first start that broke off returns after its member has run elsewhere"],
+    [74600, "a member is forced on the volume of another"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
     await expect(runLife(seed)).resolves.toBeUndefined();
   });

@@ -1,6 +1,7 @@
 import {
   founderAnswer,
   isCautious,
+  isRelistedByForce,
   review,
   watchedUrls,
   type Answers,
@@ -245,7 +246,9 @@ export class Machine {
     if (data.clusterId === clusterId) return data;
     const last = lastOf(data);
     const member = { id: data.memberId, name: this.name, peerUrls: [this.url], clientUrls: [] };
-    const membership = changed(last.membership, { kind: "refound", clusterId, member })!;
+    let membership = changed(last.membership, { kind: "refound", clusterId, member })!;
+    if (this.flags.hasOwnBroker && isRelistedByForce(member, last.membership.members, false))
+      membership = changed(membership, { kind: "update", id: member.id, peerUrls: member.peerUrls })!;
     const entry = data.log.length === 0 ? firstEntry(clusterId, [member]) : { ...last, membership };
     const log = [...data.log, { ...entry, term: this.world.nextTerm() }];
     return { ...data, clusterId, origin: this.world.newOrigin("forced"), log, commit: log.length };

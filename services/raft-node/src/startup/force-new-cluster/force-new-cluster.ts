@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
+import { isRelistedByForce } from "@quorate/lifecycle";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, changeRecord } from "@quorate/member-folder";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage } from "@quorate/storage";
 import type { HardState } from "@quorate/raft";
@@ -41,7 +42,7 @@ export async function forceNewCluster(
   if (identity.memberId !== memberId) refuse(`it belongs to member ${hexId(identity.memberId)}`);
   const { position, membership, auth } = await lookAtState(dataDir, compacted.index);
   const getsKey = auth.isEnabled && membership.clusterVersion >= SINCE.tokenKey;
-  const listed = membership.members.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  const isRenamed = identity.clusterName !== cluster;
 
   const plan = planNewCluster(
     { start: log.start, position },
@@ -50,7 +51,7 @@ export async function forceNewCluster(
       clusterName: cluster,
       mayKeepName: options.isInMember,
       member: self,
-      hasMoved: options.isInMember === true && !listed.some((url) => self.peerUrls.includes(url)),
+      isRelisted: options.isInMember === true && isRelistedByForce(self, membership.members, isRenamed),
       tokenKey: getsKey ? drawTokenKey() : undefined,
     },
   );

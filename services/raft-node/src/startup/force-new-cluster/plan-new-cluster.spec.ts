@@ -59,20 +59,16 @@ describe("a new cluster from a surviving member", () => {
     });
   });
 
-  it("lists a moved member at its new address only if the cluster gets a new name", () => {
-    const moved = { ...request, hasMoved: true, mayKeepName: true };
-    const changesFor = (clusterName: string, url = "http://b") => {
-      const { plan } = planOn(survivorDisk(9, 5), 5, {
-        ...moved,
-        clusterName,
-        member: { ...survivor, peerUrls: [url] },
-      });
-      if (plan.kind !== "due") throw new Error(plan.kind);
-      return plan.write.entries.slice(1).map(({ data }) => decodeMembershipEntry(data).change);
-    };
-    expect(changesFor("staging")).toEqual([{ kind: "update", id: 2n, peerUrls: ["http://b"] }]);
-    expect(changesFor("north")).toEqual([]);
-    expect(changesFor("staging", "http://localhost:2380")).toEqual([]);
+  it("can list the member at its new address", () => {
+    const member = { ...survivor, peerUrls: ["http://b"] };
+    const { plan } = planOn(survivorDisk(9, 5), 5, { ...request, member, isRelisted: true });
+    if (plan.kind !== "due") throw new Error(plan.kind);
+    expect(decodeMembershipEntry(plan.write.entries[1]!.data).change).toEqual({
+      kind: "update",
+      id: 2n,
+      peerUrls: ["http://b"],
+    });
+    expect(plan.write.hardState?.commit).toBe(11);
   });
 
   it("leaves a log with which the member elects itself once it has applied the change", () => {

@@ -4,9 +4,6 @@ import type { AppliedPosition, ClusterMember } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
 import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
 
-/** What a member advertises if the operator forces it without its usual flags. */
-const NO_ADDRESS = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
-
 /** The new cluster. */
 export interface NewClusterRequest {
   readonly clusterId: bigint;
@@ -15,8 +12,8 @@ export interface NewClusterRequest {
   readonly mayKeepName?: boolean | undefined;
   /** The surviving member, in case its state does not know it yet. */
   readonly member: ClusterMember;
-  /** Its peer URLs are not those in the list of members. */
-  readonly hasMoved?: boolean | undefined;
+  /** The list of members gets its present peer URLs. */
+  readonly isRelisted?: boolean | undefined;
   /** Replaces the key of tokens, which the old members have too. */
   readonly tokenKey?: string | undefined;
 }
@@ -90,10 +87,7 @@ export function planNewCluster(
   } as const;
   const refounding = { ...entry, chain: crcChainHash(last.chain, entry) };
   const entries: Entry[] = [refounding];
-  // A copy that becomes a cluster of its own must not list its original's address, or its new members would join the original. Under the
-  // old name the list stays, as in etcd.
-  const hasAddress = !member.peerUrls.some((url) => NO_ADDRESS.test(url));
-  if (request.hasMoved === true && hasAddress && identity.clusterName !== clusterName) {
+  if (request.isRelisted === true) {
     const update = { kind: "update", id: member.id, peerUrls: member.peerUrls } as const;
     entries.push(
       entryAfter(refounding, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
