@@ -283,9 +283,9 @@ describe("healing", () => {
 
   it.each(["refused", "expired"])("ends, and keeps the data, if the verdict is %s", (kind) => {
     const heard = { notices: [LEADER], trial: { kind, why: "no" } };
-    expect(next(heal, { fence: FENCE }, heard)).toMatchObject({
+    expect(next(heal, { fence: { ...FENCE, why: "a bad block" } }, heard)).toMatchObject({
       code: "fenced",
-      text: "Cannot heal: no. damaged",
+      text: "Cannot heal: no. Its data are kept: a bad block.",
     });
     expect(next(heal, lost, heard)).toMatchObject(says(/data are kept: its log is gone/));
   });

@@ -16,6 +16,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
   );
 
   it.each([
+    [36497, "the leader refuses a damaged member whose peer URL another one has"],
     [41434, "a rollback loses the name of a raft-node"],
     [60529, "a first start that broke off returns after its member has run elsewhere"],
     [74600, "a member is forced on the volume of another"],
