@@ -1,4 +1,4 @@
-// Rules that find mistakes; how code looks is Prettier's business.
+// Rules that find mistakes; how code looks is Prettier's business. The rules that need types stand in .oxlintrc.json.
 import tseslint from "typescript-eslint";
 import { noBlockingCalls } from "./no-blocking-calls.mjs";
 import { noBytesSlice } from "./no-bytes-slice.mjs";
@@ -112,18 +112,11 @@ export default tseslint.config(
   },
   {
     files: ["**/*.{ts,tsx}"],
-    extends: [tseslint.configs.strictTypeChecked],
-    languageOptions: { parserOptions: { projectService: true } },
+    extends: [tseslint.configs.strict],
     linterOptions: { reportUnusedDisableDirectives: "error" },
     plugins: { quorate: { rules: { "no-blocking-calls": noBlockingCalls, "no-bytes-slice": noBytesSlice } } },
     rules: {
       "quorate/no-bytes-slice": "error",
-      "@typescript-eslint/switch-exhaustiveness-check": [
-        "error",
-        // A `default` that calls `assertNever` is a check too: of the same thing, and at run time as well.
-        { considerDefaultExhaustiveForUnions: true, requireDefaultForNonUnion: false },
-      ],
-      "@typescript-eslint/no-floating-promises": "error",
       "@typescript-eslint/no-explicit-any": "error",
       "@typescript-eslint/no-unused-vars": [
         "error",
@@ -133,53 +126,13 @@ export default tseslint.config(
 
       // With `noUncheckedIndexedAccess`, `!` after a bounds check is the honest spelling in hot loops over bytes.
       "@typescript-eslint/no-non-null-assertion": "off",
-      // `() => void work()` and `() => task()` are shorter and just as clear; numbers in texts are the usual case.
-      "@typescript-eslint/no-confusing-void-expression": "off",
-      "@typescript-eslint/restrict-template-expressions": "off",
-      "@typescript-eslint/no-meaningless-void-operator": "off",
-      // Implementations of an asynchronous contract need not wait for anything themselves.
-      "@typescript-eslint/require-await": "off",
-      // Defensive checks of what types promise about other processes and hand-written declarations are wanted.
-      "@typescript-eslint/no-unnecessary-condition": "off",
-      "@typescript-eslint/no-unnecessary-type-parameters": "off",
-      "@typescript-eslint/no-unnecessary-type-arguments": "off",
-      "@typescript-eslint/no-unnecessary-boolean-literal-compare": "off",
-      "@typescript-eslint/no-unnecessary-type-conversion": "off",
-      // It also reports assertions without which the compiler refuses the code (an indexed access as an argument).
-      "@typescript-eslint/no-unnecessary-type-assertion": "off",
       "@typescript-eslint/no-extraneous-class": "off",
       "@typescript-eslint/no-invalid-void-type": "off",
       "@typescript-eslint/no-dynamic-delete": "off",
       "@typescript-eslint/unified-signatures": "off",
-      "@typescript-eslint/prefer-promise-reject-errors": "off",
-      // A protobuf enum is open: numbers that this version does not know must pass through.
-      "@typescript-eslint/no-unsafe-enum-assignment": "off",
-      "@typescript-eslint/no-unsafe-enum-comparison": "off",
-      // Bound functions are handed around as `#private` arrow properties here; contracts use method syntax.
-      "@typescript-eslint/unbound-method": "off",
     },
   },
   ...boundaries,
-  {
-    files: ["docs/example/**/*.ts"],
-    languageOptions: {
-      parserOptions: { projectService: false, project: `${import.meta.dirname}/tsconfig.example.json` },
-    },
-    rules: {
-      // Node's test runner awaits its tests itself.
-      "@typescript-eslint/no-floating-promises": ["error", { allowForKnownSafeCalls: ["test"] }],
-    },
-  },
-  {
-    // Only the example installs the packages that this file imports, so their types are unknown here.
-    files: ["docs/example/src/tracing.ts"],
-    rules: Object.fromEntries(
-      ["assignment", "call", "member-access", "return"].map((kind) => [
-        `@typescript-eslint/no-unsafe-${kind}`,
-        "off",
-      ]),
-    ),
-  },
   {
     files: ["libs/*/src/**/*.{ts,tsx}", "services/*/src/**/*.ts"],
     // The one place with timers of any length.
@@ -221,17 +174,6 @@ export default tseslint.config(
         ...failsWhenLarge,
         { selector: "ImportDeclaration[source.value=/^node:/]", message: "base stays free of I/O." },
       ],
-    },
-  },
-  {
-    files: [...testFiles, "tests/**/*.ts"],
-    rules: {
-      // Specs reach into decoded values, captured results and jest's untyped matchers; the assertion checks the shape.
-      "@typescript-eslint/no-unsafe-argument": "off",
-      "@typescript-eslint/restrict-plus-operands": "off",
-      "@typescript-eslint/use-unknown-in-catch-callback-variable": "off",
-      "@typescript-eslint/no-unsafe-assignment": "off",
-      "@typescript-eslint/no-unsafe-member-access": "off",
     },
   },
 );

@@ -1,3 +1,7 @@
+import { join } from "node:path";
+import ts from "typescript";
+import { root } from "./scripts/projects.mjs";
+
 /**
  * A rule for the linter: bytes have no `slice`. It copies a Uint8Array, but not a Buffer. So code that changes or keeps the result
  * works with the bytes of a test, and damages those from the network or from RocksDB.
@@ -11,15 +15,36 @@ export const noBytesSlice = {
     },
   },
   create(context) {
-    const { program, getTypeAtLocation } = context.sourceCode.parserServices;
-    const checker = program.getTypeChecker();
     return {
       "CallExpression[callee.property.name='slice']": (node) => {
-        const type = checker.getNonNullableType(getTypeAtLocation(node.callee.object));
-        const types = type.isUnion() ? type.types : [type];
+        const types = typesOfObject(context.filename, node.callee);
         if (types.some(({ symbol }) => symbol?.name === "Uint8Array" || symbol?.name === "Buffer"))
           context.report({ node, messageId: "slice" });
       },
     };
   },
 };
+
+/** Oxlint gives no types to a rule of ours. So this rule has a program of its own, which computes only the few types that it needs. */
+let program;
+
+function programOfWorkspace() {
+  const config = {
+    extends: join(root, "tsconfig.base.json"),
+    compilerOptions: { jsx: "preserve" },
+    exclude: ["**/dist", "**/node_modules"],
+  };
+  const { fileNames, options } = ts.parseJsonConfigFileContent(config, ts.sys, root);
+  return ts.createProgram(fileNames, options);
+}
+
+/** Returns the types that `object` may have in `object.property`. */
+function typesOfObject(file, { range: [, end] }) {
+  program ??= programOfWorkspace();
+  const find = (node) => {
+    if (node.pos >= end || node.end < end) return undefined;
+    return node.end === end && ts.isPropertyAccessExpression(node) ? node : ts.forEachChild(node, find);
+  };
+  const type = program.getTypeChecker().getTypeAtLocation(find(program.getSourceFile(file)).expression);
+  return type.isUnion() ? type.types : [type];
+}

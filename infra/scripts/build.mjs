@@ -8,7 +8,7 @@ import { root } from "./projects.mjs";
 
 if (process.argv.includes("--compile")) {
   await import("./generate-references.mjs");
-  // TypeScript 7 is several times faster. The linter needs the API of TypeScript 6, which keeps the name `typescript`.
+  // TypeScript 7 is several times faster. ESLint and some scripts need the API of TypeScript 6, which keeps the name `typescript`.
   const tsc = [
     join(root, "node_modules/typescript-native/bin/tsc"),
     "-b",

@@ -10,7 +10,7 @@ export function Command({ text }: { readonly text: string }): VNode {
   const [isCopied, setCopied] = useState(false);
   const copy = (): void => {
     getSelection()?.selectAllChildren(code.current!);
-    // eslint-disable-next-line @typescript-eslint/no-deprecated -- `navigator.clipboard` needs TLS or localhost, and many clusters have neither.
+    // oxlint-disable-next-line typescript/no-deprecated -- `navigator.clipboard` needs TLS or localhost, and many clusters have neither.
     if (!document.execCommand("copy")) return;
     getSelection()?.removeAllRanges();
     setCopied(true);

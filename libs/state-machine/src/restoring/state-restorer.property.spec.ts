@@ -114,7 +114,7 @@ describe("a restored state", () => {
         for (const column of ["latest", "history", "lease"] as const)
           expect(rowsOf(store, column)).toEqual(source.rows(column));
       }),
-      { numRuns: RUNS, interruptAfterTimeLimit: 90_000, markInterruptAsFailure: true },
+      { numRuns: RUNS, plugins: [fc.interruptAfterTimeLimit(90_000, { failOnInterrupt: true })] },
     );
   });
 });
