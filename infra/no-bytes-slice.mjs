@@ -17,7 +17,7 @@ export const noBytesSlice = {
   create(context) {
     return {
       "CallExpression[callee.property.name='slice']": (node) => {
-        const types = typesOfObject(context.filename, node.callee);
+        const types = typesOfObject(context, node.callee);
         if (types.some(({ symbol }) => symbol?.name === "Uint8Array" || symbol?.name === "Buffer"))
           context.report({ node, messageId: "slice" });
       },
@@ -28,19 +28,22 @@ export const noBytesSlice = {
 /** Oxlint gives no types to a rule of ours. So this rule has a program of its own, which computes only the few types that it needs. */
 let program;
 
-function programOfWorkspace() {
+/** @param text Stands for the file on disk, because an editor lints text that is not saved yet. */
+function programOfWorkspace(file, text) {
   const config = {
     extends: join(root, "tsconfig.base.json"),
     compilerOptions: { jsx: "preserve" },
     exclude: ["**/dist", "**/node_modules"],
   };
   const { fileNames, options } = ts.parseJsonConfigFileContent(config, ts.sys, root);
-  return ts.createProgram(fileNames, options);
+  const host = ts.createCompilerHost(options);
+  host.readFile = (name) => (name === file ? text : ts.sys.readFile(name));
+  return ts.createProgram([...fileNames, file], options, host);
 }
 
 /** Returns the types that `object` may have in `object.property`. */
-function typesOfObject(file, { range: [, end] }) {
-  program ??= programOfWorkspace();
+function typesOfObject({ filename: file, sourceCode: { text } }, { range: [, end] }) {
+  if (program?.getSourceFile(file)?.text !== text) program = programOfWorkspace(file, text);
   const find = (node) => {
     if (node.pos >= end || node.end < end) return undefined;
     return node.end === end && ts.isPropertyAccessExpression(node) ? node : ts.forEachChild(node, find);
