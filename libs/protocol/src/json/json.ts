@@ -20,7 +20,7 @@ export class TooManyEntriesError extends SyntaxError {}
  * `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without quotes.
  *
  * @param entriesMax The most entries in all lists. All objects may have {@link FIELDS_PER_ENTRY} times as many fields.
- * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many entries.
+ * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many entries or layouts.
  */
 export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
   const { hasLongNumber } = scan(text, entriesMax);
@@ -67,6 +67,11 @@ export function messageToJson(
 
 /** An operation of a transaction usually has three or four. */
 const FIELDS_PER_ENTRY = 5;
+/**
+ * V8 describes each new sequence of field names once, which takes about fifty times the bytes of the name. So one object with many
+ * fields, or many objects with different ones, cost far more than a large transaction, whose objects repeat a few layouts.
+ */
+const LAYOUTS_MAX = 16_384;
 /** The digits of 2^53. */
 const LONG_NUMBER_DIGITS = 16;
 
@@ -74,16 +79,28 @@ const LONG_NUMBER_DIGITS = 16;
 function scan(text: string, entriesMax: number): { readonly hasLongNumber: boolean } {
   const fieldsMax = FIELDS_PER_ENTRY * entriesMax;
   const open: number[] = [];
-  let [entries, fields, digits] = [0, 0, 0];
+  /** By depth: a hash of the names that the open object has had so far. */
+  const openLayouts = [0];
+  // A shorter text has too few fields.
+  const layouts = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
+  let [entries, fields, digits, fieldAt] = [0, 0, 0, 0];
   let [inString, hasLongNumber] = [false, false];
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) inString = !inString;
     else if (inString) at += code === BACKSLASH ? 1 : 0;
     else if (code === CLOSE_OBJECT || code === CLOSE_LIST) open.pop();
-    else if (code === OPEN_OBJECT || code === OPEN_LIST || code === COMMA) {
+    else if (code === COLON && layouts !== undefined && open.length > 0) {
+      const layout = hashOf(openLayouts[open.length]!, text, fieldAt, at);
+      openLayouts[open.length] = layout;
+      fieldAt = at;
+      if (layouts.add(layout).size > LAYOUTS_MAX)
+        throw new SyntaxError(`more than ${LAYOUTS_MAX} different sequences of field names`);
+    } else if (code === OPEN_OBJECT || code === OPEN_LIST || code === COMMA) {
       if (code !== COMMA && open.push(code) > JSON_NESTING_MAX)
         throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
+      if (code !== COMMA) openLayouts[open.length] = 0;
+      fieldAt = at;
       if (open.at(-1) === OPEN_LIST) entries += 1;
       else fields += 1;
       if (entries > entriesMax || fields > fieldsMax)
@@ -97,7 +114,15 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
   return { hasLongNumber };
 }
 
+/** FNV-1a, continued from `hash` over a part of `text`. */
+function hashOf(hash: number, text: string, from: number, to: number): number {
+  let result = hash;
+  for (let at = from; at < to; at += 1) result = Math.imul(result ^ text.charCodeAt(at), 0x01000193);
+  return result;
+}
+
 const COMMA = 0x2c;
+const COLON = 0x3a;
 const ZERO = 0x30;
 const NINE = 0x39;
 const QUOTE = 0x22;

@@ -60,6 +60,19 @@ describe("hasMoreEntries", () => {
 });
 
 describe("parseJson", () => {
+  it("counts the different sequences of field names, which cost much more than fields", () => {
+    const list = (item: (at: number) => string): string =>
+      Array.from({ length: 60_000 }, (_, at) => item(at)).join();
+    const refusal = "different sequences of field names";
+    expect(() => parseJson(`{${list((at) => `"${at}x":0`)}}`)).toThrow(refusal);
+    expect(() => parseJson(`[${list((at) => `{"a${at % 250}":0,"b${Math.floor(at / 250)}":0}`)}]`)).toThrow(
+      refusal,
+    );
+    expect(parseJson(`[${list((at) => `{"request_put":{"key":"${at}:","lease":${at}}}`)}]`)).toHaveLength(
+      60_000,
+    );
+  });
+
   it("counts the entries of all lists, and the fields of all objects", () => {
     const text = '{"a":[1,[2,3]],"b":"[,,,]"}';
     expect(parseJson(text, 4)).toEqual(JSON.parse(text));
