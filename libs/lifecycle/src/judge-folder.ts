@@ -207,7 +207,7 @@ function judgeLaterEtcd({ paths, etcd }: FolderFacts, own: OwnDirectory): Folder
     kind: "diverged",
     text:
       `etcd has run again in ${paths.folder} since Quorate took its data over, so each has writes that the other lacks. The data of ${newer} are newer ` +
-      `(${when}). ${decide}; to go on with those of Quorate, move snap and wal out of ${paths.member} on each.`,
+      `(${when}), if the times of the files are right. A copy or a wrong clock changes them. ${decide}; to go on with those of Quorate, move snap and wal out of ${paths.member} on each.`,
   };
 }
 

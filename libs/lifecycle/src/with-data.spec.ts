@@ -285,7 +285,9 @@ describe("healing", () => {
     const heard = { notices: [LEADER], trial: { kind, why: "no" } };
     expect(next(heal, { fence: { ...FENCE, why: "a bad block" } }, heard)).toMatchObject({
       code: "fenced",
-      text: "Cannot heal: no. Its data are kept: a bad block.",
+      text: expect.stringMatching(
+        /^Cannot heal: no\. Its data are kept: a bad block\. Keep this directory [^.]+\.$/,
+      ),
     });
     expect(next(heal, lost, heard)).toMatchObject(says(/data are kept: its log is gone/));
   });

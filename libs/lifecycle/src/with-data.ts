@@ -308,7 +308,10 @@ function mend(facts: Facts, identity: Identity, retirement: Retirement | undefin
     return { ...verdict, text: `${verdict.text}. This member can't go on with its data: ${why}` };
   // The explanation of a fence advises healing, which the leader has just refused. So only the leader's reason is given.
   if (verdict.kind === "refused" || verdict.kind === "expired")
-    return refuse("fenced", `Cannot heal: ${verdict.why}. Its data are kept: ${why}.`);
+    return refuse(
+      "fenced",
+      `Cannot heal: ${verdict.why}. Its data are kept: ${why}. Keep this directory until the cluster is whole: it may hold the only copy of the newest writes.`,
+    );
   if (verdict.kind !== "granted") return verdict;
   // The record stays when the data are set aside. `hasRun` tells later starts that the empty folder means lost data.
   // The note of a move goes with the data, so the addresses that it forbids must go too.

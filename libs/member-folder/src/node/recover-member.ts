@@ -1,5 +1,5 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
-import { existsSync, renameSync, rmSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { freeAsideName } from "./aside";
@@ -12,6 +12,8 @@ export class RecoveryRefusedError extends Error {
 
 const STATE = "state";
 export const DAMAGED_STATE_PREFIX = "state.damaged-";
+/** An empty file in a damaged state has this name and the time. It needs no room on the disk, and a copy keeps it. */
+const SET_ASIDE_AT = "set-aside-at-";
 /** A raft-node's record of the writes that its state may have lost. Without this file it may have lost any. */
 export const BOOT_FILE = "state-boot.json";
 
@@ -38,8 +40,19 @@ export function recoverMember(dataDir: string): string | undefined {
   const hasState = existsSync(join(dataDir, STATE));
   if (hasState) renameSync(join(dataDir, STATE), aside);
   syncDirectory(dataDir); // first, so that a crash can't leave a damaged state without its fence
+  if (hasState && lstatSync(aside).isDirectory())
+    writeFileSync(join(aside, `${SET_ASIDE_AT}${Date.now()}`), "");
   rmSync(join(dataDir, BOOT_FILE), { force: true });
   rmSync(join(dataDir, FENCE_FILE));
   syncDirectory(dataDir);
   return hasState ? aside : undefined;
+}
+
+/** Returns when a damaged state was set aside, in milliseconds since 1970. Earlier releases have left only the time of the directory. */
+export function setAsideAt(path: string): number {
+  const found = lstatSync(path);
+  const note = found.isDirectory()
+    ? readdirSync(path).find((name) => name.startsWith(SET_ASIDE_AT))
+    : undefined;
+  return note === undefined ? found.ctimeMs : Number(note.slice(SET_ASIDE_AT.length));
 }

@@ -39,4 +39,10 @@ describe("setting a member's data aside", () => {
     );
     expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now: Date.now() + 3_601_000 })).toBeUndefined();
   });
+
+  it.each([-2, 2])("is not held up by a copied state whose note is %i hours from now", (hours) => {
+    const now = Date.now();
+    writeFileSync(join(dataDir, "state.damaged-1", `set-aside-at-${now + hours * 3_600_000}`), "");
+    expect(hindranceOnDisk(dataDir, "state", { perHourMax: 1, now })).toBeUndefined();
+  });
 });

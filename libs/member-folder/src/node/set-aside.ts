@@ -5,7 +5,7 @@ import { syncDirectory } from "@quorate/files";
 import { fileSystemOf } from "@quorate/service";
 import { asideNames, freeAsideName, moveInto } from "./aside";
 import type { DamagedPart } from "./fence-mark";
-import { DAMAGED_STATE_PREFIX as STATE_PREFIX } from "./recover-member";
+import { DAMAGED_STATE_PREFIX as STATE_PREFIX, setAsideAt } from "./recover-member";
 
 const PREFIX = "set-aside-";
 /** The directory's name until everything is in it. */
@@ -57,7 +57,7 @@ export function hindranceOnDisk(
     );
   // The leader counts replacements. It doesn't know of states that were fetched again.
   const recent = asideNames(dataDir, STATE_PREFIX).filter(
-    (name) => now - lstatSync(join(dataDir, name)).ctimeMs < HOUR_MS,
+    (name) => Math.abs(now - setAsideAt(join(dataDir, name))) < HOUR_MS,
   );
   if (part === "log" || recent.length < perHourMax) return undefined;
   return `the state was damaged and fetched again ${recent.length} times within an hour (--auto-heal-limit). Check the disk and the memory`;
