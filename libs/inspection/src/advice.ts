@@ -217,6 +217,24 @@ export function twoClustersProblem(other: OtherCluster): Problem {
   };
 }
 
+/**
+ * Returns the advice for a member without a leader whose data have run at another address. `quorate recover` would declare the original of a
+ * copy lost, so this advice must come before that for a lost majority.
+ */
+export function leaderlessCopyProblem(members: readonly MemberOverview[]): Problem | undefined {
+  const moved = members.find(({ peerUrls: listed = [], state }) => {
+    const { peerUrls = [], vacated = [] } = state?.machine ?? {};
+    return vacated.some((url) => listed.includes(url)) && !peerUrls.some((url) => listed.includes(url));
+  });
+  if (moved === undefined) return undefined;
+  return {
+    subject: "copy",
+    state: "error",
+    text: `the data of ${moved.name} have run at ${moved.peerUrls?.join()} before, so they may be a copy of a cluster that lives`,
+    remedy: `Never run \`quorate recover\` on a copy: it would stop the original from being ready. ${remedyText({ kind: "separate-copy" })}`,
+  };
+}
+
 /** Returns what is wrong if a member doesn't run at the address that the list of members has for it. */
 export function addressProblem(
   member: MemberOverview,

@@ -3,6 +3,7 @@ import { QuorateError, type Member, type MemberStatus, type QuorateClient } from
 import {
   cutOffProblem,
   fullQuotaProblems,
+  leaderlessCopyProblem,
   machineProblems,
   noLeaderProblem,
   problemsOf,
@@ -98,7 +99,9 @@ function withoutLeader({ status: own, overview, answers }: Survey): Finding[] {
   });
   if (witnesses.length > 0)
     return [cutOffProblem(witnesses), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
-  return [noLeaderProblem(), ...problemsOf(overview).filter(({ subject }) => subject !== "leader")];
+  const copy = leaderlessCopyProblem(overview.members);
+  const others = problemsOf(overview).filter(({ subject }) => subject !== "leader");
+  return [...(copy ? [copy] : []), noLeaderProblem(), ...others];
 }
 
 async function examine(
