@@ -1,11 +1,12 @@
 import { inspect } from "node:util";
 import { messageOf } from "@quorate/base";
 
-/** Returns a text for anything that a handler may throw. An object without a prototype has no text, and a getter may throw itself. */
+/** Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter may throw itself. */
 export function reasonOf(thrown: unknown, textOf: (thrown: unknown) => unknown = messageOf): string {
   for (const way of [textOf, inspect]) {
     try {
-      return String(way(thrown));
+      const text = String(way(thrown));
+      if (text !== "[object Object]") return text;
     } catch {
       continue;
     }
