@@ -64,7 +64,7 @@ export class QuotaApi {
             bytes: quorate.api.v1.QuotaListResponse.encode({ header: result.header }).finish(),
           });
       };
-      return request.serializable ? users.atAnyMember(ask) : users.current(ask);
+      return request.serializable ? users.atAnyMember(ask, context.mayLag) : users.current(ask);
     });
 
   /** A change whose caller has left is made all the same. */

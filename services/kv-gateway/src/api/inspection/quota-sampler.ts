@@ -13,7 +13,7 @@ const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
 const PAGE_PAUSE_MS = 1000;
 /** Without quotas and without news of one, only one pause in so many ends with a sample. */
 const IDLE_PAUSES = 30;
-const CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM };
+const CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
 
 /** Reads the use of all quotas again and again, for overviews and metrics. */
 export class QuotaSampler {

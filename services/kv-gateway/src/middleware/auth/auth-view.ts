@@ -99,9 +99,9 @@ export class AuthView {
     this.#read("linearizable", LOGIN_MS, (result) => ("code" in result ? known() : done(result, true)));
   }
 
-  /** Reads the users and roles at any member. */
-  atAnyMember(done: AuthCallback): void {
-    this.#read("serializable", this.requestTimeoutMs, done);
+  /** Reads the users and roles at any member. @param isUnseen No client gets the header. */
+  atAnyMember(done: AuthCallback, isUnseen = false): void {
+    this.#read("serializable", this.requestTimeoutMs, done, { isUnseen });
   }
 
   /** True if {@link access} has this version or a later one. */
@@ -151,13 +151,15 @@ export class AuthView {
       this.#isAsking = false;
       this.#ask();
     };
-    this.#read("linearizable", this.#hasNoUsers ? WITHOUT_USERS_MS : this.requestTimeoutMs, (result) => {
+    const answered: AuthCallback = (result) => {
       if (this.#isClosed) return;
       const hasFailed = "code" in result;
       this.#release(hasFailed ? asked.filter((waiter) => this.#needsNoMajority(waiter)) : asked);
       if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, askAgain);
       else askAgain();
-    });
+    };
+    const timeoutMs = this.#hasNoUsers ? WITHOUT_USERS_MS : this.requestTimeoutMs;
+    this.#read("linearizable", timeoutMs, answered, { isUnseen: true });
   }
 
   #release(waiters: readonly Waiter[]): void {
