@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import { BrokerPings } from "./broker-pings";
 
 function start(time: VirtualTime) {
-  const broker = { answers: true, isConnected: true, pingedAt: [] as number[], stale: 0 };
+  const broker = { answers: true, isConnected: true, pingedAt: [] as number[], stale: 0, bytes: 0 };
   const pings = new BrokerPings(
     { intervalMs: 500, outMax: 2 },
     {
@@ -12,6 +12,7 @@ function start(time: VirtualTime) {
         broker.pingedAt.push(time.now());
         return broker.answers ? Promise.resolve() : new Promise(() => undefined);
       },
+      receivedBytes: () => broker.bytes,
       stale: () => {
         broker.stale += 1;
         broker.isConnected = false;
@@ -38,6 +39,19 @@ describe("BrokerPings", () => {
     time.advance(5000);
     expect(one.broker.pingedAt).toEqual([500, 1000]);
     expect(other.broker.pingedAt).toEqual([500, 1000, 1500]);
+  });
+
+  it("keeps a connection for as long as a large message arrives on it", () => {
+    const time = new VirtualTime();
+    const { broker } = start(time);
+    broker.answers = false;
+    for (let beat = 0; beat < 20; beat += 1) {
+      broker.bytes += 1000;
+      time.advance(500);
+    }
+    expect(broker.stale).toBe(0);
+    time.advance(1000);
+    expect(broker.stale).toBe(1);
   });
 
   it("gives a connection up after two pings without an answer", async () => {

@@ -11,6 +11,8 @@ export interface BrokerPingsDependencies {
   readonly isConnected: () => boolean;
   /** Resolves with the broker's answer. Rejects if the connection has ended. */
   readonly ping: () => Promise<void>;
+  /** Counts the bytes that have come from the broker. */
+  readonly receivedBytes: () => number;
   readonly stale: () => void;
 }
 
@@ -22,6 +24,7 @@ export class BrokerPings {
   readonly #beat: Timer;
   /** Pings without an answer, in a row. */
   #unanswered = 0;
+  #receivedBytes = 0;
 
   constructor(
     private readonly options: BrokerPingsOptions,
@@ -35,7 +38,10 @@ export class BrokerPings {
   }
 
   #next(): void {
-    const { isConnected, ping, stale } = this.dependencies;
+    const { isConnected, ping, receivedBytes, stale } = this.dependencies;
+    // On a slow link, an answer waits behind a large message. So any byte shows that the broker lives.
+    if (receivedBytes() !== this.#receivedBytes) this.#unanswered = 0;
+    this.#receivedBytes = receivedBytes();
     const isStale = this.#unanswered >= this.options.outMax;
     if (isStale || !isConnected()) this.#unanswered = 0;
     if (!isConnected()) return;

@@ -11,6 +11,8 @@ export interface ClientInternals {
   readonly connected: boolean;
   /** The address of this side of the connection. */
   readonly localAddress: string | undefined;
+  /** The bytes that the current socket has read. */
+  readonly receivedBytes: number;
   /** True if the connection uses TLS. */
   readonly isEncrypted: boolean;
   /** Called synchronously with each status. The public iterator reports it some turns later. */
@@ -42,6 +44,7 @@ export interface ClientInternals {
 
 interface BrokerSocket {
   readonly localAddress?: string;
+  readonly bytesRead: number;
   /** Only sockets with TLS have it. */
   readonly encrypted?: boolean;
   destroy(): void;
@@ -84,6 +87,9 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
     },
     get localAddress() {
       return protocol.transport?.socket?.localAddress;
+    },
+    get receivedBytes() {
+      return protocol.transport?.socket?.bytesRead ?? 0;
     },
     get isEncrypted() {
       return protocol.transport?.socket?.encrypted === true;

@@ -82,6 +82,7 @@ export class NatsLink implements BrokerLink {
       clock,
       isConnected: () => internals.connected,
       ping: () => connection.flush(),
+      receivedBytes: () => internals.receivedBytes,
       stale: () => internals.endStale(),
     });
     void connection.closed().then(() => {

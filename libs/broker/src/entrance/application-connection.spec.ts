@@ -141,7 +141,7 @@ describe("ApplicationConnection", () => {
       await broker.sends("PONG\r\nPING\r\n");
       expect([await client.got(), ...values()]).toEqual(["PING\r\n"]);
       flushed[outcome](undefined);
-      expect([await broker.got(), ...values()]).toEqual([`${put("a", "_INBOX.b.1")}PING\r\n`, "b"]);
+      expect([await broker.got(), ...values()]).toEqual([`${put("a", "_INBOX.b.1")}PING\r\nPONG\r\n`, "b"]);
     },
   );
 

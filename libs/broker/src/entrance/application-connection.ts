@@ -13,7 +13,7 @@
  * - Answers. The short way is taken only if the reply subject matches one plain inbox subscription of this client. Copies for several
  *   subscriptions, and queue groups, are left to the broker.
  * - Liveness. The broker ends a connection from which it hears nothing, and it doesn't hear requests that take the short way. So this
- *   connection sends it a `PONG` from time to time.
+ *   connection sends it a `PONG` from time to time. It also answers the broker's pings for a slow client: see `StandInPongs`.
  *
  * Clients with a secret always go through the broker, because only the broker checks their logins.
  */
@@ -24,6 +24,7 @@ import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { GatewayLink } from "./gateway-link";
 import { guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { LINE_END, NatsPipe } from "./nats-pipe";
+import { PING, PONG, StandInPongs } from "./stand-in-pongs";
 import type { UnreadMessages } from "./unread-messages";
 import { Upload, type UploadLimits } from "./upload";
 
@@ -68,13 +69,14 @@ const TURN_REQUESTS = 256;
 const UNSENT_BYTES_MAX = 256 * 1024;
 /** Less than the broker's `ping_interval`. */
 const SIGN_OF_LIFE_MS = 1000;
+/** The client library gives a connection up after a second without a byte from it. */
+const UPLOAD_SIGN_MS = 250;
 /** How long a client may read what waits for it, after the broker has ended its connection. */
 const LAST_MESSAGES_MS = 10_000;
 /** NATS libraries have one subscription with a wildcard for all their answers. */
 const INBOX = /inbox\..*\.[*>]$/i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
 const MESSAGE_END = utf8(LINE_END);
-const PONG = `PONG${LINE_END}`;
 const TOO_LATE = "the rest of a message did not arrive in time";
 
 /** Connects one client to the broker and to the gateway of this process. */
@@ -84,12 +86,15 @@ export class ApplicationConnection {
   /** The subjects on which the client receives answers, by the ids of their subscriptions. */
   readonly #inboxes = new Map<string, string>();
   readonly #upload: Upload;
+  readonly #pongs: StandInPongs;
   #message: Message | undefined;
   #requests = 0;
   #unansweredPings = 0;
   /** True if the broker may not have passed on the login, or the last subscription or request that it got. */
   #isBrokerBehind = true;
   #signOfLifeAt: number;
+  /** When the client has last got a sign that its message arrives. `undefined`: no message is arriving in pieces. */
+  #uploadSignAt: number | undefined;
 
   constructor(
     private readonly options: ApplicationConnectionOptions,
@@ -97,6 +102,7 @@ export class ApplicationConnection {
   ) {
     const { client, broker, clock, incomplete, turns, unread, metBug } = dependencies;
     this.#signOfLifeAt = clock.now();
+    this.#pongs = new StandInPongs(client, clock);
     this.#toBroker = new NatsPipe(client, broker, {
       lineBytesMax: LINE_BYTES_MAX,
       line: (text) => this.#clientLine(text),
@@ -192,8 +198,9 @@ export class ApplicationConnection {
 
   #brokerLine(text: string): number {
     if (text === PONG) this.#unansweredPings -= 1;
-    // While the client's message waits here, its pong would be stuck behind that message. So the broker's ping is answered for it.
-    if (this.#upload.isWaiting && text === `PING${LINE_END}`) this.dependencies.broker.write(PONG);
+    // While the client's message waits here, its pong is stuck behind that message. The broker gets only whole messages, so ours always fits.
+    if (text === PING && (this.#pongs.isClientAlive() || this.#upload.isWaiting))
+      this.dependencies.broker.write(PONG);
     // Nothing follows the ping of `#awaitBroker`, so the last pong answers it.
     if (this.#isBrokerBehind && this.#message?.sid !== undefined && this.#unansweredPings === 0) {
       this.#isBrokerBehind = false;
@@ -210,7 +217,8 @@ export class ApplicationConnection {
     if (this.#message === undefined) return this.#toBroker.pass(bytes);
     const { command, sid } = this.#message;
     const whole = this.#upload.add(bytes, isLast);
-    if (!isLast) return this.#giveSignOfLife();
+    if (!isLast) return this.#uploadGoesOn();
+    this.#uploadSignAt = undefined;
     this.#message = undefined;
     if (whole === undefined) return;
     if (sid !== undefined && this.#callGateway(command, sid, whole)) return this.#handedOver();
@@ -231,6 +239,15 @@ export class ApplicationConnection {
       noResponders: false,
     };
     return this.dependencies.gateway()?.call(message, this.#answer.bind(this, reply, sid)) === true;
+  }
+
+  /** On a slow link, the client's own ping waits behind its message. A ping from here shows it that the connection works. */
+  #uploadGoesOn(): void {
+    this.#giveSignOfLife();
+    const now = this.dependencies.clock.now();
+    if (now - (this.#uploadSignAt ??= now) < UPLOAD_SIGN_MS) return;
+    this.#uploadSignAt = now;
+    this.#toClient.insert([utf8(PING)], UNSENT_BYTES_MAX);
   }
 
   #handedOver(): void {

@@ -20,6 +20,7 @@ import { ApplicationConnection, type ApplicationConnectionDependencies } from ".
 import { reachableUrls } from "./default-host";
 import { GatewayLink } from "./gateway-link";
 import type { InboxGuardOptions } from "./inbox-guard";
+import { passThrough } from "./pass-through";
 import { UnreadMessages } from "./unread-messages";
 
 export interface NatsEntranceOptions extends InboxGuardOptions {
@@ -150,9 +151,9 @@ export class NatsEntrance {
     if (given === undefined) return void client.destroy();
     const login = withLogin(given, this.password, this.options.onlyKey);
     broker.write(login);
-    // A client with a secret has an inbox of its own, which the broker guards.
-    if (!login.includes(this.password)) return void client.pipe(broker);
     broker.unpipe(client);
+    // A client with a secret has an inbox of its own, which the broker guards.
+    if (!login.includes(this.password)) return passThrough({ ...this.#shared, client, broker });
     // Only the broker confirms each command, takes the headers off an answer, or copies it to a shared inbox.
     const { verbose, headers } = fieldsOf(login, "CONNECT") ?? {};
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
@@ -204,7 +205,8 @@ function fieldsOf(line: string, verb: string): Fields | undefined {
 
 /** The same before and after the handshake, and no two clients have it at the same time. */
 function addressOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress}:${remotePort}`;
+  // A socket that also takes IPv6 puts this prefix before an address of IPv4.
+  return `${remoteAddress?.replace(/^::ffff:/, "")}:${remotePort}`;
 }
 
 /**
