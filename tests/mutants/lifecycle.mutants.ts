@@ -59,7 +59,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "reserve-counts-whoever-answers",
     breaks: "only members that would acknowledge a write are a reserve",
-    file: "libs/inspection/src/problems.ts",
+    file: "libs/inspection/src/reserve.ts",
     find: "(state.fault ?? absence) === undefined",
     replace: "state.fault === undefined",
     ...LIVES,

@@ -2,6 +2,7 @@ import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateMachineOptions } from "@quorate/state-machine";
 import type { QuotaOptions } from "../../services/raft-node/src/space/space-alarm";
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
+import type { Placement } from "../../services/raft-node/src/sites/placements";
 import type { LaneSpeed } from "./slow-lane";
 import type { SmallLimits } from "./small-limits";
 
@@ -42,6 +43,8 @@ export interface SimulatedMemberOptions {
   readonly initialCorruptCheck?: boolean;
   /** Set: it runs with --auto-heal. */
   readonly healing?: { readonly spareAfterMs: number; readonly perHourMax: number };
+  /** Default: no site, and the usual priority. */
+  readonly placement?: Placement;
   readonly strictAnchor: boolean;
   /** Default: as in production. */
   readonly limits?: SmallLimits;

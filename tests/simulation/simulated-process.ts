@@ -283,6 +283,7 @@ export class SimulatedProcess {
           initialCorruptCheck: options.initialCorruptCheck ?? false,
         },
         autoHeal: options.healing !== undefined,
+        placement: options.placement,
         healing: options.healing ?? { spareAfterMs: 60_000, perHourMax: 3 },
         publishBytesMax: limits.raft.appendBytesMax,
         autoCompaction: options.autoCompaction,

@@ -23,7 +23,12 @@ export class SmallCluster {
   readonly gateway: SimulatedGateway;
   #puts = 0;
 
-  constructor(seed: number, options: Partial<SimulatedMemberOptions> = {}) {
+  /** @param each Further options for the first member, the second, and the third. */
+  constructor(
+    seed: number,
+    options: Partial<SimulatedMemberOptions> = {},
+    each: readonly Partial<SimulatedMemberOptions>[] = [],
+  ) {
     const { time, subjects } = this;
     const prng = seededPrng(seed);
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
@@ -48,6 +53,7 @@ export class SmallCluster {
             mixesBuilds: false,
             strictAnchor: false,
             ...options,
+            ...each[at],
           },
           {
             time,

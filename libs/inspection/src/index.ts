@@ -11,6 +11,8 @@ export * from "./processes";
 export * from "./queues";
 export * from "./quota-problems";
 export * from "./quotas";
+export * from "./reserve";
+export * from "./sites";
 export * from "./timeline";
 export * from "./usage";
 export * from "./watchers";

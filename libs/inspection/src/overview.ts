@@ -49,6 +49,8 @@ export interface MemberOverview {
   /** Empty for a raft-node that runs alone. Missing from earlier builds. */
   readonly peerUrls?: readonly string[] | undefined;
   readonly role: ShownRole;
+  /** From `--site`. Missing if the member has none, or if no member that answers has heard it. */
+  readonly site?: string | undefined;
   /** Set for a learner that waits to take the place of a silent voter. */
   readonly isSpare?: boolean | undefined;
   /** Set if the member was added, and has not published its name yet. */
@@ -118,6 +120,10 @@ export interface MachineFacts {
   readonly otherCluster?: OtherCluster | undefined;
   /** The peer URLs that it advertises. Missing from earlier builds. */
   readonly peerUrls?: readonly string[] | undefined;
+  /** The members that don't answer it, by their ids in hexadecimal. Missing from earlier builds. */
+  readonly unreached?: readonly string[] | undefined;
+  /** The round trips to the members that answer it, by their ids in hexadecimal. Missing from earlier builds. */
+  readonly roundTripsMs?: Readonly<Record<string, number>> | undefined;
   /** The peer URLs that it or other members have left. Missing from earlier builds. */
   readonly vacated?: readonly string[] | undefined;
   /** The last entry of its log, by which `quorate recover` ranks its copy. Missing from earlier builds. */
@@ -205,6 +211,8 @@ export interface NoteContents {
       readonly spares?: readonly string[];
       /** By the members' ids, in hexadecimal. Only a leader knows them. Missing from earlier builds. */
       readonly absences?: Readonly<Record<string, Absence>>;
+      /** The sites that it knows, with its own, by id in hexadecimal. Missing from earlier builds. */
+      readonly sites?: Readonly<Record<string, string>>;
       /** How long each silent member has not been heard, by id in hexadecimal. Missing from earlier builds. */
       readonly silentMs?: Readonly<Record<string, number>>;
     };

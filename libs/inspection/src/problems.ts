@@ -1,4 +1,3 @@
-import { spareVoters } from "@quorate/quorum";
 import {
   absenceProblem,
   addressProblem,
@@ -24,12 +23,12 @@ import {
   HEALING_SETTING,
   type GatewayFacts,
   type MemberOverview,
-  type MemberState,
   type Overview,
   type MemoryFacts,
 } from "./overview";
 import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
+import { linkProblem, reserveOf } from "./reserve";
 import { isShownAsVoter } from "./shown-role";
 
 /** A good disk syncs within 10 ms nearly always. */
@@ -46,35 +45,6 @@ const CLOCKS_APART_MS_MAX = 5000;
 export interface Verdict {
   readonly state: "ok" | Problem["state"];
   readonly text: string;
-}
-
-/** The facts about a member that decide whether it counts for a majority. */
-export type Participant = Pick<MemberOverview, "role" | "absence"> & {
-  readonly state?: Pick<MemberState, "fault"> | undefined;
-};
-
-export interface Reserve {
-  readonly voters: number;
-  /** The voters that would acknowledge a write now. */
-  readonly up: number;
-  /** How many more voters may fail. A negative number tells how many voters the majority lacks. */
-  readonly spare: number;
-  readonly state: Verdict["state"];
-}
-
-/** True if the member answers, can serve, and takes part in the leader's Raft. */
-export function isUp({ state, absence }: Participant): boolean {
-  return state !== undefined && (state.fault ?? absence) === undefined;
-}
-
-/** Counts the voters that are up. Every "survives the loss of" comes from here. */
-export function reserveOf(members: readonly Participant[]): Reserve {
-  const voters = members.filter(isShownAsVoter);
-  const up = voters.filter(isUp).length;
-  const spare = spareVoters(up, voters.length);
-  // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
-  const isAtRisk = up < voters.length || (spare === 0 && voters.length > 1);
-  return { voters: voters.length, up, spare, state: spare < 0 ? "error" : isAtRisk ? "warning" : "ok" };
 }
 
 /** Says whether the cluster works, and how many more members may fail. */
@@ -118,6 +88,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
       .map((member) => memberProblem(member, situation, overview.time)),
+    linkProblem(members),
     ...machineProblems(overview),
     versionProblem(members),
     ...fullQuotaProblems(details?.quotas ?? []),

@@ -2,3 +2,4 @@ export { isVoter, membersOf, roleIn, votersOf, type Configuration, type VoterSet
 export { isMajority, includesMajority, majorityOf, spareVoters } from "./majority";
 export { hasVote, isLearnerRole, roleOfLearnerFlag, type ByRole, type MemberRole } from "./member-role";
 export { isQuorum, quorumValue, voteResult, type VoteResult } from "./quorum";
+export { spareVotersOverLinks } from "./links";

@@ -27,6 +27,7 @@ export {
   listenUrl,
   parseListenUrl,
   socketPathOf,
+  withoutZone,
   withPort,
 } from "./options/listen-url";
 export { bytesOfSize, integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";

@@ -1,17 +1,15 @@
 import { type Clock, EMPTY_BYTES, equalBytes, pause, type Timer, BytePacer } from "@quorate/base";
-import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
   chainChunk,
-  decodeSnapshotChunk,
   decodeSnapshotRows,
   encodeBackupRequest,
   type ColumnRows,
-  type SnapshotChunk,
   type SnapshotSummary,
   type Subjects,
 } from "@quorate/wire";
+import { ChunkFetcher, type ChunkOutcome } from "./chunk-fetcher";
 
 export interface StateChunksOptions {
   readonly member: MemberId;
@@ -21,17 +19,16 @@ export interface StateChunksOptions {
   readonly since: number;
   /** Maximum bytes requested per second. */
   readonly bytesPerSecondMax: number;
-  /** Maximum number of open requests. */
+  /** Maximum number of chunks that are requested at once. */
   readonly windowChunks: number;
-  /** Milliseconds until a lost request is repeated. */
+  /** See {@link ChunkFetcher}. */
   readonly answerMs: number;
-  /** Milliseconds after which an unanswered chunk counts as lost. */
   readonly giveUpMs: number;
 }
 
 /** Shorter pauses would cost more than they help. */
 const PAUSE_MS_MIN = 5;
-/** The first chunk may take this many times longer, because the member must create a view of its state and may be busy. */
+/** The first answer may take this many times longer, because the member must create a view of its state and may be busy. */
 const OPEN_ANSWERS = 3;
 /** A member closes a view that isn't read for 30 s. This interval in milliseconds keeps it open. */
 const KEEP_MS = 10_000;
@@ -47,16 +44,13 @@ export interface StateChunk {
   readonly columns: readonly ColumnRows[];
 }
 
-/** "gone": the member has no such view. "silent": it doesn't answer. */
-type Answer = SnapshotChunk | "gone" | "silent";
-
 /**
- * Reads the state of one member at one applied index, chunk by chunk. Requests chunks only as fast as they are used, and repeats lost
- * requests. Must be closed, because the member keeps its view until then.
+ * Reads the state of one member at one applied index, chunk by chunk. Requests chunks only as fast as they are used. Must be closed,
+ * because the member keeps its view until then.
  */
 export class StateChunks implements Disposable {
-  readonly #waiting = new Set<(answer: Answer) => void>();
-  #first: Promise<Answer> | undefined;
+  readonly #fetcher: ChunkFetcher;
+  #first: Promise<ChunkOutcome> | undefined;
   #closed = false;
   #summary: SnapshotSummary | undefined;
 
@@ -67,14 +61,26 @@ export class StateChunks implements Disposable {
       readonly subjects: Subjects;
       readonly clock: Clock;
     },
-  ) {}
+  ) {
+    const { transfer, since, answerMs, giveUpMs } = options;
+    this.#fetcher = new ChunkFetcher(
+      {
+        subject: this.#subject,
+        request: (sequence, part) => encodeBackupRequest({ kind: "read", transfer, sequence, since, part }),
+        answerMs,
+        giveUpMs,
+        firstAnswerMs: OPEN_ANSWERS * answerMs,
+      },
+      dependencies,
+    );
+  }
 
   /** Asks the member to open a view of its present state. "busy": it has too many views already; "silent": it doesn't answer. */
   async open(): Promise<"open" | "busy" | "silent"> {
-    this.#first = this.#ask(0, OPEN_ANSWERS * this.options.answerMs, { mustBeThere: true });
+    this.#first = this.#ask(0);
     const answer = await this.#first;
     if (answer === "silent") return answer;
-    return answer === "gone" ? "busy" : "open";
+    return typeof answer === "string" ? "busy" : "open";
   }
 
   /** The totals and the position of the state; `undefined` until the last chunk was read. */
@@ -88,18 +94,18 @@ export class StateChunks implements Disposable {
    * @throws {StateLostError} The rest can't be read or is damaged.
    */
   async *chunks(): AsyncGenerator<StateChunk> {
-    const { windowChunks, giveUpMs } = this.options;
+    const { windowChunks } = this.options;
     const { clock } = this.dependencies;
     const pacer = new BytePacer(this.options.bytesPerSecondMax, clock.now());
-    const asked = [this.#first ?? this.#ask(0, giveUpMs)];
+    const asked = [this.#first ?? this.#ask(0)];
     let chain = EMPTY_BYTES;
     let rows = 0;
     for (let sequence = 0; ; sequence += 1) {
       const chunk = await asked.shift()!;
-      if (chunk === "gone" || chunk === "silent") throw new StateLostError(this.options.member, chunk);
-      while (asked.length < windowChunks) asked.push(this.#ask(sequence + asked.length + 1, giveUpMs));
+      if (typeof chunk === "string") throw new StateLostError(this.options.member, chunk);
+      while (asked.length < windowChunks) asked.push(this.#ask(sequence + asked.length + 1));
       chain = chainChunk(chain, chunk.rows);
-      if (chunk.sequence !== sequence || !equalBytes(chain, chunk.chain))
+      if (!equalBytes(chain, chunk.chain))
         throw new StateLostError(this.options.member, "damaged on its way");
       const columns = decodeSnapshotRows(chunk.rows);
       for (const { keys } of columns) rows += keys.length;
@@ -140,7 +146,7 @@ export class StateChunks implements Disposable {
   [Symbol.dispose](): void {
     if (this.#closed) return;
     this.#closed = true;
-    for (const answer of this.#waiting) answer("silent");
+    this.#fetcher.giveUp();
     const { transport } = this.dependencies;
     const request = encodeBackupRequest({ kind: "close", transfer: this.options.transfer });
     if (transport.status === "connected") transport.publish(this.#subject, request);
@@ -150,33 +156,9 @@ export class StateChunks implements Disposable {
     return this.dependencies.subjects.node(this.options.member, "backup");
   }
 
-  /** @param options.mustBeThere Fails at once if no member receives the request. */
-  #ask(sequence: number, giveUpMs: number, options = { mustBeThere: false }): Promise<Answer> {
-    const { transport, clock } = this.dependencies;
-    const { transfer, answerMs, since } = this.options;
-    const request = encodeBackupRequest({ kind: "read", transfer, sequence, since });
-    const giveUpAt = clock.now() + giveUpMs;
-    return new Promise((resolve) => {
-      let timer: Timer | undefined;
-      const settle = (answer: Answer): void => {
-        this.#waiting.delete(settle);
-        timer?.cancel();
-        resolve(answer);
-      };
-      this.#waiting.add(settle);
-      const attempt = (): void => {
-        const leftMs = giveUpAt - clock.now();
-        if (leftMs <= 0) return settle("silent");
-        timer = clock.setTimer(Math.min(answerMs, leftMs), attempt);
-        // A late answer still counts, because a busy member may need longer than the time between two requests.
-        transport.request(this.#subject, request, { timeoutMs: leftMs }, (result) => {
-          if (!this.#waiting.has(settle)) return;
-          if (result.kind === "answer") settle(decoded(result.payload));
-          if (result.kind === "no-responders" && options.mustBeThere) settle("silent");
-        });
-      };
-      attempt();
-    });
+  #ask(sequence: number): Promise<ChunkOutcome> {
+    if (this.#closed) return Promise.resolve("silent");
+    return new Promise((resolve) => this.#fetcher.fetch(sequence, resolve));
   }
 }
 
@@ -188,9 +170,4 @@ export class StateLostError extends Error {
   constructor(member: MemberId, why: string) {
     super(`Cannot read the state of member ${member}: ${why}`);
   }
-}
-
-/** An answer in an unknown format counts as "gone", because the state can't be read from this member. */
-function decoded(payload: Uint8Array): Answer {
-  return tryDecode(decodeSnapshotChunk, Uint8Array.from(payload)) ?? "gone"; // the payload is reused after this call
 }

@@ -4,7 +4,8 @@ import { checkServerIdentity } from "node:tls";
 
 /** Returns whether subjectAltName has this host, by Go's rules. OpenSSL and Node refuse short wildcards such as `*.etcd`. */
 export function isForHost(certificate: X509Certificate, host: string): boolean {
-  const address = host.replace(/^\[(.*)\]$/, "$1");
+  // A certificate has no zone for a link-local address.
+  const address = host.replace(/^\[(.*)\]$/, "$1").replace(/%.*/, "");
   if (isIP(address) !== 0) return certificate.checkIP(address) !== undefined;
   const name = host.toLowerCase().replace(/\.$/, "");
   const wildcard = name.replace(/^[^.]+(?=\.)/, "*");

@@ -57,3 +57,11 @@ export * from "./peers/snapshot-chunks";
 export * from "./subjects/subjects";
 export * from "./etcd-api/watch-responses";
 export { isHistoryToBlame, reserveBytesOf, type Room } from "./node/room";
+export {
+  decodeChunkPart,
+  encodeChunkPart,
+  readingHeaders,
+  readingMsOf,
+  type ChunkPart,
+  type PartRange,
+} from "./peers/chunk-parts";

@@ -18,6 +18,7 @@ import {
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
 import { givenDirectory, writeMember } from "@quorate/member-folder";
 import { PeerKeeper } from "./broker/peer-keeper";
+import { Redialler } from "./broker/redialler";
 import {
   directHosts,
   fanoutOptionsOf,
@@ -141,6 +142,15 @@ export class MemberProcess {
         store,
         clock: systemClock,
         logger: this.#logger,
+      }),
+    );
+    stack.use(
+      new Redialler({
+        members: () => node.status().members,
+        unreached: () => node.unreached(),
+        probe: (member, settled) => node.probe(member, settled),
+        redial: (urls) => this.#host.broker?.redial(urls),
+        clock: systemClock,
       }),
     );
     const { memberFiles, kubernetesAccount: account, autoHeal, name } = this.options;

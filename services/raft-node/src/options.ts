@@ -22,6 +22,7 @@ import type { Lineage, RequestedRole } from "@quorate/lifecycle";
 import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
+import { DEFAULT_LEADER_PRIORITY } from "./sites/placements";
 import type { AlarmClearing } from "./space/space-alarm";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
 
@@ -71,6 +72,8 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   /** A duration, such as "1m". */
   readonly autoHealAfter: string;
   readonly autoHealLimit: number;
+  readonly site?: string | undefined;
+  readonly leaderPriority: number;
   /** What this member asks to be if the cluster has no member of its name. Default: "return". */
   readonly requestedRole?: RequestedRole | undefined;
   readonly brokerWaitMs: number;
@@ -152,6 +155,17 @@ export const NODE_SETTINGS = {
     description:
       "How often healing may replace a member of the same name within an hour. The leader's value counts",
     default: 3,
+  },
+  site: {
+    schema: matching(/[A-Za-z0-9_.-]{1,64}/, "1 to 64 letters, digits, _, . and -").optional(),
+    description:
+      "Where this member is, such as a rack, a zone or a data centre. Reports say which sites may be lost, and a spare replaces a voter of its own site first",
+  },
+  leaderPriority: {
+    schema: integer(0, 1000),
+    description:
+      "A leader hands over to a voter with a higher priority that has kept up for a while. 0: as soon as it can. Elections don't change",
+    default: DEFAULT_LEADER_PRIORITY,
   },
   ...DIRECT_SETTINGS,
   ...MEMORY_SETTINGS,

@@ -39,6 +39,7 @@ import { SnapshotFetcher } from "./snapshots/snapshot-fetcher";
 import { maintenanceServer } from "./server/maintenance-server";
 import type { RelayServer } from "./messages/relay-server";
 import { Healer, type HealerOptions } from "./healing/healer";
+import type { Placement } from "./sites/placements";
 import { RemovalCheck } from "./healing/removal-check";
 import { NodeParts, type NodePart, type NodeReport, type HearingAllReports } from "./node-parts";
 
@@ -60,6 +61,8 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly healing: Pick<HealerOptions, "spareAfterMs" | "perHourMax" | "founders">;
   /** Whether this member comes back by itself after it was replaced. */
   readonly autoHeal: boolean;
+  /** Default: no site, and the usual priority. */
+  readonly placement?: Placement | undefined;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** Shown in its status until the next start. */
@@ -114,7 +117,8 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
-const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 15_000 };
+/** A transfer continues after a pause for nearly as long as its sender keeps the view. */
+const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 25_000 };
 
 /**
  * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take these
@@ -196,11 +200,11 @@ export class RaftNode {
     );
     this.#quota = new SpaceAlarm({ ...options.quota, memberId }, { raft, condition });
     this.#space = this.#createSpace(raft, view);
-    const bulk = { transport: feedTransport, subjects, applier };
+    const bulk = { transport: feedTransport, subjects, applier, clock };
     const { snapshotWindowChunks: windowChunks, snapshotBytesPerSecondMax: bytesPerSecondMax } = options;
     this.#fetcher = new SnapshotFetcher(
       { clusterId, memberId, windowChunks, bytesPerSecondMax, ...SNAPSHOT_TIMES },
-      { ...bulk, raft, clock, logger },
+      { ...bulk, raft, logger },
     );
     this.#consensus = this.#createConsensus();
     const { peers } = this.#consensus;
@@ -239,6 +243,7 @@ export class RaftNode {
     this.#healer = new Healer(
       {
         ...options.healing,
+        placement: options.placement,
         // The former members of a recovered cluster come back by themselves.
         admitsNoOthers: !options.autoHeal && !options.lineage?.ancestors.length,
         memberId,
@@ -286,7 +291,7 @@ export class RaftNode {
     });
     this.#feed = new FeedServer(
       { clusterId, memberId },
-      { ...bulk, raft, view, clock, logger, tracer, keepNote: (note) => this.#server.fanoutNotes.put(note) },
+      { ...bulk, raft, view, logger, tracer, keepNote: (note) => this.#server.fanoutNotes.put(note) },
     );
     this.#snapshots = snapshotServer({ clusterId, memberId }, bulk);
     this.#backups = backupServer(memberId, bulk);
@@ -330,6 +335,11 @@ export class RaftNode {
   /** See {@link Consensus.handOver}. */
   handOver(withinMs: number): Promise<void> {
     return this.#consensus.handOver(withinMs);
+  }
+
+  /** Asks whether the brokers know no way to another member. See `PeerLink.probe`. */
+  probe(member: MemberId, withinMs: number, settled: (isAbsent: boolean) => void): void {
+    this.#consensus.peers.probe(member, withinMs, settled);
   }
 
   /** Whether it answers clients, and is not about to stop. */
@@ -633,7 +643,9 @@ export class RaftNode {
           growingPrefix: this.#space.growingPrefix,
           spares: this.#healer.spares,
           absences: this.#healer.absences,
+          sites: this.#healer.sites,
         }),
+        leaderChosen: (member) => this.#healer.leaderChosen(member),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#clusterVersion,

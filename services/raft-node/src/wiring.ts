@@ -3,7 +3,7 @@ import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/b
 import { keptRevisionsText, remedyText, type OtherCluster, type Verdict } from "@quorate/lifecycle";
 import { changeRecord, readRecord, setAsideIn, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
-import { RAFT_DEFAULTS, type LogIndex, type RaftStatus } from "@quorate/raft";
+import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import {
   type HealthCheck,
@@ -66,6 +66,10 @@ export interface RunningNode extends MeasuredNode {
   stop(): Promise<void>;
   /** Repeats a request to the leader until it is decided, or the time is over. */
   ask(request: HealRequest, withinMs: number): Promise<Verdict>;
+  /** The members that don't answer this one, by their ids in hexadecimal. */
+  unreached(): readonly string[];
+  /** See {@link RaftNode.probe}. */
+  probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
   /** Another cluster of the same name that this member meets. */
   otherCluster(): OtherCluster | undefined;
   /** Whether only {@link RivalClusterMonitor} may tell the broker whom to call, because these data may be a copy. */
@@ -97,8 +101,8 @@ export interface NodeEnvironment
 }
 
 const TICKS_PER_ELECTION = 10;
-/** As often as etcd observes the round trips between its members. */
-const ROUND_TRIPS = { everyMs: 30_000, answerMs: 2000 };
+/** So health knows of a broken link between two followers after ten seconds at most. */
+const ROUND_TRIPS = { everyMs: 4000, answerMs: 2000 };
 /** A member that lags by no more than this catches up before a rolling restart stops the next one. */
 const READY = { lagEntriesMax: 1000, answerMs: 1000 };
 
@@ -190,6 +194,8 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
       lastEntry: node.raftStatus.last,
       histories: identities,
       silentMs: timeline.silentMs,
+      unreached: roundTrips.unreached,
+      roundTripsMs: roundTrips.timesMs,
       ...(kept.writes.length > 0 && { keptWrites: kept.writes }),
     }),
     timeline,
@@ -219,6 +225,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     logger,
     life,
     timeline,
+    roundTrips,
     owned: stack.move(),
   });
 }
@@ -271,6 +278,7 @@ function runningNode(
     readonly threads: ThreadWatch;
     readonly life: RivalClusterMonitor;
     readonly timeline: Timeline;
+    readonly roundTrips: RoundTrips;
     readonly owned: AsyncDisposableStack;
   },
 ): RunningNode {
@@ -305,6 +313,8 @@ function runningNode(
     stop,
     ask: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
+    unreached: () => dependencies.roundTrips.unreached,
+    probe: (member, settled) => node.probe(member, ROUND_TRIPS.answerMs, settled),
     otherCluster: () => life.otherCluster,
     isCautious: () => life.isCautious,
     retire: async (hasOwnWrites) => {
@@ -378,6 +388,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       initialCorruptCheck: options.initialCorruptCheck === "on",
     },
     autoHeal: options.autoHeal,
+    placement: { site: options.site, leaderPriority: options.leaderPriority },
     lineage: options.lineage,
     healing: {
       spareAfterMs: parseDurationMs(options.autoHealAfter)!,

@@ -92,7 +92,7 @@ function clusterLines({
     "cluster {",
     `  name: ${quoted(cluster)}`,
     `  listen: ${quoted(hostAndPort(peerUrl))}`,
-    ...(advertisedPeerUrl === undefined ? [] : [`  advertise: ${quoted(hostAndPort(advertisedPeerUrl))}`]),
+    ...(advertisedPeerUrl === undefined ? [] : [`  advertise: ${quoted(authority(advertisedPeerUrl))}`]),
     routesLine(peers),
     ...(hidesBrokers === true ? ["  no_advertise: true"] : []),
     ...(tls === undefined ? [] : tlsLines(tls)),
@@ -119,11 +119,19 @@ export function withRoutes(config: string, peers: readonly string[]): string {
 }
 
 function routesLine(peers: readonly string[]): string {
-  return `  routes: [${peers.map((url) => quoted(`nats://${hostAndPort(url)}`)).join(", ")}]`;
+  return `  routes: [${peers.map((url) => quoted(`nats://${authority(url)}`)).join(", ")}]`;
 }
 
 function hostAndPort(url: string): string {
-  return url.slice(url.indexOf("://") + 3).replace(/\/$/, "");
+  return url
+    .slice(url.indexOf("://") + 3)
+    .replace(/\/$/, "")
+    .replace("%25", "%");
+}
+
+/** Like {@link hostAndPort}, for an address that a broker reads as part of a URL. There, the zone of a link-local address follows `%25`. */
+function authority(url: string): string {
+  return hostAndPort(url).replace("%", "%25");
 }
 
 /** Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed here. */

@@ -13,7 +13,8 @@ export function reachableUrls(urls: readonly string[]): readonly string[] {
 }
 
 /**
- * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first one on a network.
+ * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first one on a network. A machine without
+ * any gets an IPv6 address, in brackets.
  *
  * @param table Content of `/proc/net/route`.
  */
@@ -25,7 +26,10 @@ export function defaultHost(
   const all = [interfaces[preferred] ?? [], ...Object.values(interfaces)].flatMap(
     (addresses) => addresses ?? [],
   );
-  return all.find(({ family, internal }) => family === "IPv4" && !internal)?.address;
+  const external = all.filter(({ internal }) => !internal);
+  // A link-local address is of no use without the name of the caller's interface.
+  const ipv6 = external.find(({ family, scopeid }) => family === "IPv6" && scopeid === 0);
+  return external.find(({ family }) => family === "IPv4")?.address ?? (ipv6 && `[${ipv6.address}]`);
 }
 
 /** Only Linux has this file. */

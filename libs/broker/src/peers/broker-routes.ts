@@ -11,6 +11,8 @@ export interface BrokerRoutes {
   listening?(): void;
   /** Lets the running broker connect to those of these peer URLs that are new to it. */
   connect(peerUrls: readonly string[]): void;
+  /** Lets the running broker dial these peer URLs anew: see `RouteList`. */
+  redial(peerUrls: readonly string[]): void;
   close(): void;
 }
 

@@ -6,6 +6,7 @@ import { whyBrokerCannotRead } from "./broker-readable";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
 import { PEER_FLAGS, refusesClientCertificates } from "./peer-tls";
+import { RouteList } from "./route-list";
 
 const CHECK_MS = 1000;
 /** A broker always accepts them. It demands a list that isn't empty. */
@@ -20,7 +21,8 @@ export function directRoutes(
   const [peerUrl = ""] = options.listenPeerUrls;
   const tls = isEncryptedUrl(peerUrl) || encryptsPlainUrls(options) ? brokerTls(options) : undefined;
   let running: RunningBroker | undefined;
-  let peers = others;
+  const routes = new RouteList();
+  for (const url of others) routes.add(url);
   let timer: NodeJS.Timeout | undefined;
   return {
     plan: { peerUrl, advertisedPeerUrl: advertised[0] ?? peerUrl, peers: others, tls },
@@ -47,13 +49,17 @@ export function directRoutes(
       }, CHECK_MS).unref();
     },
     connect: (peerUrls) => {
+      const peers = routes.peerUrls;
       // A URL that needs a relay counts from the next start.
       const added = peerUrls
         .filter((url) => !peers.includes(url) && !advertised.includes(url))
         .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
       if (added.length === 0) return;
-      peers = [...peers, ...added];
-      running?.connectTo(peers);
+      for (const url of added) routes.add(url);
+      running?.connectTo(routes.urls);
+    },
+    redial: (peerUrls) => {
+      if (routes.renew(peerUrls)) running?.connectTo(routes.urls);
     },
     close: () => clearInterval(timer),
   };

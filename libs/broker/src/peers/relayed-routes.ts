@@ -7,6 +7,7 @@ import { LoopbackTls } from "./loopback-tls";
 import type { PeerOptions } from "./peer-options";
 import { PeerRelay } from "./peer-relay";
 import { peerDialerOf, peerTlsOf } from "./peer-tls";
+import { RouteList } from "./route-list";
 
 /** Advertised by a member that has only unix sockets. Nobody can connect there (RFC 2606). */
 const NOWHERE = "http://unix.invalid:1";
@@ -29,14 +30,15 @@ export async function relayedRoutes(
   const ports = new PortReservations();
   const brokerPort = await ports.choose("127.0.0.1", []);
   const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
+  const routes = new RouteList();
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {
     const address = addressOf(peerUrl);
     if (broker === undefined || known.has(address) || known.size > PEERS_MAX) return;
     known.add(address);
     void relay.addressFor(peerUrl, dialer).then((url) => {
-      peers.push(url);
-      broker?.connectTo(peers);
+      routes.add(peerUrl, url);
+      broker?.connectTo(routes.urls);
     });
   };
   const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
@@ -46,8 +48,8 @@ export async function relayedRoutes(
   // As in etcd, the files don't matter if no URL is encrypted.
   const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...later].some(isEncryptedUrl);
   const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
-  for (const url of options.listenPeerUrls) await relay.accept(url, brokerPort, tls);
-  const peers = await Promise.all(others.map((url) => relay.addressFor(url, dialer)));
+  for (const url of options.listenPeerUrls) await relay.accept(url, brokerPort, tls, options.listenPeerUrls);
+  for (const url of others) routes.add(url, await relay.addressFor(url, dialer));
   const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];
   await writeFile(cert, loopback.cert, { mode: 0o600 });
   await writeFile(key, loopback.key, { mode: 0o600 });
@@ -56,7 +58,7 @@ export async function relayedRoutes(
       peerUrl: `https://127.0.0.1:${brokerPort}`,
       // Brokers of members without a relay connect to it when they hear of this one.
       advertisedPeerUrl: advertised.find((url) => socketPathOf(url) === undefined) ?? NOWHERE,
-      peers,
+      peers: routes.urls,
       tls: { cert, key, trustedCa: cert },
     },
     started: (running) => {
@@ -64,6 +66,9 @@ export async function relayedRoutes(
     },
     listening: () => ports[Symbol.dispose](),
     connect: (peerUrls) => peerUrls.forEach(connect),
+    redial: (peerUrls) => {
+      if (routes.renew(peerUrls)) broker?.connectTo(routes.urls);
+    },
     close: () => {
       ports[Symbol.dispose]();
       relay.close();

@@ -2,6 +2,8 @@ import {
   downSince,
   numberText,
   problemsOf,
+  roundTripsText,
+  sitesOf,
   sizeText,
   type ClusterEvent,
   type MemberOverview,
@@ -41,6 +43,7 @@ export function ClusterView({
 }): VNode {
   const { members, details, time } = overview;
   const problems = problemsOf(overview);
+  const sites = sitesOf(members);
   return (
     <>
       {problems.length > 0 && (
@@ -68,6 +71,21 @@ export function ClusterView({
           empty="No member has answered yet."
         />
       </Card>
+      {sites.length > 0 && (
+        <Card title="Sites">
+          <Table
+            head={["Site", "Members", "The cluster survives its loss", "Round trips"]}
+            rows={sites.map((site) => [
+              <b>{site.name}</b>,
+              site.members.join(", "),
+              site.isLossSurvived ? "yes" : "no",
+              roundTripsText(site),
+            ])}
+            numeric={[]}
+            empty=""
+          />
+        </Card>
+      )}
       {details && <Charts seconds={details.activity.seconds} time={time} events={events} />}
       <div class={details?.services && "columns uneven"}>
         {details?.services && (

@@ -1,6 +1,8 @@
 import { matching } from "./schemas";
 
-const HOST_AND_PORT = /(?:[^\s/:,[\]]+|\[[0-9a-fA-F:]+\]):\d{1,5}/.source;
+/** The interface of a link-local IPv6 address. A URL writes `%25` before it (RFC 6874), and people often write `%`. */
+const ZONE = /%(?:25)?([\w.-]+)(?=\])/;
+const HOST_AND_PORT = /(?:[^\s/:,[\]]+|\[[0-9a-fA-F:]+(?:%[\w.-]+)?\]):\d{1,5}/.source;
 
 /** Address that a service listens on, with or without TLS: TCP or a unix socket. */
 export const listenUrl = matching(
@@ -22,12 +24,18 @@ export interface ListenAddress {
 
 /** @param url As {@link listenUrl} allows, but no unix socket: see {@link socketPathOf}. */
 export function parseListenUrl(url: string): ListenAddress {
-  const { hostname, protocol } = new URL(url);
+  const { hostname, protocol } = new URL(withoutZone(url));
+  const zone = ZONE.exec(url)?.[1];
   return {
-    host: hostname.replace(/^\[|\]$/g, ""),
+    host: hostname.replace(/^\[|\]$/g, "") + (zone === undefined ? "" : `%${zone}`),
     port: Number(url.slice(url.lastIndexOf(":") + 1)), // `URL` hides a port that is the scheme's default
     isEncrypted: protocol === "https:",
   };
+}
+
+/** Returns the URL without the zone of a link-local address, which `URL` refuses and certificates don't have. */
+export function withoutZone(url: string): string {
+  return url.replace(ZONE, "");
 }
 
 /**

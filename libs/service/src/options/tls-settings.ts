@@ -1,4 +1,4 @@
-import { isEncryptedUrl } from "./listen-url";
+import { isEncryptedUrl, withoutZone } from "./listen-url";
 import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
 import type { OptionsOf } from "./define-options";
@@ -183,7 +183,7 @@ function certificateOf(settings: TlsSettings & AutoTlsSettings): Partial<TlsOpti
   ];
   const hosts = urls
     .filter((url) => /^(?:https?|tls):/.test(url))
-    .map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ""));
+    .map((url) => new URL(withoutZone(url)).hostname.replace(/^\[|\]$/g, ""));
   const request = { hosts, years: selfSignedCertValidity ?? 1 };
   return autoTlsDirectory === undefined
     ? { pair: selfSignedCertificate(request) }

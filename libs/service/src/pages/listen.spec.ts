@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
-import { tmpdir } from "node:os";
+import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawnSync } from "node:child_process";
 import { ensureFree, listenOn } from "./listen";
@@ -16,10 +16,10 @@ describe("listenOn", () => {
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  function listen(url: string): Promise<string> {
+  function listen(url: string, beside: readonly string[] = []): Promise<string> {
     const server = createServer((socket) => socket.end());
     servers.push(server);
-    return listenOn(server, url);
+    return listenOn(server, url, beside);
   }
 
   it("returns the port that the system has chosen, and takes localhost for 127.0.0.1", async () => {
@@ -31,6 +31,19 @@ describe("listenOn", () => {
       message: `Cannot listen on localhost:${port}: another process does (EADDRINUSE)`,
     });
   });
+
+  // Some containers have no IPv6.
+  (networkInterfaces()["lo"]?.some(({ address }) => address === "::1") === true ? it : it.skip)(
+    "takes 0.0.0.0 for IPv6 too, unless an address of IPv6 is named with the same port",
+    async () => {
+      const port = Number((await listen("http://0.0.0.0:0")).split(":").at(-1));
+      for (const host of ["127.0.0.1", "::1"]) await once(connect({ host, port }), "connect");
+      await new Promise((resolve) => servers.pop()!.close(resolve));
+
+      const both = [`http://0.0.0.0:${port}`, `http://[::1]:${port}`];
+      expect([await listen(both[0]!, both), await listen(both[1]!, both)]).toEqual(both);
+    },
+  );
 
   it("refuses a unix socket in use, and removes its own at the end", async () => {
     expect(await listen(`unix://${path}`)).toBe(`unix://${path}`);

@@ -10,13 +10,14 @@ const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 /**
  * Makes `server` listen on a URL as `listenUrl` allows. The socket file of a process that is gone is replaced.
  *
+ * @param beside The other URLs at which the process listens for the same purpose.
  * @returns The URL with the real port, because port 0 lets the system choose one.
  * @throws {ListenError} The address can't be used, usually because another process uses it.
  */
-export async function listenOn(server: Server, url: string): Promise<string> {
+export async function listenOn(server: Server, url: string, beside: readonly string[] = []): Promise<string> {
   const path = socketPathOf(url);
   try {
-    if (path === undefined) await listening(server, await tcpAddressOf(url));
+    if (path === undefined) await listenOnTcp(server, url, beside);
     else await listenOnSocket(server, path);
   } catch (cause) {
     throw new ListenError(path ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
@@ -36,9 +37,18 @@ export async function listenOn(server: Server, url: string): Promise<string> {
 export async function ensureFree(urls: readonly string[]): Promise<void> {
   for (const url of urls) {
     const server = createServer();
-    await listenOn(server, url);
+    await listenOn(server, url, urls);
     await new Promise((resolve) => server.close(resolve));
   }
+}
+
+/** As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too. */
+async function listenOnTcp(server: Server, url: string, beside: readonly string[]): Promise<void> {
+  const address = await tcpAddressOf(url);
+  const isIpv6Named = beside.some((other) => other.endsWith(`]:${address.port}`));
+  if (address.host !== "0.0.0.0" || isIpv6Named) return listening(server, address);
+  // The machine may have no IPv6, or another program may have this port there.
+  await listening(server, { ...address, host: "::" }).catch(() => listening(server, address));
 }
 
 /** Prefers IPv4, as Go does for a server: `localhost` must be the 127.0.0.1 that most clients connect to. */

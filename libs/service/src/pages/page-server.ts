@@ -86,7 +86,7 @@ export class PageServer implements AsyncDisposable {
     ]);
     const server = new PageServer(pageHandler(pages), urls.some(isEncryptedUrl) ? tls : undefined, logger);
     try {
-      for (const url of urls) await server.#listen(url);
+      for (const url of urls) await server.#listen(url, urls);
     } catch (error) {
       await server[Symbol.asyncDispose]();
       throw error;
@@ -104,14 +104,14 @@ export class PageServer implements AsyncDisposable {
     this.#http.close().closeAllConnections();
   }
 
-  async #listen(url: string): Promise<void> {
+  async #listen(url: string, beside: readonly string[]): Promise<void> {
     const listener = createServer({ allowHalfOpen: true }, (socket) => {
       if (!PROCESS_FILES.admit(socket, "monitoring")) socket.destroy();
       else if (isEncryptedUrl(url)) this.#tls!.take(socket);
       else this.#http.emit("connection", socket);
     });
     listener.maxConnections = CONNECTIONS_MAX;
-    await listenOn(listener, url);
+    await listenOn(listener, url, beside);
     this.#listeners.push(listener);
   }
 }

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { counterOf, DecodeError, decodeMessage, quorate, unsignedId, wireId } from "@quorate/protocol";
+import { partRangeOf, type PartRange } from "./chunk-parts";
 
 const wire = quorate.raft.v1;
 
@@ -8,6 +9,8 @@ export interface SnapshotChunkRequest {
   readonly transfer: number;
   /** The number of the chunk, from 0. */
   readonly sequence: number;
+  /** Default: the whole chunk. */
+  readonly part?: PartRange;
 }
 
 /** Rows of one column, ordered by key, with one value per key. */
@@ -48,12 +51,17 @@ export function encodeSnapshotChunkRequest(request: SnapshotChunkRequest): Uint8
 
 /** @throws {DecodeError} */
 export function decodeSnapshotChunkRequest(bytes: Uint8Array): SnapshotChunkRequest {
-  const { clusterId, transfer, sequence } = decodeMessage(
+  const { clusterId, transfer, sequence, part } = decodeMessage(
     "SnapshotChunkRequest",
     wire.SnapshotChunkRequest,
     bytes,
   );
-  return { clusterId: unsignedId(clusterId), transfer: counterOf(transfer, "transfer"), sequence };
+  return {
+    clusterId: unsignedId(clusterId),
+    transfer: counterOf(transfer, "transfer"),
+    sequence,
+    ...partRangeOf(part),
+  };
 }
 
 export function encodeSnapshotRows(columns: readonly ColumnRows[]): Uint8Array {
@@ -134,6 +142,8 @@ export type BackupRequest =
       readonly sequence: number;
       /** Only changes after this revision; 0: everything. Used only in the request for the first chunk. */
       readonly since: number;
+      /** Default: the whole chunk. */
+      readonly part?: PartRange;
     }
   | { readonly kind: "close"; readonly transfer: number };
 
@@ -145,8 +155,13 @@ export function encodeBackupRequest(request: BackupRequest): Uint8Array {
   const { transfer } = request;
   if (request.kind === "close")
     return quorate.internal.v1.BackupRequest.encode({ transfer, close: true }).finish();
-  const { sequence, since } = request;
-  return quorate.internal.v1.BackupRequest.encode({ transfer, sequence, sinceRevision: since }).finish();
+  const { sequence, since, part = null } = request;
+  return quorate.internal.v1.BackupRequest.encode({
+    transfer,
+    sequence,
+    sinceRevision: since,
+    part,
+  }).finish();
 }
 
 /** @throws {DecodeError} */
@@ -155,5 +170,5 @@ export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
   const transfer = counterOf(message.transfer, "transfer");
   if (message.close) return { kind: "close", transfer };
   const since = counterOf(message.sinceRevision, "since_revision");
-  return { kind: "read", transfer, sequence: message.sequence, since };
+  return { kind: "read", transfer, sequence: message.sequence, since, ...partRangeOf(message.part) };
 }

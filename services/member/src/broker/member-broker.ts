@@ -35,7 +35,7 @@ import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-opt
 
 /** The broker of a member, with its connections to the other members' brokers. */
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut" | "id"> &
-  Pick<BrokerRoutes, "connect"> & {
+  Pick<BrokerRoutes, "connect" | "redial"> & {
     /** See {@link NatsEntrance.gatewayWay}. `undefined`: applications connect to the broker itself. */
     readonly gatewayWay: ShortWay | undefined;
   };
@@ -119,6 +119,7 @@ export async function startMemberBroker(
     gatewayWay: entrance?.gatewayWay(parseClusterName(options.cluster)),
     keptOut: () => broker.keptOut(),
     connect: (peerUrls) => routes.connect(peerUrls),
+    redial: (peerUrls) => routes.redial(peerUrls),
     listening: async () => {
       await broker.listening();
       routes.listening?.();

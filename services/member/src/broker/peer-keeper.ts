@@ -1,5 +1,5 @@
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
-import { socketPathOf, type Logger } from "@quorate/service";
+import { socketPathOf, withoutZone, type Logger } from "@quorate/service";
 import type { NodeMember } from "@quorate/wire";
 import type { Identity } from "@quorate/lifecycle";
 
@@ -75,6 +75,7 @@ function usableUrls(members: readonly Pick<NodeMember, "peerUrls">[]): string[] 
 /** `member update` takes any text, and a broker doesn't start with a route that it can't parse. */
 export function isUsableUrl(url: string): boolean {
   return (
-    (/^https?:\/\/[\w.:[\]-]+:\d+\/?$/.test(url) && URL.canParse(url)) || socketPathOf(url) !== undefined
+    (/^https?:\/\/(?:[\w.-]+|\[[\w.:%-]+\]):\d+\/?$/.test(url) && URL.canParse(withoutZone(url))) ||
+    socketPathOf(url) !== undefined
   );
 }

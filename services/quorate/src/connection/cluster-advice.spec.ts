@@ -1,6 +1,6 @@
 import type { QuorateClient } from "@quorate/client";
 import { startNatsServer } from "@quorate/testing";
-import { clusterAdvice, statusAdvice } from "./cluster-advice";
+import { clusterAdvice, statusRemarks } from "./cluster-advice";
 
 function voters(count: number): { isLearner: boolean }[] {
   return [...Array.from({ length: count }, () => ({ isLearner: false })), { isLearner: true }];
@@ -23,7 +23,7 @@ describe("hints in the status of a cluster", () => {
   it("are about the missing majority without a leader, when nobody can list the members", async () => {
     const members = (): Promise<never> => Promise.reject(new Error("context deadline exceeded"));
     const inspection = { overview: members } as unknown as QuorateClient["inspection"];
-    const advice = await statusAdvice(
+    const { advice } = await statusRemarks(
       { members, inspection },
       { leaderId: 0n },
       { servers: [], isDevelopment: true },

@@ -3,8 +3,10 @@ import {
   cutOffProblem,
   majorityProblem,
   noLeaderProblem,
+  sitesOf,
   situationOf,
   versionProblem,
+  type SiteOverview,
 } from "@quorate/inspection";
 import { independentBrokers } from "@quorate/transport-nats";
 import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/service";
@@ -27,19 +29,20 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
   return { text, remedy: `${remedy} ${WITHOUT_LEADER}` };
 }
 
-/** Returns hints for the status of a cluster. The list of members is only known while there is a leader. */
-export async function statusAdvice(
+/** Returns the hints and the sites for the status of a cluster. The list of members is only known while there is a leader. */
+export async function statusRemarks(
   client: Pick<QuorateClient, "members" | "inspection">,
   status: Pick<MemberStatus, "leaderId">,
   reached: ReachedCluster,
-): Promise<Advice[]> {
-  if (status.leaderId === 0n) return [await leaderlessAdvice(client)];
+): Promise<{ readonly advice: Advice[]; readonly sites: SiteOverview[] }> {
+  if (status.leaderId === 0n) return { advice: [await leaderlessAdvice(client)], sites: [] };
   const [members, overview] = await Promise.all([
     client.members(),
     client.inspection.overview({ timeoutMs: VERSIONS_MS }).catch(() => undefined),
   ]);
   const versions = overview && versionProblem(overview.members);
-  return [...(await clusterAdvice(members, reached)), ...(versions ? [versions] : [])];
+  const advice = [...(await clusterAdvice(members, reached)), ...(versions ? [versions] : [])];
+  return { advice, sites: sitesOf(overview?.members ?? []) };
 }
 
 /**

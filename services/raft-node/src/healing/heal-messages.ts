@@ -2,6 +2,7 @@ import { parseHexId, textOf, utf8 } from "@quorate/base";
 import type { ClusterIdentity, LogEnd, Verdict, RequestedRole } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
+import type { Introduction } from "../sites/placements";
 
 /*
  * Requests about healing are JSON on `Subjects.founding` of the receiver. Only raft-nodes may publish there, so whoever can't be a
@@ -60,6 +61,8 @@ export interface SurveyReport extends OfCluster {
   readonly isStuck?: boolean | undefined;
   /** The peer URLs that the sender advertises. Missing from earlier builds. */
   readonly peerUrls?: readonly string[] | undefined;
+  /** Missing from earlier builds. */
+  readonly leaderPriority?: number | undefined;
   /** The members of the survey that have answered the sender. */
   readonly answering: readonly MemberId[];
   /** Whether each member has run, by its id in hexadecimal. Missing from earlier builds. */
@@ -68,7 +71,7 @@ export interface SurveyReport extends OfCluster {
   readonly founders?: readonly bigint[] | undefined;
 }
 
-export type HealMessage = HealRequest | Verdict | Survey | SurveyReport;
+export type HealMessage = HealRequest | Verdict | Survey | SurveyReport | (Introduction & OfCluster);
 
 const ID_FIELDS = ["id", "clusterId", "formerId"];
 const ID_LISTS = ["about", "answering", "founders"];
@@ -116,6 +119,14 @@ function isComplete(message: HealMessage): boolean {
         Array.isArray(message.answering) &&
         message.applied >= 0 &&
         message.incarnation >= 0 &&
+        message.history !== null
+      );
+    case "introduction":
+      return (
+        message.id > 0n &&
+        message.leaderPriority >= 0 &&
+        [message.site ?? "", ...Object.values(message.sites)].every((site) => typeof site === "string") &&
+        message.chosen !== null &&
         message.history !== null
       );
     default:

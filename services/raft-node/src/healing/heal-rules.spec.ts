@@ -268,6 +268,19 @@ describe("a spare", () => {
     expect(nextStep(seen(withSpare, { ...late, 9: ILL }))).toEqual(verdict("wait", "no spare is stable"));
   });
 
+  it.each([
+    ["of its own site", { 3: "a", 9: "b", 10: "a" }, {}, 10n],
+    ["of another site, if that of its own is not stable", { 3: "a", 9: "b", 10: "a" }, { 10: ILL }, 9n],
+    ["that no other silent voter needs", { 3: "a", 4: "b", 9: "b", 10: "c" }, { 4: GONE }, 10n],
+    ["that came first, without sites", {}, {}, 9n],
+  ])("is chosen for a voter: the one %s", (_which, sites: Record<number, string>, health, by) => {
+    let membership = applied(founded(1, 2, 3, 4, 5), RAISE);
+    for (const id of [9, 10])
+      membership = applied(membership, asks(seen(membership), { ...memberOf(id), wish: "spare" }));
+    const situation = seen(membership, { ...late, ...health }, { siteOf: (id) => sites[Number(id)] });
+    expect(nextStep(situation)).toMatchObject({ change: { kind: "displace", id: 3n, by } });
+  });
+
   it("takes the voter's place, which comes back as a spare whatever it wishes", () => {
     const displaced = applied(withSpare, nextStep(seen(withSpare, late)), LEAVE_JOINT);
     expect(displaced.configuration.incoming).toEqual([1n, 2n, 9n]);

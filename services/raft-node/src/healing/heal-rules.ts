@@ -59,6 +59,8 @@ export interface MemberHealth {
   readonly clusterVersionMax: number;
   /** Those that it advertises, if it has told them. The list of members may have others. */
   readonly peerUrls?: readonly string[];
+  /** If it has told it. */
+  readonly leaderPriority?: number;
 }
 
 export interface Situation {
@@ -66,6 +68,8 @@ export interface Situation {
   /** The leader's own data. */
   readonly copy: Copy;
   readonly healthOf: (member: MemberId) => MemberHealth;
+  /** Default: no site is known. */
+  readonly siteOf?: (member: MemberId) => string | undefined;
   /** Members differ, and no majority agrees. */
   readonly isDisputed: boolean;
   /** In milliseconds since 1970. */
@@ -402,7 +406,9 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
   const taker = successors.map(label)[0] ?? "A spare";
   if (!isSilentFor(voter.id, limits.spareAfterMs, situation))
     return wait(`${label(voter)} is silent. ${taker} takes its place after ${limits.spareAfterMs / 1000} s`);
-  const spare = spares.find(({ id }) => healthOf(id).stableMs >= limits.stableAfterMs);
+  const spare = bySite(spares, voter, situation).find(
+    ({ id }) => healthOf(id).stableMs >= limits.stableAfterMs,
+  );
   if (spare === undefined) return wait(`${label(voter)} is silent, and no spare is stable`);
   const text = `${isJoining(spare) ? "" : "the spare "}${label(spare)} becomes a voter in place of ${label(voter)}, which is silent`;
   // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often to be healed again must still
@@ -414,6 +420,26 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
       text,
     }
   );
+}
+
+/**
+ * Orders the spares for the place of a voter. One at its own site keeps the spread of the voters, so it comes first. One that another silent
+ * voter needs for the same reason comes last.
+ */
+function bySite(
+  spares: readonly ClusterMember[],
+  voter: ClusterMember,
+  situation: Situation,
+): ClusterMember[] {
+  const { membership, siteOf } = situation;
+  const rank = ({ id }: ClusterMember): number => {
+    const site = siteOf?.(id);
+    if (site === undefined) return 1;
+    if (site === siteOf?.(voter.id)) return 0;
+    const isNeeded = (other: MemberId): boolean => siteOf?.(other) === site && !answers(other, situation);
+    return membership.configuration.incoming.some(isNeeded) ? 2 : 1;
+  };
+  return spares.toSorted((one, other) => rank(one) - rank(other));
 }
 
 function judgeLeaving(

@@ -1,12 +1,14 @@
 import { hexId, type ActorRef, type Clock } from "@quorate/base";
 import type { Absence } from "@quorate/inspection";
 import { isSameCluster, type ClusterIdentity, type LogEnd } from "@quorate/lifecycle";
-import type { MemberId, RaftStatus, Term } from "@quorate/raft";
+import { isJoint, type MemberId, type RaftStatus, type Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import { decodeNodeAnswer, type Subjects } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { DEFAULT_LEADER_PRIORITY, Placements, type Placement } from "../sites/placements";
+import { PreferredLeader } from "../sites/preferred-leader";
 import { askMember } from "./ask-leader";
 import {
   decodeHealMessage,
@@ -38,6 +40,7 @@ export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHou
   readonly founders?: readonly bigint[];
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
+  readonly placement?: Placement | undefined;
 }
 
 export interface HealerDependencies {
@@ -83,13 +86,16 @@ const ROUTINE_MS = 10_000;
 const REQUESTS_MAX = 64;
 
 /**
- * Runs the rules of healing while this member leads, and answers surveys at all times. It sends nothing while there is nothing to
- * heal and no spare. All that must outlast a leader is in the membership.
+ * Runs the rules of healing while this member leads, and answers surveys at all times. The same surveys tell when to hand over to a
+ * preferred leader. Without spares, sites and priorities it sends nothing while there is nothing to heal. All that healing needs beyond one
+ * leader is in the membership.
  */
 export class Healer {
   readonly #record = new HealthRecord(GAP_MS_MAX);
   readonly #stalls: LogStalls;
   readonly #limits: HealLimits;
+  readonly #placements: Placements;
+  readonly #preferred: PreferredLeader;
   #membership: Membership;
   #subscription: Subscription | undefined;
   #requests: OpenRequest[] = [];
@@ -114,6 +120,9 @@ export class Healer {
       stableAfterMs: STABLE_TIMEOUTS * electionTimeoutMs,
     };
     this.#stalls = new LogStalls(electionTimeoutMs);
+    const { memberId, placement = { leaderPriority: DEFAULT_LEADER_PRIORITY } } = options;
+    this.#placements = new Placements(memberId, placement);
+    this.#preferred = new PreferredLeader(placement.leaderPriority, this.#limits.stableAfterMs);
     this.#membership = dependencies.membership;
   }
 
@@ -140,6 +149,19 @@ export class Healer {
     return absences;
   }
 
+  /** See {@link Placements.sites}. */
+  get sites(): Record<string, string> {
+    return this.#placements.sites;
+  }
+
+  /** An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities say. */
+  leaderChosen(id: MemberId): void {
+    const status = this.#leading();
+    if (status === undefined) return;
+    this.#placements.choose({ id, term: status.term + Number(id !== status.memberId) });
+    this.#introduce(status);
+  }
+
   open(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.founding(this.options.memberId), (message) =>
@@ -154,13 +176,17 @@ export class Healer {
 
   applied(membership: Membership): void {
     this.#membership = membership;
+    this.#placements.membersChanged(membership.removed);
+    if (this.#subscription !== undefined) this.#introduce(this.dependencies.view().raft);
   }
 
   tick(): void {
-    this.#stalls.note(this.dependencies.view().raft, this.dependencies.clock.now());
+    const { raft } = this.dependencies.view();
+    this.#stalls.note(raft, this.dependencies.clock.now());
+    this.#introduce(raft);
     const status = this.#leading();
     if (status === undefined || this.#isSurveying) return;
-    if (this.#hasWork(status)) void this.#survey(status);
+    if (this.#hasWork(status) || this.#betterLeaders(status).length > 0) void this.#survey(status);
     else this.#status = undefined;
   }
 
@@ -194,6 +220,38 @@ export class Healer {
     return isVoterQuiet && (hasSpare || this.#limits.admitsNoOthers !== true);
   }
 
+  #introduce({ memberId, term }: RaftStatus): void {
+    const { transport, subjects, clock } = this.dependencies;
+    const introduction = this.#placements.takeIntroduction(term, clock.now());
+    if (introduction === undefined) return;
+    const payload = encodeHealMessage({ ...introduction, history: this.options.clusterIdentity });
+    for (const { id } of this.#membership.members)
+      if (id !== memberId) transport.publish(subjects.founding(id), payload);
+  }
+
+  /** Returns the voters that answer, and that should lead rather than this member. */
+  #betterLeaders({ term, peers, configuration }: RaftStatus): MemberId[] {
+    if (this.#placements.isChosenIn(term) || isJoint(configuration)) return [];
+    const now = this.dependencies.clock.now();
+    return peers
+      .filter(({ member, active }) => active && configuration.incoming.includes(member))
+      .map(({ member }) => member)
+      .filter((member) => this.#placements.priorityOf(member, now) > this.#placements.own.leaderPriority);
+  }
+
+  #handOverIfDue(status: RaftStatus): void {
+    const { raft, clock, logger } = this.dependencies;
+    const voters = this.#betterLeaders(status).map((id) => {
+      const { stableMs, leaderPriority: priority = DEFAULT_LEADER_PRIORITY } = this.#record.healthOf(id);
+      return { id, priority, stableMs };
+    });
+    const successor = this.#preferred.takeSuccessor(voters, clock.now());
+    if (successor === undefined) return;
+    const { id, priority } = successor;
+    logger.info("handing the leadership to a member with a higher priority", { to: hexId(id), priority });
+    raft.tell({ kind: "hand-over", to: id, settled: () => undefined });
+  }
+
   #isAsked(): boolean {
     return this.#requests.length > 0 || this.dependencies.clock.now() - this.#askedAt < ASKED_MS;
   }
@@ -204,6 +262,8 @@ export class Healer {
 
   #receive({ payload, reply }: InboundMessage): void {
     const message = decodeHealMessage(payload);
+    if (message?.kind === "introduction" && this.#isOfThisCluster(message))
+      return this.#placements.heard(message, this.dependencies.clock.now());
     if (message === undefined || reply === undefined) return;
     const answer = (content: HealMessage): void =>
       void this.dependencies.transport.publish(reply, encodeHealMessage(content));
@@ -233,6 +293,7 @@ export class Healer {
       isServing: isServing(),
       isStuck,
       peerUrls,
+      leaderPriority: this.#placements.own.leaderPriority,
       answering,
       hasRun,
       founders,
@@ -275,6 +336,7 @@ export class Healer {
     const sightings = members.map((id, at) => this.#sighting(id, reports[at], !quiet.includes(id), status));
     this.#record.note({ sightings, beganAt, endedAt: clock.now(), applied });
     if (!this.#isProposing && membership === this.#membership) this.#decide();
+    if (!this.#isProposing) this.#handOverIfDue(status);
   }
 
   #sighting(
@@ -304,6 +366,7 @@ export class Healer {
       membership: this.#membership,
       copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacks },
       healthOf: (member) => this.#record.healthOf(member),
+      siteOf: (member) => this.#placements.siteOf(member),
       isDisputed: this.#isAlarmed(0n),
       now: this.dependencies.wallClock(),
       limits: this.#limits,

@@ -68,6 +68,7 @@ export class HealthRecord {
         stableMs: Math.max(0, beganAt - (stableSince ?? beganAt)),
         clusterVersionMax,
         ...(report?.peerUrls && { peerUrls: report.peerUrls }),
+        ...(report?.leaderPriority !== undefined && { leaderPriority: report.leaderPriority }),
       };
       return [member, { health, silentSince, stableSince, incarnation: report?.incarnation }] as const;
     });

@@ -1,9 +1,12 @@
-import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
+import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/transport";
 
 /** Passes the requests on one subject to the applier, and sends its answers back. */
 export class RelayServer {
-  /** The reply subjects of the waiting requests. */
-  readonly #replies = new Map<number, string>();
+  /** The waiting requests. */
+  readonly #replies = new Map<
+    number,
+    { readonly reply: string; readonly headers: (() => Headers) | undefined }
+  >();
   #subscription: Subscription | undefined;
   #nextId = 1;
 
@@ -23,19 +26,23 @@ export class RelayServer {
     this.#replies.clear();
   }
 
-  /** @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants the answer. */
-  admit(reply: string | undefined): number | undefined {
+  /**
+   * @param headers Makes the headers of the answer.
+   * @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants the answer.
+   */
+  admit(reply: string | undefined, headers?: () => Headers): number | undefined {
     if (reply === undefined || this.#replies.size >= this.options.requestsMax) return undefined;
     const id = this.#nextId;
     this.#nextId += 1;
-    this.#replies.set(id, reply);
+    this.#replies.set(id, { reply, headers });
     return id;
   }
 
   /** @param bytes `undefined`: the request ends without an answer. */
   answer(id: number, bytes: Uint8Array | undefined): void {
-    const reply = this.#replies.get(id);
+    const request = this.#replies.get(id);
     this.#replies.delete(id);
-    if (reply !== undefined && bytes !== undefined) this.transport.publish(reply, bytes);
+    if (request !== undefined && bytes !== undefined)
+      this.transport.publish(request.reply, bytes, { headers: request.headers?.() });
   }
 }

@@ -1,5 +1,6 @@
 import type { LogIndex, MemberId, SnapshotHead } from "@quorate/raft";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
+import type { PartRange } from "@quorate/wire";
 
 /** Messages to the applier about snapshots. It sends its own state to others, and installs the state of another member. */
 export type SnapshotMessage =
@@ -12,6 +13,7 @@ export type SnapshotMessage =
       readonly to: MemberId;
       readonly transfer: number;
       readonly sequence: number;
+      readonly part?: PartRange;
     }
   /** A transfer begins. Its chunks follow, in order. */
   | { readonly kind: "snapshot-stage"; readonly transfer: number; readonly snapshot: SnapshotHead }
@@ -25,6 +27,7 @@ export type SnapshotMessage =
       readonly id: number;
       readonly transfer: number;
       readonly sequence: number;
+      readonly part?: PartRange;
       /** Used with the first chunk: the backup holds only changes after this revision. 0: everything. */
       readonly since: number;
     }

@@ -1,4 +1,4 @@
-import { Histogram, ROUND_TRIP_SECONDS, type Clock, type Timer, everyBeat } from "@quorate/base";
+import { Histogram, minOf, ROUND_TRIP_SECONDS, type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
@@ -23,9 +23,18 @@ export interface RoundTripsDependencies {
 interface Peer {
   readonly seconds: Histogram;
   failures: number;
+  /** The requests that have failed since the last answer. */
+  misses: number;
+  /** The times of the last answers, in milliseconds. */
+  recentMs: readonly number[];
   answers: boolean;
   askedAt: number;
 }
+
+/** One request may fail because a machine is busy. */
+const MISSES_UNREACHED = 2;
+/** The shortest of so many times is that of the network, without a pause of a process. */
+const RECENT_TIMES = 3;
 
 /** Sends the other members a request now and then, as etcd's members probe each other, and measures how long the answer takes. */
 export class RoundTrips implements Disposable {
@@ -52,6 +61,18 @@ export class RoundTrips implements Disposable {
       const peer = this.#peers.get(id.toString(16));
       return peer === undefined ? [] : [{ id: id.toString(16), name, answers: peer.answers }];
     });
+  }
+
+  /** The current members that this one can't reach. */
+  get unreached(): string[] {
+    return this.members
+      .filter(({ id }) => this.#peers.get(id)!.misses >= MISSES_UNREACHED)
+      .map(({ id }) => id);
+  }
+
+  /** The round trip to each member that answers, in milliseconds. */
+  get timesMs(): Record<string, number> {
+    return Object.fromEntries(this.answering.map((id) => [id, minOf(this.#peers.get(id)!.recentMs)]));
   }
 
   failuresTo(peer: string): number {
@@ -82,15 +103,25 @@ export class RoundTrips implements Disposable {
     // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is answer enough.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
       peer.answers = kind === "answer";
-      if (peer.answers) peer.seconds.observe((clock.now() - askedAt) / 1000);
-      else peer.failures += 1;
+      peer.misses = peer.answers ? 0 : peer.misses + 1;
+      if (!peer.answers) return void (peer.failures += 1);
+      const tookMs = clock.now() - askedAt;
+      peer.seconds.observe(tookMs / 1000);
+      peer.recentMs = [...peer.recentMs, tookMs].slice(-RECENT_TIMES);
     });
   }
 
   #peerOf(id: string): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
-      peer = { seconds: new Histogram(ROUND_TRIP_SECONDS), failures: 0, answers: false, askedAt: -Infinity };
+      peer = {
+        seconds: new Histogram(ROUND_TRIP_SECONDS),
+        failures: 0,
+        misses: 0,
+        recentMs: [],
+        answers: false,
+        askedAt: -Infinity,
+      };
       this.#peers.set(id, peer);
       this.#registry?.show(
         "etcd_network_peer_round_trip_time_seconds",

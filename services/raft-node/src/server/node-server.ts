@@ -48,6 +48,8 @@ export interface NodeServerDependencies {
   readonly waits: WaitHistograms;
   readonly machine: () => NoteContents["machine"];
   readonly status: () => NodeStatus;
+  /** Called before a `move-leader` is carried out. */
+  readonly leaderChosen?: (member: MemberId) => void;
   /** See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];
   /** Returns this member's metrics as text. */
@@ -184,6 +186,7 @@ export class NodeServer {
     const requester: Requester = { answer: this.#answerTo(message), span: undefined };
     const order = tryDecode(decodeMembershipOrder, message.payload);
     if (order === undefined) return requester.answer(malformed());
+    if (order.order.kind === "move-leader") this.dependencies.leaderChosen?.(order.order.to);
     this.dependencies.raft.tell({ kind: "membership", order, requester });
   }
 

@@ -45,6 +45,7 @@ function build() {
   const server = backupServer(MEMBER, {
     transport: network.connect("member"),
     subjects,
+    clock: time,
     applier: { tell: (message) => lane.receive(message, () => undefined) },
   });
   server.open();

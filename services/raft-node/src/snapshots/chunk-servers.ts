@@ -1,8 +1,14 @@
-import type { ActorRef } from "@quorate/base";
+import type { ActorRef, Clock } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
-import type { Transport } from "@quorate/transport";
-import { decodeBackupRequest, decodeSnapshotChunkRequest, senderOf, type Subjects } from "@quorate/wire";
+import type { Headers, Transport } from "@quorate/transport";
+import {
+  decodeBackupRequest,
+  decodeSnapshotChunkRequest,
+  readingHeaders,
+  senderOf,
+  type Subjects,
+} from "@quorate/wire";
 import { RelayServer } from "../messages/relay-server";
 import type { SnapshotMessage } from "../messages/snapshot-messages";
 
@@ -10,6 +16,7 @@ interface ChunkServerDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly applier: ActorRef<SnapshotMessage>;
+  readonly clock: Clock;
 }
 
 /** Requests that may wait at once: enough for the windows of a few receivers. Further ones get no answer, and are sent again. */
@@ -22,16 +29,16 @@ const BACKUP_REQUESTS_MAX = 32;
  */
 export function snapshotServer(
   { clusterId, memberId }: { readonly clusterId: bigint; readonly memberId: MemberId },
-  { transport, subjects, applier }: ChunkServerDependencies,
+  { transport, subjects, applier, clock }: ChunkServerDependencies,
 ): RelayServer {
   const options = { subject: subjects.snapshotFromAny(memberId), requestsMax: SNAPSHOT_REQUESTS_MAX };
   const server = new RelayServer(options, transport, ({ subject, payload, reply }) => {
     const to = senderOf(subject) as MemberId | undefined;
     const request = tryDecode(decodeSnapshotChunkRequest, payload);
     if (to === undefined || request?.clusterId !== clusterId) return;
-    const { transfer, sequence } = request;
-    const id = server.admit(reply);
-    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to, transfer, sequence });
+    const { clusterId: _, ...wanted } = request;
+    const id = server.admit(reply, readingTime(clock));
+    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to, ...wanted });
   });
   return server;
 }
@@ -39,15 +46,21 @@ export function snapshotServer(
 /** Sends chunks of this member's state to gateways and backup agents. */
 export function backupServer(
   memberId: MemberId,
-  { transport, subjects, applier }: ChunkServerDependencies,
+  { transport, subjects, applier, clock }: ChunkServerDependencies,
 ): RelayServer {
   const options = { subject: subjects.node(memberId, "backup"), requestsMax: BACKUP_REQUESTS_MAX };
   const server = new RelayServer(options, transport, ({ payload, reply }) => {
     const request = tryDecode(decodeBackupRequest, payload);
     if (request === undefined) return;
     if (request.kind === "close") return applier.tell({ ...request, kind: "backup-close" });
-    const id = server.admit(reply);
+    const id = server.admit(reply, readingTime(clock));
     if (id !== undefined) applier.tell({ ...request, kind: "backup-read", id });
   });
   return server;
+}
+
+/** Returns a function for the headers that tell the time from now on. */
+function readingTime(clock: Clock): () => Headers {
+  const beganAt = clock.now();
+  return () => readingHeaders(clock.now() - beganAt);
 }

@@ -1,9 +1,9 @@
 import { type ActorRef, type Clock, hexId, type Timer, BytePacer } from "@quorate/base";
-import { tryDecode } from "@quorate/protocol";
 import type { MemberId, RaftEffect } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import type { RequestResult, Transport } from "@quorate/transport";
-import { decodeSnapshotChunk, encodeSnapshotChunkRequest, type Subjects } from "@quorate/wire";
+import { ChunkFetcher, type ChunkOutcome } from "@quorate/state-source";
+import type { Transport } from "@quorate/transport";
+import { encodeSnapshotChunkRequest, type Subjects } from "@quorate/wire";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 
 export interface SnapshotFetcherOptions {
@@ -13,9 +13,8 @@ export interface SnapshotFetcherOptions {
   readonly windowChunks: number;
   /** Limits the speed, so that Raft's own messages go first. */
   readonly bytesPerSecondMax: number;
-  /** A chunk that has not arrived after this many milliseconds is requested again. */
+  /** See {@link ChunkFetcher}. */
   readonly answerMs: number;
-  /** The transfer fails after this many milliseconds without progress. */
   readonly giveUpMs: number;
 }
 
@@ -27,6 +26,7 @@ type Fetch = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
  */
 interface Transfer {
   readonly fetch: Fetch;
+  readonly chunks: ChunkFetcher;
   readonly startedAt: number;
   written: number;
   next: number;
@@ -36,17 +36,19 @@ interface Transfer {
   /** Chunks that arrived before a missing one. */
   readonly early: Map<number, Uint8Array>;
   bytes: number;
-  progressAt: number;
   readonly pacer: BytePacer;
   /** The size of the last chunk. The next one is expected to have as much. */
   chunkBytes: number;
   timer: Timer | undefined;
 }
 
-/**
- * Fetches a snapshot chunk by chunk. The receiver requests each chunk, so it simply repeats the request for a lost or
- * late one. After a reconnection it goes on where it was.
- */
+const FAILURES = {
+  gone: "its sender does not hold it any more",
+  silent: "no answer",
+  malformed: "a malformed chunk",
+};
+
+/** Fetches a snapshot chunk by chunk, and gives the chunks to the applier in their order, only as fast as it writes them. */
 export class SnapshotFetcher {
   #transfer: Transfer | undefined;
 
@@ -72,6 +74,7 @@ export class SnapshotFetcher {
     const now = clock.now();
     const begun: Transfer = {
       fetch,
+      chunks: this.#chunkFetcher(fetch),
       startedAt: now,
       written: 0,
       next: 0,
@@ -79,7 +82,6 @@ export class SnapshotFetcher {
       total: Infinity,
       early: new Map(),
       bytes: 0,
-      progressAt: now,
       pacer: new BytePacer(this.options.bytesPerSecondMax, now),
       chunkBytes: 0,
       timer: undefined,
@@ -139,45 +141,30 @@ export class SnapshotFetcher {
       // A request counts at once. Otherwise a whole window would be asked for together, and hold up the sender's writes.
       transfer.pacer.count(0, now); // the time of a stall gives no credit
       transfer.pacer.count(transfer.chunkBytes, now);
-      this.#request(transfer, sequence, transfer.chunkBytes);
+      const expectedBytes = transfer.chunkBytes;
+      transfer.chunks.fetch(sequence, (outcome) => this.#fetched(transfer, outcome, expectedBytes));
     }
   }
 
-  #request(transfer: Transfer, sequence: number, expectedBytes: number): void {
-    const { transport, subjects, clock } = this.dependencies;
-    const { clusterId, memberId, answerMs } = this.options;
-    const { from, transfer: number } = transfer.fetch;
-    const request = encodeSnapshotChunkRequest({ clusterId, transfer: number, sequence });
-    const askedAt = clock.now();
-    transport.request(subjects.snapshot(memberId, from), request, { timeoutMs: answerMs }, (result) => {
-      if (transfer !== this.#transfer || sequence >= transfer.total) return;
-      if (result.kind === "answer") {
-        transfer.pacer.count(result.payload.length - expectedBytes, clock.now());
-        return this.#answered(transfer, sequence, result);
-      }
-      if (clock.now() - transfer.progressAt >= this.options.giveUpMs)
-        return this.#fail(transfer, `no answer (${result.kind})`);
-      // Waits as long as a timeout takes. An immediate error would otherwise cause a loop of requests.
-      clock.setTimer(Math.max(0, askedAt + answerMs - clock.now()), () => {
-        if (transfer === this.#transfer) this.#request(transfer, sequence, expectedBytes);
-      });
-    });
+  #chunkFetcher({ from, transfer }: Fetch): ChunkFetcher {
+    const { clusterId, memberId, answerMs, giveUpMs } = this.options;
+    return new ChunkFetcher(
+      {
+        subject: this.dependencies.subjects.snapshot(memberId, from),
+        request: (sequence, part) => encodeSnapshotChunkRequest({ clusterId, transfer, sequence, part }),
+        answerMs,
+        giveUpMs,
+      },
+      this.dependencies,
+    );
   }
 
-  #answered(
-    transfer: Transfer,
-    sequence: number,
-    { payload }: Extract<RequestResult, { kind: "answer" }>,
-  ): void {
-    const bytes = Uint8Array.from(payload); // a copy, because the receive buffer is reused and the chunk moves to another thread
-    const chunk = tryDecode(decodeSnapshotChunk, bytes);
-    if (chunk === undefined || chunk === "gone" || chunk.sequence !== sequence)
-      return this.#fail(
-        transfer,
-        chunk === "gone" ? "its sender does not hold it any more" : "a malformed chunk",
-      );
+  #fetched(transfer: Transfer, chunk: ChunkOutcome, expectedBytes: number): void {
+    if (transfer !== this.#transfer) return;
+    if (typeof chunk === "string") return this.#fail(transfer, FAILURES[chunk]);
     const { clock, applier } = this.dependencies;
-    transfer.progressAt = clock.now();
+    const { sequence, encoded: bytes } = chunk;
+    transfer.pacer.count(bytes.length - expectedBytes, clock.now());
     transfer.bytes += bytes.length;
     transfer.chunkBytes = bytes.length;
     if (chunk.summary !== undefined) transfer.total = sequence + 1;
@@ -200,7 +187,9 @@ export class SnapshotFetcher {
   }
 
   #stop(): void {
-    this.#transfer?.timer?.cancel();
+    const transfer = this.#transfer;
     this.#transfer = undefined;
+    transfer?.timer?.cancel();
+    transfer?.chunks.giveUp();
   }
 }

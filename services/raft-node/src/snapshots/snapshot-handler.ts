@@ -91,28 +91,30 @@ export class SnapshotHandler {
     else reports.tell({ kind: "snapshot-closed", to, transfer });
   }
 
-  #readSnapshot({ id, to, transfer, sequence }: Message<"snapshot-read">): void {
+  #readSnapshot({ id, to, transfer, sequence, part }: Message<"snapshot-read">): void {
     const answer = (chunk: Uint8Array | undefined): void =>
       this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
     const view = this.#snapshots.use(to, transfer);
     if (view === undefined) return answer(encodeSnapshotGone(transfer, sequence));
-    view.request(sequence, (chunk) => {
-      if (chunk !== undefined || sequence > 0) return answer(chunk);
+    const read = (chunk: Uint8Array | undefined): void => {
+      if (chunk !== undefined || sequence > 0 || (part?.offset ?? 0) > 0) return answer(chunk);
       // The receiver has begun again after a failure. A view can't go back, so Raft must offer a new one.
       this.#snapshots.giveUp(to);
       answer(encodeSnapshotGone(transfer, sequence));
-    });
+    };
+    view.request(sequence, read, part);
   }
 
-  #readBackup({ id, transfer, sequence, since }: Message<"backup-read">): void {
+  #readBackup({ id, transfer, sequence, since, part }: Message<"backup-read">): void {
     const { state, reports } = this.dependencies;
     const answer = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
       reports.tell({ kind: "backup-chunk", id, chunk });
-    if (sequence === 0 && this.#backups.use(transfer, transfer) === undefined)
+    // A request for a later part must not open another view, whose first chunk would have other bytes.
+    if (sequence === 0 && (part?.offset ?? 0) === 0 && this.#backups.use(transfer, transfer) === undefined)
       this.#backups.open(transfer, transfer, () => backupRows(state, since));
     const view = this.#backups.use(transfer, transfer);
     if (view === undefined) answer();
-    else view.request(sequence, answer);
+    else view.request(sequence, answer, part);
   }
 }
 

@@ -3,10 +3,12 @@ import type { AppliedPosition, StateColumn } from "@quorate/state-machine";
 import type { KeyValueStore } from "@quorate/storage";
 import {
   chainChunk,
+  encodeChunkPart,
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
   type ColumnRows,
+  type PartRange,
 } from "@quorate/wire";
 import { ChunkRows, type ChunkRowsOptions } from "./chunk-rows";
 
@@ -18,6 +20,7 @@ export interface SnapshotViewOptions extends ChunkRowsOptions {
 
 interface Request {
   readonly sequence: number;
+  readonly part: PartRange | undefined;
   readonly answer: (chunk: Uint8Array | undefined) => void;
 }
 
@@ -54,9 +57,11 @@ export class SnapshotView implements Disposable {
   /**
    * Calls `answer` once with an encoded SnapshotChunk, which says "gone" if the view has ended meanwhile. There is no
    * chunk if it is no longer kept, too far ahead, or after the end.
+   *
+   * @param part Default: the whole chunk.
    */
-  request(sequence: number, answer: Request["answer"]): void {
-    if (this.#requests.push({ sequence, answer }) === 1) this.#answerRequests();
+  request(sequence: number, answer: Request["answer"], part?: PartRange): void {
+    if (this.#requests.push({ sequence, answer, part }) === 1) this.#answerRequests();
   }
 
   [Symbol.dispose](): void {
@@ -74,7 +79,9 @@ export class SnapshotView implements Disposable {
       }
       this.#requests.shift();
       const oldest = this.#produced - this.#window.length;
-      first.answer(this.#window[first.sequence - oldest]);
+      const chunk = this.#window[first.sequence - oldest];
+      const isLast = this.#source.total !== undefined && first.sequence === this.#produced - 1;
+      first.answer(chunk && encodeChunkPart(chunk, first.part, isLast));
     }
   }
 

@@ -56,7 +56,7 @@ function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8
   const identity = { clusterId: CLUSTER };
   const server = snapshotServer(
     { ...identity, memberId: SENDER },
-    { transport: sender.transport, subjects, applier: { tell: sender.tell } },
+    { transport: sender.transport, subjects, applier: { tell: sender.tell }, clock: time },
   );
   server.open();
 
@@ -195,6 +195,27 @@ describe("a snapshot on its way", () => {
     expect(outcomes).toEqual(["snapshot-staged"]);
     receiver.tell({ kind: "snapshot-install", index: 2 as LogIndex });
     expect(rowsOf(receiver.state)).toEqual(rowsOf(sender.state));
+  });
+
+  it("transfers large values in parts, also with losses", () => {
+    const { time, network, sender, receiver, fetch, outcomes, sent } = build({ rows: 1 });
+    network.faults.setEverywhere({ delayMs: { min: 200, max: 200 }, lossChance: 0.05, duplicateChance: 0.1 });
+    putAll(
+      sender.state,
+      2,
+      [1, 2, 3].map((at) => ({ key: utf8(`large${at}`), value: Buffer.alloc(300_000, `value ${at},`) })),
+    );
+    fetch();
+    time.advance(25_000);
+    expect(outcomes).toEqual(["snapshot-staged"]);
+    receiver.tell({ kind: "snapshot-install", index: 2 as LogIndex });
+    expect(rowsOf(receiver.state)).toEqual(rowsOf(sender.state));
+    expect(
+      sent.filter(
+        (report) =>
+          report.kind === "snapshot-chunk" && report.chunk !== undefined && report.chunk.length > 300_000,
+      ),
+    ).toEqual([]);
   });
 
   it("goes on after the last received chunk, after losses, disorder and a lost connection", () => {

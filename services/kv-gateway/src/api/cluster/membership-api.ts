@@ -182,7 +182,7 @@ function isPeerUrl(url: string): boolean {
   // `URL` is no help here: it removes default ports and adds a path.
   if (/^unixs?:\/\//.test(url)) return true;
   const host =
-    /^(?:https?|nats|tls):\/\/(?:[^\s/?#@]*@)?(\[[0-9a-fA-F:.%]+\]|[^\s/?#:@[\]]*):([^\s/?#:]*)(?:[?#].*)?$/.exec(
+    /^(?:https?|nats|tls):\/\/(?:[^\s/?#@]*@)?(\[[0-9a-fA-F:.]*(?:%[\w.%:-]*)?(?<!\[)\]|[^\s/?#:@[\]]*):([^\s/?#:]*)(?:[?#].*)?$/.exec(
       url,
     );
   return host !== null && /^\d*$/.test(host[2]!);

@@ -24,6 +24,10 @@ export function overviewOf(
   const listed = members.map(({ id, name, clientUrls, peerUrls, role }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     const unheardMs = status ? undefined : silentMs[hexId(id)];
+    // A member that answers knows its site best.
+    const [site] = (status ? [status] : statuses).flatMap(
+      ({ notes }) => contentsOf("machine", notes)[0]?.sites?.[hexId(id)] ?? [],
+    );
     return {
       id: hexId(id),
       name: name || `member ${hexId(id)}`,
@@ -32,6 +36,7 @@ export function overviewOf(
       peerUrls: peerUrls.filter((url) => /^(?:http|unix)/.test(url)),
       role: shownRole(role, id === leader?.memberId),
       ...(!hasVote({ role }) && spares.includes(hexId(id)) && { isSpare: true }),
+      ...(site !== undefined && { site }),
       ...(name === "" && { isUnstarted: true }),
       absence: absences[hexId(id)],
       state: status && stateOf(status, committed),
@@ -63,6 +68,7 @@ function stateOf(status: StatusWithNotes, committed: number): MemberState {
         growingPrefix: _onlyForRoot,
         spares: _inMembers,
         absences: _alsoInMembers,
+        sites: _asSite,
         silentMs: _asSilentSince,
         process,
         ...facts

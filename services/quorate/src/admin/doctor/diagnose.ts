@@ -6,6 +6,8 @@ import {
   memoryText,
   problemsOf,
   reserveOf,
+  sitesOf,
+  siteText,
   sizeText,
   type BackupFacts,
   type MemberOverview,
@@ -64,6 +66,8 @@ export function diagnose(facts: ClusterFacts): Finding[] {
       ? problemsOf(overview)
       : problemsOf({ ...overview, members: judged }, { hasLeader: true, heals: undefined })),
     ...facts.members.flatMap(clientAddressFindings),
+    // A topology that can't lose a site is the operator's choice, so it is no warning.
+    ...sitesOf(members).map((site) => ok(`site ${site.name}`, siteText(site))),
     ...members.flatMap(wellFindings),
     ...backupFindings(facts),
     ...facts.shape.map((advice) => warning("members", advice)),

@@ -9,7 +9,7 @@ import { withClient } from "../../connection/connection";
 import { renderAddition, renderChange, renderMembers, renderStatus } from "./member-output";
 import { parseOutputFormat, textLine } from "../../output/output-format";
 import { printCall, type Renderer } from "../../connection/printed-call";
-import { statusAdvice } from "../../connection/cluster-advice";
+import { statusRemarks } from "../../connection/cluster-advice";
 import { brokersAround } from "../../connection/local-cluster";
 
 interface PeerUrlFlags extends OutputFlags {
@@ -162,18 +162,18 @@ export function statusCommand(): Command {
     .description("show the status of the cluster and of the member that answers")
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const { status, advice } = await withClient(
+      const { status, advice, sites } = await withClient(
         { ...flags, healthIsEnough: true, isOverviewOptional: true },
         async (client, reached) => {
           const own = await client.status();
           const { servers } = reached;
           return {
             status: servers.length === 0 ? own : { ...own, brokers: await brokersAround(servers) },
-            advice: await statusAdvice(client, own, reached),
+            ...(await statusRemarks(client, own, reached)),
           };
         },
       );
-      process.stdout.write(renderStatus(status, format));
+      process.stdout.write(renderStatus(status, format, sites));
       // Standard error, so that scripts that read the output are not affected.
       for (const { text, remedy } of advice) process.stderr.write(textLine(`warning: ${text}. ${remedy}`));
     });

@@ -1,5 +1,6 @@
 import { hexId } from "@quorate/base";
 import type { Member, MemberAddition, MembershipChange, MemberStatus, ResponseHeader } from "@quorate/client";
+import { siteText, type SiteOverview } from "@quorate/inspection";
 import { isMajority } from "@quorate/quorum";
 import { shellWord, commandName } from "../../terminal/command-name";
 import { headerFields } from "../../output/kv-fields";
@@ -33,10 +34,24 @@ const PLACED: ReadonlySet<string> = new Set<keyof MemberStatus>([
 ]);
 
 /** Writes JSON and fields like `etcdctl endpoint status`, but without the endpoint, because clients of a broker have none. */
-export function renderStatus(status: MemberStatus, format: OutputFormat): Uint8Array {
+export function renderStatus(
+  status: MemberStatus,
+  format: OutputFormat,
+  sites: readonly SiteOverview[] = [],
+): Uint8Array {
+  const rows = (): string[][] => [
+    ...statusRows(status),
+    ...sites.map((site) => [`site ${site.name}`, siteText(site)]),
+  ];
+  const sitesJson = sites.map(({ name, members, isLossSurvived, roundTrips }) => ({
+    name,
+    members: [...members],
+    isLossSurvived,
+    roundTripsMs: Object.fromEntries(roundTrips.map(({ site, ms }) => [site, ms])),
+  }));
   switch (format) {
     case "json":
-      return jsonLine([{ Status: statusJson(status) }]);
+      return jsonLine([{ Status: statusJson(status), ...(sites.length > 0 && { Sites: sitesJson }) }]);
     case "fields":
       return fieldLines([
         ["ClusterID", status.clusterId],
@@ -55,9 +70,9 @@ export function renderStatus(status: MemberStatus, format: OutputFormat): Uint8A
         ...status.errors.map((error) => ["Error", error] as const),
       ]);
     case "simple":
-      return textLines(statusRows(status).map(([field, value]) => `${field!.padEnd(13)} ${value!}`));
+      return textLines(rows().map(([field, value]) => `${field!.padEnd(13)} ${value!}`));
     case "table":
-      return table(["FIELD", "VALUE"], statusRows(status));
+      return table(["FIELD", "VALUE"], rows());
   }
 }
 

@@ -1,0 +1,32 @@
+/**
+ * The addresses that a broker dials, by the peer URLs that they stand for.
+ *
+ * A broker that finds itself behind an address never dials that address again. That happens if two members have swapped their IP addresses,
+ * and their names are stale for a moment. A reload doesn't help, because the broker dials only what is new in its list. So a route that must
+ * be dialled again gets a path, which makes it new and means nothing else.
+ */
+export class RouteList {
+  readonly #routes = new Map<string, { readonly url: string; renewals: number }>();
+
+  get urls(): string[] {
+    return [...this.#routes.values()].map(({ url, renewals }) =>
+      renewals === 0 ? url : `${url.replace(/\/$/, "")}/${renewals}`,
+    );
+  }
+
+  get peerUrls(): string[] {
+    return [...this.#routes.keys()];
+  }
+
+  /** @param url What the broker dials for this peer. */
+  add(peerUrl: string, url = peerUrl): void {
+    this.#routes.set(peerUrl, { url, renewals: 0 });
+  }
+
+  /** The broker closes the routes that it has dialled for these peers. @returns False if none of them is in the list. */
+  renew(peerUrls: readonly string[]): boolean {
+    const routes = peerUrls.flatMap((peerUrl) => this.#routes.get(peerUrl) ?? []);
+    for (const route of routes) route.renewals += 1;
+    return routes.length > 0;
+  }
+}

@@ -1,0 +1,54 @@
+import type { MachineFacts, MemberOverview, MemberState } from "./overview";
+import { linkProblem, reserveOf } from "./reserve";
+import { sitesOf, siteText } from "./sites";
+
+function member(id: string, site?: string, machine: Partial<MachineFacts> = {}): MemberOverview {
+  return { id, name: `m${id}`, clientUrls: [], role: "follower", site, state: { machine } as MemberState };
+}
+
+const survived = (members: MemberOverview[]): string[] =>
+  sitesOf(members).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));
+
+describe("the sites of a cluster", () => {
+  it("are none without --site", () => {
+    expect(sitesOf([member("1"), member("2")])).toEqual([]);
+  });
+
+  it("say whose loss is survived, and how far apart they are", () => {
+    const members = [
+      member("1", "west", { roundTripsMs: { 2: 1, 3: 38 } }),
+      member("2", "west", { roundTripsMs: { 1: 1, 3: 40 } }),
+      member("3", "east"),
+    ];
+    expect(sitesOf(members).map(siteText)).toEqual([
+      "m3; survives the loss of site east: yes",
+      "m1, m2; survives the loss of site west: no; 40 ms to east",
+    ]);
+  });
+
+  it("count neither a voter that is down nor a learner", () => {
+    const [a, b, c] = [member("1", "a"), member("2", "b"), member("3", "c")];
+    expect(survived([a, b, c])).toEqual(["a", "b", "c"]);
+    expect(survived([a, b, { ...c, state: undefined }, { ...member("4", "d"), role: "learner" }])).toEqual([
+      "c",
+      "d",
+    ]);
+  });
+});
+
+describe("two members that can't reach each other", () => {
+  const [a, c] = [member("1", "a", { unreached: ["2"] }), member("3", "c")];
+
+  it("are no majority, and are named", () => {
+    const members = [a, member("2", "b", { unreached: ["1"] }), c];
+    expect(reserveOf(members)).toMatchObject({ up: 3, spare: 0, state: "warning" });
+    expect(survived(members)).toEqual(["a", "b"]);
+    expect(linkProblem(members)?.text).toMatch(/each other: m1 and m2$/);
+  });
+
+  it("are one if only one of them says so, as just after a start", () => {
+    const members = [a, member("2", "b"), c];
+    expect(reserveOf(members).spare).toBe(1);
+    expect(linkProblem(members)).toBeUndefined();
+  });
+});

@@ -1,0 +1,21 @@
+import { majorityOf } from "./majority";
+
+/**
+ * Like `spareVoters`, for a network in which some pairs of voters can't talk. A leader needs a majority that it reaches itself.
+ *
+ * After the loss of k voters, one of the k + 1 best connected ones is left, and it reaches at most k fewer than before. The result is the
+ * largest k for which that is still a majority. So it never promises too much, and it is exact if all pairs can talk.
+ *
+ * @param up The voters that work. `voters` counts the others too.
+ */
+export function spareVotersOverLinks<Voter>(
+  up: readonly Voter[],
+  voters: number,
+  canTalk: (one: Voter, other: Voter) => boolean,
+): number {
+  const margins = up
+    .map((one) => up.filter((other) => other === one || canTalk(one, other)).length - majorityOf(voters))
+    .sort((one, other) => other - one);
+  const [best = -majorityOf(voters)] = margins;
+  return best < 0 ? best : margins.findLastIndex((margin, lost) => margin >= lost);
+}

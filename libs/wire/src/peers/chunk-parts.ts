@@ -1,0 +1,59 @@
+// A chunk of a snapshot or a backup takes seconds on a slow link. So its receiver may ask for it in parts.
+import { DecodeError, decodeMessage, quorate } from "@quorate/protocol";
+import type { Headers } from "@quorate/transport";
+
+/** Some bytes of an encoded chunk. */
+export interface PartRange {
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+/** The answer to a request for less than a whole chunk. */
+export interface ChunkPart {
+  readonly bytes: Uint8Array;
+  /** The size of the whole encoded chunk. */
+  readonly chunkBytes: number;
+  readonly isOfLastChunk: boolean;
+}
+
+/** No row is nearly as large. */
+const CHUNK_BYTES_MAX = 2 ** 30;
+const READING_HEADER = "Quorate-Reading-Ms";
+
+/** Returns the answer to a request for `range`. That is the chunk itself if the range covers it, or if the request names none. */
+export function encodeChunkPart(
+  chunk: Uint8Array,
+  range: PartRange | undefined,
+  isOfLastChunk: boolean,
+): Uint8Array {
+  if (range === undefined || (range.offset === 0 && range.bytes >= chunk.length)) return chunk;
+  const bytes = chunk.subarray(range.offset, range.offset + range.bytes);
+  const part = { bytes, chunkBytes: chunk.length, isOfLastChunk };
+  return quorate.raft.v1.SnapshotChunk.encode({ part }).finish();
+}
+
+/** @returns `undefined` for a whole chunk. `bytes` is a view into the answer. @throws {DecodeError} */
+export function decodeChunkPart(answer: Uint8Array): ChunkPart | undefined {
+  const { part } = decodeMessage("SnapshotChunk", quorate.raft.v1.SnapshotChunk, answer);
+  if (part == null) return undefined;
+  const chunkBytes = part.chunkBytes ?? 0;
+  if (part.bytes == null || chunkBytes > CHUNK_BYTES_MAX)
+    throw new DecodeError("ChunkPart", "it is empty or too large");
+  return { bytes: part.bytes, chunkBytes, isOfLastChunk: part.isOfLastChunk === true };
+}
+
+/** Reads the field `part` of a request. */
+export function partRangeOf(field: quorate.raft.v1.PartRange.$Properties | null | undefined): {
+  readonly part?: PartRange;
+} {
+  return field == null ? {} : { part: { offset: field.offset ?? 0, bytes: field.bytes ?? 0 } };
+}
+
+/** Tells how long the sender has needed for its answer. Otherwise the receiver would take a slow disk for a full link. */
+export function readingHeaders(ms: number): Headers {
+  return { [READING_HEADER]: String(Math.floor(ms)) };
+}
+
+export function readingMsOf(headers: Headers | undefined): number {
+  return Number(headers?.[READING_HEADER]) || 0;
+}

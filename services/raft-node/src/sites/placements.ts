@@ -1,0 +1,104 @@
+import { hexId, type Instant } from "@quorate/base";
+import type { MemberId } from "@quorate/raft";
+
+export const DEFAULT_LEADER_PRIORITY = 1;
+
+/** What the flags of a member say about its place in the cluster. */
+export interface Placement {
+  readonly site?: string | undefined;
+  readonly leaderPriority: number;
+}
+
+/** The member that `move-leader` has named, and the term in which it leads for that reason. */
+export interface ChosenLeader {
+  readonly id: MemberId;
+  readonly term: number;
+}
+
+/** What a member tells all others about itself. */
+export interface Introduction extends Placement {
+  readonly kind: "introduction";
+  readonly id: MemberId;
+  /** The sites that the sender knows, by the members' ids in hexadecimal. A member that is down can't tell its own. */
+  readonly sites: Readonly<Record<string, string>>;
+  readonly chosen?: ChosenLeader | undefined;
+}
+
+const INTRODUCE_MS = 2000;
+/** A member that was started again without its priority says nothing. So a priority that is not repeated ends. */
+const PRIORITY_MS = 5 * INTRODUCE_MS;
+
+/**
+ * Knows the sites and priorities of the members. No vote and no commit depends on them, so they need not be in the log, and a flag can
+ * change them at any start. Members only tell each other. A member with neither a site nor a priority sends nothing.
+ */
+export class Placements {
+  /** By id in hexadecimal. */
+  readonly #sites = new Map<string, string | undefined>();
+  readonly #priorities = new Map<MemberId, { readonly priority: number; readonly heardAt: Instant }>();
+  #chosen: ChosenLeader | undefined;
+  #introducedAt = -Infinity;
+
+  constructor(
+    private readonly memberId: MemberId,
+    readonly own: Placement,
+  ) {
+    this.#sites.set(hexId(memberId), own.site);
+  }
+
+  /** By the members' ids in hexadecimal. */
+  get sites(): Record<string, string> {
+    return Object.fromEntries(
+      [...this.#sites].flatMap(([id, site]) => (site === undefined ? [] : [[id, site]])),
+    );
+  }
+
+  siteOf(member: MemberId): string | undefined {
+    return this.#sites.get(hexId(member));
+  }
+
+  priorityOf(member: MemberId, now: Instant): number {
+    const known = this.#priorities.get(member);
+    return known !== undefined && now - known.heardAt < PRIORITY_MS
+      ? known.priority
+      : DEFAULT_LEADER_PRIORITY;
+  }
+
+  /** Whether this member leads this term because an operator has said so. */
+  isChosenIn(term: number): boolean {
+    return this.#chosen?.id === this.memberId && this.#chosen.term === term;
+  }
+
+  heard({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
+    for (const [other, its] of Object.entries(sites))
+      if (!this.#sites.has(other)) this.#sites.set(other, its);
+    this.#sites.set(hexId(id), site);
+    this.#priorities.set(id, { priority: leaderPriority, heardAt: now });
+    if (chosen !== undefined && chosen.term > (this.#chosen?.term ?? 0)) this.#chosen = chosen;
+  }
+
+  /** The others hear of the choice with the next introduction, which is due at once. */
+  choose(chosen: ChosenLeader): void {
+    this.#chosen = chosen;
+    this.#introducedAt = -Infinity;
+  }
+
+  /** An introduction is due at once, because a member may be new. */
+  membersChanged(removed: readonly MemberId[]): void {
+    this.#introducedAt = -Infinity;
+    for (const id of removed) {
+      this.#sites.delete(hexId(id));
+      this.#priorities.delete(id);
+    }
+  }
+
+  /** Returns what this member must tell the others now, if anything. */
+  takeIntroduction(term: number, now: Instant): Introduction | undefined {
+    if (now - this.#introducedAt < INTRODUCE_MS) return undefined;
+    const chosen = this.#chosen !== undefined && this.#chosen.term >= term ? this.#chosen : undefined;
+    const isPlaced = this.own.site !== undefined || this.own.leaderPriority !== DEFAULT_LEADER_PRIORITY;
+    if (!isPlaced && (chosen === undefined || this.#priorities.size === 0)) return undefined;
+    this.#introducedAt = now;
+    return { kind: "introduction", id: this.memberId, ...this.own, sites: this.sites, chosen };
+  }
+}

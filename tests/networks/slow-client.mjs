@@ -1,0 +1,17 @@
+// An application at the far end of a slow link:   node slow-client.mjs NATS_URL CLUSTER
+import { QuorateClient } from "@quorate/client";
+import { connect } from "nats";
+
+const [servers, cluster] = process.argv.slice(2);
+const plain = await connect({ servers, reconnect: false });
+const client = await QuorateClient.connect({ servers, cluster, timeoutMs: 60_000 });
+
+await client.put("large", Buffer.alloc(1_000_000, "v"));
+const { value } = await client.get("large");
+
+// It is busy, and answers no ping.
+Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10_000);
+await plain.flush();
+
+console.log(`read ${value.length} bytes, and is still connected`);
+await Promise.all([client.close(), plain.close()]);
