@@ -1,7 +1,7 @@
 // Goal: the leadership goes where the priorities say, and that never costs a write. Method: three real members on virtual time.
 import { hexId, utf8 } from "@quorate/base";
+import type { MemberId } from "@quorate/raft";
 import { encodeMembershipOrder } from "@quorate/wire";
-import type { SimulatedMember } from "./simulated-member";
 import { SmallCluster } from "./small-cluster";
 
 const KEY = utf8("k");
@@ -12,12 +12,10 @@ function clusterWith(seed: number, ...priorities: number[]): SmallCluster {
   return new SmallCluster(seed, {}, each);
 }
 
-function moveLeader(cluster: SmallCluster, to: SimulatedMember): void {
-  const order = encodeMembershipOrder({ order: { kind: "move-leader", to: to.id }, skipHealthCheck: false });
+function moveLeader(cluster: SmallCluster, to: MemberId): void {
+  const order = encodeMembershipOrder({ order: { kind: "move-leader", to }, skipHealthCheck: false });
   const subject = cluster.subjects.node(cluster.leader.id, "membership");
-  cluster.network
-    .connect(`mover-${hexId(to.id)}`)
-    .request(subject, order, { timeoutMs: 3000 }, () => undefined);
+  cluster.network.connect(`mover-${hexId(to)}`).request(subject, order, { timeoutMs: 3000 }, () => undefined);
 }
 
 describe.each(SEEDS)("members with leader priorities (seed %i)", (seed) => {
@@ -45,7 +43,9 @@ describe.each(SEEDS)("members with leader priorities (seed %i)", (seed) => {
     await cluster.pass(8000);
     expect(cluster.leader.name).toBe("n2");
 
-    moveLeader(cluster, chosen);
+    moveLeader(cluster, 99n as MemberId); // a typing mistake
+    await cluster.pass(500);
+    moveLeader(cluster, chosen.id);
     await cluster.pass(30_000);
     expect(cluster.leader.name).toBe("n1");
 

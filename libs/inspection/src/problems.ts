@@ -1,3 +1,4 @@
+import { isMajority } from "@quorate/quorum";
 import {
   absenceProblem,
   addressProblem,
@@ -52,6 +53,8 @@ export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
   const { voters, up, spare, state } = reserveOf(members);
   const count = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
   if (voters === 0) return { state: "error", text: "No member answers." };
+  if (spare < 0 && isMajority(up, voters))
+    return { state: "error", text: `${count} No majority of them can reach each other, so writes wait.` };
   if (spare < 0)
     return {
       state: "error",

@@ -227,7 +227,12 @@ export function systemAuthorities(): string[] {
 
 /** Returns the fields of a log line that name the other side. A closed socket has forgotten them. */
 export function addressOf({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
-  return { remoteAddress, remotePort };
+  return { remoteAddress: withoutMapping(remoteAddress), remotePort };
+}
+
+/** A socket that also takes IPv6 puts `::ffff:` before an address of IPv4. */
+export function withoutMapping<Address extends string | undefined>(address: Address): Address {
+  return address?.replace(/^::ffff:/, "") as Address;
 }
 
 function partsOf({ cert, key, trustedCa, crl, flags }: TlsFiles): TlsFiles[] {

@@ -45,6 +45,10 @@ export const messagesTargets: readonly FuzzTarget[] = [
     decode: wire.decodeSnapshotChunk,
     encode: (chunk) => (chunk === "gone" ? wire.encodeSnapshotGone(1, 1) : wire.encodeSnapshotChunk(chunk)),
   }),
+  {
+    ...message(raft("SnapshotChunk"), { decode: wire.decodeChunkPart }),
+    name: "ChunkPart",
+  },
   message(raft("SnapshotRows"), { decode: wire.decodeSnapshotRows, encode: wire.encodeSnapshotRows }),
   message(internal("BackupRequest"), {
     decode: wire.decodeBackupRequest,

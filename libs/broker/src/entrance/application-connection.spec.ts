@@ -120,6 +120,23 @@ describe("ApplicationConnection", () => {
     },
   );
 
+  it.each([
+    ["a minute", 60, 0],
+    ["ten minutes while a large message waits for it", 600, 100_000],
+  ])("answers the broker's pings for a silent client for %s", async (_time, seconds, bytes) => {
+    const shared = entrance();
+    const { client, broker } = connect(shared);
+    if (bytes > 0) client.stopReading();
+    await broker.sends(`MSG a 1 ${bytes}\r\n${"v".repeat(bytes)}\r\n`);
+    const answers: string[] = [];
+    for (let second = 0; second < 700; second += 2) {
+      await broker.sends("PING\r\n");
+      answers.push(await broker.got());
+      shared.clock.advance(2000);
+    }
+    expect([answers.lastIndexOf("PONG\r\n"), answers.indexOf("")]).toEqual([seconds / 2 - 1, seconds / 2]);
+  });
+
   it("lets no request overtake a subscription, and keeps the pong for that to itself", async () => {
     const { client, broker, values } = await inUse();
     await client.sends(`PING\r\nSUB quorate.c.event.> 8\r\n${put("a")}${put("b")}PING\r\n`);

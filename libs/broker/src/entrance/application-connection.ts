@@ -24,7 +24,7 @@ import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { GatewayLink } from "./gateway-link";
 import { guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { LINE_END, NatsPipe } from "./nats-pipe";
-import { PING, PONG, StandInPongs } from "./stand-in-pongs";
+import { StandInPongs } from "./stand-in-pongs";
 import type { UnreadMessages } from "./unread-messages";
 import { Upload, type UploadLimits } from "./upload";
 
@@ -77,6 +77,8 @@ const LAST_MESSAGES_MS = 10_000;
 const INBOX = /inbox\..*\.[*>]$/i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
 const MESSAGE_END = utf8(LINE_END);
+const PING = `PING${LINE_END}`;
+const PONG = `PONG${LINE_END}`;
 const TOO_LATE = "the rest of a message did not arrive in time";
 
 /** Connects one client to the broker and to the gateway of this process. */

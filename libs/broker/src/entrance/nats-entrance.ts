@@ -14,13 +14,12 @@ import {
   PROCESS_FILES,
   type Logger,
 } from "@quorate/service";
-import { TlsTermination, type TlsOptions } from "@quorate/tls";
+import { TlsTermination, withoutMapping, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
 import { ApplicationConnection, type ApplicationConnectionDependencies } from "./application-connection";
 import { reachableUrls } from "./default-host";
 import { GatewayLink } from "./gateway-link";
 import type { InboxGuardOptions } from "./inbox-guard";
-import { passThrough } from "./pass-through";
 import { UnreadMessages } from "./unread-messages";
 
 export interface NatsEntranceOptions extends InboxGuardOptions {
@@ -151,9 +150,9 @@ export class NatsEntrance {
     if (given === undefined) return void client.destroy();
     const login = withLogin(given, this.password, this.options.onlyKey);
     broker.write(login);
-    broker.unpipe(client);
     // A client with a secret has an inbox of its own, which the broker guards.
-    if (!login.includes(this.password)) return passThrough({ ...this.#shared, client, broker });
+    if (!login.includes(this.password)) return void client.pipe(broker);
+    broker.unpipe(client);
     // Only the broker confirms each command, takes the headers off an answer, or copies it to a shared inbox.
     const { verbose, headers } = fieldsOf(login, "CONNECT") ?? {};
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
@@ -205,8 +204,7 @@ function fieldsOf(line: string, verb: string): Fields | undefined {
 
 /** The same before and after the handshake, and no two clients have it at the same time. */
 function addressOf({ remoteAddress, remotePort }: Socket): string {
-  // A socket that also takes IPv6 puts this prefix before an address of IPv4.
-  return `${remoteAddress?.replace(/^::ffff:/, "")}:${remotePort}`;
+  return `${withoutMapping(remoteAddress)}:${remotePort}`;
 }
 
 /**

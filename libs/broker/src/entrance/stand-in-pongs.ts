@@ -1,9 +1,5 @@
 import type { Duplex } from "node:stream";
 import type { Clock, Instant } from "@quorate/base";
-import { LINE_END } from "./nats-pipe";
-
-export const PING = `PING${LINE_END}`;
-export const PONG = `PONG${LINE_END}`;
 
 /** How long a client may send nothing. */
 const SILENCE_MS = 60_000;

@@ -72,6 +72,8 @@ const FIELDS_PER_ENTRY = 5;
  * fields, or many objects with different ones, cost far more than a large transaction, whose objects repeat a few layouts.
  */
 const LAYOUTS_MAX = 16_384;
+/** It is random, so that no client can choose names that count as one. */
+const FIRST_HASH = (Math.random() * 2 ** 32) | 0;
 /** The digits of 2^53. */
 const LONG_NUMBER_DIGITS = 16;
 
@@ -80,7 +82,7 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
   const fieldsMax = FIELDS_PER_ENTRY * entriesMax;
   const open: number[] = [];
   /** By depth: a hash of the names that the open object has had so far. */
-  const openLayouts = [0];
+  const openLayouts = [FIRST_HASH];
   // A shorter text has too few fields.
   const layouts = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
   let [entries, fields, digits, fieldAt] = [0, 0, 0, 0];
@@ -99,7 +101,7 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
     } else if (code === OPEN_OBJECT || code === OPEN_LIST || code === COMMA) {
       if (code !== COMMA && open.push(code) > JSON_NESTING_MAX)
         throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
-      if (code !== COMMA) openLayouts[open.length] = 0;
+      if (code !== COMMA) openLayouts[open.length] = FIRST_HASH;
       fieldAt = at;
       if (open.at(-1) === OPEN_LIST) entries += 1;
       else fields += 1;

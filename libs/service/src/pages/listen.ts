@@ -45,8 +45,11 @@ export async function ensureFree(urls: readonly string[]): Promise<void> {
 /** As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too. */
 async function listenOnTcp(server: Server, url: string, beside: readonly string[]): Promise<void> {
   const address = await tcpAddressOf(url);
-  const isIpv6Named = beside.some((other) => other.endsWith(`]:${address.port}`));
-  if (address.host !== "0.0.0.0" || isIpv6Named) return listening(server, address);
+  // Another host with the same port can only be one of IPv6, which has a listener of its own.
+  const isPortShared = beside.some(
+    (other) => other.endsWith(`:${address.port}`) && !other.includes("//0.0.0.0:"),
+  );
+  if (address.host !== "0.0.0.0" || (isPortShared && address.port !== 0)) return listening(server, address);
   // The machine may have no IPv6, or another program may have this port there.
   await listening(server, { ...address, host: "::" }).catch(() => listening(server, address));
 }

@@ -1,6 +1,5 @@
 // A chunk of a snapshot or a backup takes seconds on a slow link. So its receiver may ask for it in parts.
 import { DecodeError, decodeMessage, quorate } from "@quorate/protocol";
-import type { Headers } from "@quorate/transport";
 
 /** Some bytes of an encoded chunk. */
 export interface PartRange {
@@ -50,10 +49,10 @@ export function partRangeOf(field: quorate.raft.v1.PartRange.$Properties | null 
 }
 
 /** Tells how long the sender has needed for its answer. Otherwise the receiver would take a slow disk for a full link. */
-export function readingHeaders(ms: number): Headers {
+export function readingHeaders(ms: number): Record<string, string> {
   return { [READING_HEADER]: String(Math.floor(ms)) };
 }
 
-export function readingMsOf(headers: Headers | undefined): number {
+export function readingMsOf(headers: Readonly<Record<string, string>> | undefined): number {
   return Number(headers?.[READING_HEADER]) || 0;
 }

@@ -1,3 +1,5 @@
+import { withoutMapping } from "@quorate/tls";
+
 /** Where a request comes from. */
 export interface ClientOrigin {
   readonly protocol: "grpc" | "http" | "nats";
@@ -13,11 +15,8 @@ export interface RemoteEnd {
   readonly remotePort?: number | undefined;
 }
 
-/** The prefix of an IPv4 address on a socket that takes IPv6, too. */
-const MAPPED = "::ffff:";
-
 export function addressOf({ remoteAddress, remotePort }: RemoteEnd): string {
   if (remoteAddress === undefined) return "unix";
-  const host = remoteAddress.startsWith(MAPPED) ? remoteAddress.slice(MAPPED.length) : remoteAddress;
+  const host = withoutMapping(remoteAddress);
   return host.includes(":") ? `[${host}]:${remotePort}` : `${host}:${remotePort}`;
 }

@@ -36,8 +36,13 @@ export class Placements {
   /** By id in hexadecimal. */
   readonly #sites = new Map<string, string | undefined>();
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly heardAt: Instant }>();
+  /** The last `move-leader` that this member has got as the leader. */
   #chosen: ChosenLeader | undefined;
+  /** The last term for which this member was chosen. A refused `move-leader` may have named another member for the same term. */
+  #chosenTerm = 0;
   #introducedAt = -Infinity;
+  /** True if another member still knows the site of an earlier start of this one. */
+  #isMistaken = false;
 
   constructor(
     private readonly memberId: MemberId,
@@ -66,7 +71,7 @@ export class Placements {
 
   /** Whether this member leads this term because an operator has said so. */
   isChosenIn(term: number): boolean {
-    return this.#chosen?.id === this.memberId && this.#chosen.term === term;
+    return this.#chosenTerm === term;
   }
 
   heard({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
@@ -74,12 +79,14 @@ export class Placements {
       if (!this.#sites.has(other)) this.#sites.set(other, its);
     this.#sites.set(hexId(id), site);
     this.#priorities.set(id, { priority: leaderPriority, heardAt: now });
-    if (chosen !== undefined && chosen.term > (this.#chosen?.term ?? 0)) this.#chosen = chosen;
+    this.#isMistaken ||= (sites[hexId(this.memberId)] ?? this.own.site) !== this.own.site;
+    if (chosen?.id === this.memberId) this.#chosenTerm = Math.max(this.#chosenTerm, chosen.term);
   }
 
   /** The others hear of the choice with the next introduction, which is due at once. */
   choose(chosen: ChosenLeader): void {
     this.#chosen = chosen;
+    if (chosen.id === this.memberId) this.#chosenTerm = chosen.term;
     this.#introducedAt = -Infinity;
   }
 
@@ -97,8 +104,10 @@ export class Placements {
     if (now - this.#introducedAt < INTRODUCE_MS) return undefined;
     const chosen = this.#chosen !== undefined && this.#chosen.term >= term ? this.#chosen : undefined;
     const isPlaced = this.own.site !== undefined || this.own.leaderPriority !== DEFAULT_LEADER_PRIORITY;
-    if (!isPlaced && (chosen === undefined || this.#priorities.size === 0)) return undefined;
+    if (!isPlaced && !this.#isMistaken && (chosen === undefined || this.#priorities.size === 0))
+      return undefined;
     this.#introducedAt = now;
+    this.#isMistaken = false;
     return { kind: "introduction", id: this.memberId, ...this.own, sites: this.sites, chosen };
   }
 }

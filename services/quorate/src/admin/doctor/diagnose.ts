@@ -16,7 +16,7 @@ import {
 } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
-import { hasVote, roleOfLearnerFlag } from "@quorate/quorum";
+import { hasVote, isMajority, roleOfLearnerFlag } from "@quorate/quorum";
 
 /** A member, and what it has answered at its client address. */
 export interface ExaminedMember {
@@ -116,11 +116,16 @@ function majorityFinding(overview: Overview, facts: ClusterFacts): Finding {
       text: `only ${count} at their client addresses`,
       remedy: "Check that this machine reaches these addresses, and give --cacert for members with TLS.",
     });
+  if (spare < 0 && isMajority(up, voters)) {
+    const text = `${count}, but no majority of them can reach each other`;
+    return { subject: "majority", state, text, remedy: "Repair the network between them." };
+  }
   const text =
     spare < 0
       ? `only ${count}, so writes wait`
       : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more`;
-  const remedy = up === voters ? "Add a third voter." : "First see to the other voters.";
+  const whileAllAreUp = voters > 2 ? "Repair the network between the voters." : "Add a third voter.";
+  const remedy = up === voters ? whileAllAreUp : "First see to the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { connect } from "node:tls";
 import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspection";
-import { isLocalUrl, type Advice } from "@quorate/service";
+import { isLocalUrl, parseListenUrl, withoutZone, type Advice } from "@quorate/service";
 import { ok, warning, type Finding, oldProgramAdvice, validityFinding } from "@quorate/member";
 
 export interface SecurityFacts {
@@ -145,7 +145,7 @@ export async function checkServedCertificates(urls: readonly string[], nowMs: nu
     urls
       .filter((url) => url.startsWith("https:"))
       .map(async (url) => {
-        const certificate = await servedAt(new URL(url));
+        const certificate = await servedAt(url);
         if (certificate === undefined) return undefined;
         const subject = `certificate of ${url}`;
         return (
@@ -156,9 +156,10 @@ export async function checkServedCertificates(urls: readonly string[], nowMs: nu
   return found.filter((finding) => finding !== undefined);
 }
 
-function servedAt({ hostname, port }: URL): Promise<X509Certificate | undefined> {
+function servedAt(url: string): Promise<X509Certificate | undefined> {
+  const { host } = parseListenUrl(url);
+  const { port } = new URL(withoutZone(url));
   return new Promise((resolve) => {
-    const host = hostname.replace(/^\[|\]$/g, "");
     // Only its dates matter here, also if nobody trusts it any more.
     const socket = connect({ host, port: Number(port || 443), rejectUnauthorized: false }, () => {
       resolve(socket.getPeerX509Certificate());

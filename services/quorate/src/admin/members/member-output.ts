@@ -2,6 +2,7 @@ import { hexId } from "@quorate/base";
 import type { Member, MemberAddition, MembershipChange, MemberStatus, ResponseHeader } from "@quorate/client";
 import { siteText, type SiteOverview } from "@quorate/inspection";
 import { isMajority } from "@quorate/quorum";
+import { withoutZone } from "@quorate/service";
 import { shellWord, commandName } from "../../terminal/command-name";
 import { headerFields } from "../../output/kv-fields";
 import { headerJson } from "../../output/kv-json";
@@ -156,7 +157,7 @@ function majorityNote(name: string, members: readonly Member[]): string[] {
 
 /** Returns the listen address for a peer URL, whose host may be a name that only others know. */
 function everywhere(url: string): string {
-  const { protocol, port } = new URL(url);
+  const { protocol, port } = new URL(withoutZone(url));
   return `${protocol}//0.0.0.0:${port}`;
 }
 

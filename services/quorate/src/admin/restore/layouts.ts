@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
+import { withoutZone } from "@quorate/service";
 import type { RestoredMember } from "@quorate/raft-node";
 import { usageError } from "../../terminal/command-error";
 import { shellWord, commandName, programRoot, flagOf } from "../../terminal/command-name";
@@ -99,8 +100,8 @@ function startOf(name: string, dataDir: string, advertised: readonly string[]): 
   ];
   const [own = PEER_URL_DEFAULT] = advertised;
   if (advertised.join() === PEER_URL_DEFAULT) return words.join(" ");
-  const { protocol, hostname, port } = new URL(own);
-  const client = `${protocol}//${hostname}:2379`;
+  const { protocol, port } = new URL(withoutZone(own));
+  const client = own.replace(/(?::\d*)?\/?$/, ":2379");
   return [
     ...words,
     `--initial-advertise-peer-urls ${shellWord(advertised.join())}`,
