@@ -188,16 +188,22 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   /** Adds a learner. Returns when it is running and its name is known in the cluster. @returns Its name and id. */
-  async addLearner(): Promise<{ readonly name: string; readonly memberId: string }> {
+  async addLearner(
+    ...flags: readonly string[]
+  ): Promise<{ readonly name: string; readonly memberId: string }> {
     const name = `joined${(this.#joined += 1)}`;
     const client = new EtcdClient({ address: this.address(), ...this.#clientOptions });
     try {
       const { member } = await client.call(etcdMethods.memberAdd, {
-        peerURLs: [`nats://${name}`],
+        peerURLs: [`nats://${name}:4222`],
         isLearner: true,
       });
       const memberId = BigInt(String(member?.ID)).toString(16);
-      await this.#startMember({ name, memberId }, this.#joined, ["--initial-cluster-state", "join"]);
+      await this.#startMember({ name, memberId }, this.#joined, [
+        "--initial-cluster-state",
+        "join",
+        ...flags,
+      ]);
       await eventually(`${name} to be listed`, { withinMs: JOIN_WITHIN_MS, everyMs: 100 }, async () =>
         (await client.memberList()).members.some((listed) => listed.name === name),
       );

@@ -8,6 +8,7 @@ import { wireId } from "@quorate/protocol";
 
 import { run, type Finished } from "./child-process";
 import { authMethods, EtcdClient, etcdMethods } from "./etcd-client";
+import { EtcdWatch } from "./etcd-watch";
 import { eventually } from "./eventually";
 import { writeCertificates } from "./kubeadm-members";
 import { nodeExecutable, serviceMain } from "./repository";
@@ -91,6 +92,10 @@ export class Operator implements Disposable {
     if (!this.#clients.has(address))
       this.#clients.set(address, new EtcdClient({ address, tls: clientTls(this.certificates) }));
     return this.#clients.get(address)!;
+  }
+
+  watch(name: string): EtcdWatch {
+    return new EtcdWatch(this.cluster.addressOf(name), {}, undefined, clientTls(this.certificates));
   }
 
   /** Like `eventually`, but a failure shows the end of each log. */
@@ -234,7 +239,7 @@ export class Operator implements Disposable {
   }
 
   /** Waits until exactly these members are the voters of one cluster, and each is ready and has all acknowledged writes. */
-  async untilWhole(names: readonly string[]): Promise<void> {
+  async untilWhole(names: readonly string[], learners: readonly string[] = []): Promise<void> {
     await this.until(
       `${names.join(", ")} to be one cluster with all writes`,
       async () => {
@@ -244,7 +249,9 @@ export class Operator implements Disposable {
           CALL_MS,
         );
         const listed = members.map(({ name, isLearner }) => (isLearner === true ? `learner ${name}` : name));
-        if (listed.toSorted().join() !== names.toSorted().join())
+        if (
+          listed.toSorted().join() !== [...names, ...learners.map((name) => `learner ${name}`)].sort().join()
+        )
           throw new Error(`The members are ${listed.join(", ")}`);
         for (const name of names)
           await this.#checkMember(name, `${header?.clusterId}`, members.find((one) => one.name === name)?.ID);

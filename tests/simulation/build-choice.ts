@@ -1,5 +1,5 @@
 import { randomChance, type Prng } from "@quorate/base";
-import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX, CLUSTER_VERSION_USUAL } from "@quorate/state-machine";
 
 /**
  * Sometimes all members must run this version at once. Otherwise the cluster version would never be raised while there
@@ -38,7 +38,7 @@ export class BuildChoice {
       !this.options.mixesBuilds ||
       this.#needsThisBuild ||
       randomChance(this.dependencies.prng, THIS_BUILD_CHANCE);
-    this.#clusterVersionMax = isThisBuild ? CLUSTER_VERSION_MAX : CLUSTER_VERSION_MAX - 1;
+    this.#clusterVersionMax = isThisBuild ? CLUSTER_VERSION_MAX : CLUSTER_VERSION_USUAL - 1;
   }
 
   /** The previous version is too old. */

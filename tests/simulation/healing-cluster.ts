@@ -5,6 +5,7 @@ import type { Configuration, MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
+import type { Placement } from "../../services/raft-node/src/sites/placements";
 import { HistoryViolation } from "../checkers/violation";
 import { ClusterObserver } from "./cluster-observer";
 import { CommitChecker } from "./commit-checker";
@@ -18,6 +19,7 @@ export interface HealingClusterOptions {
   readonly seed: number;
   readonly voters: number;
   readonly perHourMax?: number;
+  readonly placementOf?: (name: string) => Placement;
 }
 
 export const SPARE_AFTER_MS = 8000;
@@ -43,7 +45,7 @@ export class HealingCluster {
   membership: Membership | undefined;
   /** The number of voters that it must have. */
   size: number;
-  readonly #subjects = new Subjects(parseClusterName("sim"));
+  readonly subjects = new Subjects(parseClusterName("sim"));
   /** Every member that ever ran. */
   readonly #members: SimulatedMember[] = [];
   readonly #commits: CommitChecker;
@@ -57,7 +59,7 @@ export class HealingCluster {
 
   constructor(private readonly options: HealingClusterOptions) {
     const { time } = this;
-    const subjects = this.#subjects;
+    const subjects = this.subjects;
     const now = (): number => time.now();
     this.size = options.voters;
     this.prng = seededPrng(options.seed);
@@ -108,7 +110,7 @@ export class HealingCluster {
       {
         time: this.time,
         network: this.network,
-        subjects: this.#subjects,
+        subjects: this.subjects,
         drawId: () => this.#drawId(),
         join: (id) => this.#newMember(name, id, NO_MEMBERS),
       },
@@ -195,9 +197,10 @@ export class HealingCluster {
         snapshotChunkBytes: 20_000,
         quota: { quotaBytes: Infinity, alarmClearing: "auto" },
         healing: { spareAfterMs: SPARE_AFTER_MS, perHourMax },
+        ...(this.options.placementOf && { placement: this.options.placementOf(name) }),
       },
       {
-        ...{ time: this.time, prng: this.prng, network: this.network, subjects: this.#subjects },
+        ...{ time: this.time, prng: this.prng, network: this.network, subjects: this.subjects },
         applied: (...what) => {
           this.#observer.applied(...what);
           if (what[1].index > this.#appliedIndex)

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { parseClusterName, quorate, wireId } from "@quorate/protocol";
 
-import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
+import { CLUSTER_VERSION_USUAL } from "@quorate/state-machine";
 import { Subjects } from "@quorate/wire";
 import { WriteLoad } from "../e2e/write-load";
 import { buildEarlier, earlierCommit, hasCommit } from "../harness/earlier-build";
@@ -160,7 +160,7 @@ describe.each(DIRECT_MODES)(
         await eventually(
           `${name} to apply the new version`,
           { withinMs: recoveryMaxMs },
-          async () => (await clusterVersionOf(name)) === `version ${CLUSTER_VERSION_MAX}`,
+          async () => (await clusterVersionOf(name)) === `version ${CLUSTER_VERSION_USUAL}`,
         );
       await underLoad(() => Promise.resolve());
     });
@@ -225,7 +225,7 @@ describe.each(DIRECT_MODES)(
       present.start("gateway1");
       await cluster.untilWritable(recoveryMaxMs);
       for (const load of loads) expect(await load.violations()).toEqual([]);
-      expect((await client.status()).storageVersion).toBe(`3.6.0+quorate.${CLUSTER_VERSION_MAX}`);
+      expect((await client.status()).storageVersion).toBe(`3.6.0+quorate.${CLUSTER_VERSION_USUAL}`);
       expect(direct.broken > 0).toBe(mode === "flapping");
     });
   },

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
+import { CLUSTER_VERSION_USUAL } from "@quorate/state-machine";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { settledMemberStates } from "../harness/member-states";
@@ -65,7 +65,7 @@ export function declareOpening(name: string): void {
 
   it("can be changed, with the same result on every member, after the cluster version was raised", async () => {
     await eventually("the cluster version to be raised", { withinMs: 20_000 }, async () =>
-      (await client.status()).storageVersion.endsWith(`+quorate.${CLUSTER_VERSION_MAX}`),
+      (await client.status()).storageVersion.endsWith(`+quorate.${CLUSTER_VERSION_USUAL}`),
     );
     const { header } = await client.put({ key: Buffer.from("scene/2"), value: Buffer.from("after") });
     expect(Number(header?.revision)).toBeGreaterThan(expected.revision);

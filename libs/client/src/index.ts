@@ -61,6 +61,8 @@ export {
   ClusterMembership,
   type MemberAddition,
   type MembershipChange,
+  type SiteChoice,
+  type SiteMove,
   type NewMember,
 } from "./admin/cluster-membership";
 export type { CallOptions } from "./calls/pending-call";

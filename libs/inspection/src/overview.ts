@@ -53,6 +53,10 @@ export interface MemberOverview {
   readonly site?: string | undefined;
   /** Set for a learner that waits to take the place of a silent voter. */
   readonly isSpare?: boolean | undefined;
+  /** Set for a learner that waits for a switch or a failover. */
+  readonly isStandby?: boolean | undefined;
+  /** Only for a standby, while a leader answers. */
+  readonly lag?: Lag | undefined;
   /** Set if the member was added, and has not published its name yet. */
   readonly isUnstarted?: boolean | undefined;
   /** Set if the leader says that this member would acknowledge no write now. Earlier builds don't tell. */
@@ -61,6 +65,13 @@ export interface MemberOverview {
   readonly state?: MemberState | undefined;
   /** Only without `state`: since when the leader, or else this gateway, has not heard the member. It may be down for longer. */
   readonly silentSince?: number | undefined;
+}
+
+/** What a standby would lose if it failed over now. */
+export interface Lag {
+  /** The age of the oldest write that is not on its disk. */
+  readonly seconds: number;
+  readonly revisions: number;
 }
 
 /**
@@ -209,6 +220,8 @@ export interface NoteContents {
     Pick<OverviewDetails, "growingPrefix"> & {
       /** The ids of the spares, in hexadecimal. Missing from earlier builds. */
       readonly spares?: readonly string[];
+      /** By their ids, in hexadecimal. Only a leader knows their lag. Missing from earlier builds. */
+      readonly standbys?: Readonly<Record<string, Pick<MemberOverview, "lag">>>;
       /** By the members' ids, in hexadecimal. Only a leader knows them. Missing from earlier builds. */
       readonly absences?: Readonly<Record<string, Absence>>;
       /** The sites that it knows, with its own, by id in hexadecimal. Missing from earlier builds. */

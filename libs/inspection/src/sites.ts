@@ -9,6 +9,8 @@ export interface SiteOverview {
   readonly members: readonly string[];
   /** Whether the members that are up now would go on without this site. */
   readonly isLossSurvived: boolean;
+  /** Set if it has standbys. `lag` is that of the fullest one, with which a failover would go on. */
+  readonly standby?: Pick<MemberOverview, "lag"> | undefined;
   /** The longest round trip from a member here to a member of each other site, as far as it is measured. */
   readonly roundTrips: readonly { readonly site: string; readonly ms: number }[];
 }
@@ -19,10 +21,14 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
   const at = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
   return names.map((name) => {
     const left = members.map((member) => (member.site === name ? { ...member, state: undefined } : member));
+    const [standby] = at(name)
+      .filter(({ isStandby }) => isStandby)
+      .sort((one, other) => (one.lag?.seconds ?? 0) - (other.lag?.seconds ?? 0));
     return {
       name,
       members: at(name).map((member) => member.name),
       isLossSurvived: reserveOf(left).spare >= 0,
+      ...(standby && { standby: { lag: standby.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = at(name).flatMap(({ state }) =>
           at(site).flatMap(({ id }) => state?.machine?.roundTripsMs?.[id] ?? []),
@@ -40,8 +46,18 @@ export function roundTripsText({ roundTrips }: SiteOverview): string {
   return roundTrips.map(({ site, ms }) => `${numberText(ms)} ms to ${site}`).join(", ");
 }
 
+function standbyText({ standby }: SiteOverview): string {
+  if (standby === undefined) return "";
+  const { lag } = standby;
+  return lag === undefined
+    ? "standby"
+    : `standby, ${numberText(lag.seconds)} s and ${numberText(lag.revisions)} revisions behind`;
+}
+
 /** Says in one line what a site holds, and what its loss would mean. */
 export function siteText(site: SiteOverview): string {
   const survives = `survives the loss of site ${site.name}: ${site.isLossSurvived ? "yes" : "no"}`;
-  return [site.members.join(", "), survives, roundTripsText(site)].filter((part) => part !== "").join("; ");
+  return [site.members.join(", "), standbyText(site), survives, roundTripsText(site)]
+    .filter((part) => part !== "")
+    .join("; ");
 }

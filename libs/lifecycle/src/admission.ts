@@ -13,7 +13,11 @@ export function mustApply({ flags, folder }: Facts): boolean {
   return flags.mustJoin || folder.hasSetAside === true || admission !== undefined || rejoin !== undefined;
 }
 
-/** Whether `quorate recover` has made the cluster. Such a cluster admits its former members by itself. */
+export function isAfterFailover({ heard: { notices = [] } }: Facts): boolean {
+  return notices.some(({ lineage }) => lineage?.ancestors[0]?.isFailover === true);
+}
+
+/** Whether `quorate recover` or a failover has made the cluster. Such a cluster admits its former members by itself. */
 export function isRecovered({ network, heard }: Facts): boolean {
   return [network, ...(heard.notices ?? []).map(({ lineage }) => lineage)].some(
     (one) => one?.ancestors.length,
@@ -66,8 +70,12 @@ export function apply(facts: Facts, clusterId = facts.flags.givenIds?.clusterId)
 
 export function requestedRoleOf(facts: Facts): RequestedRole {
   const { flags, folder, network } = facts;
-  if (flags.requestedRole !== "spare" && (folder.record.rejoin !== undefined || isRecovered(facts)))
-    return "voter";
+  const { rejoin } = folder.record;
+  if (["return", "voter"].includes(flags.requestedRole) && (rejoin !== undefined || isRecovered(facts))) {
+    // A former member that the operator has removed since a failover must not take a vote back to the lost site.
+    const returns = rejoin !== undefined || flags.requestedRole === "return";
+    return returns && isAfterFailover(facts) ? "standby" : "voter";
+  }
   return network?.hasCalled === true ? "return" : flags.requestedRole;
 }
 

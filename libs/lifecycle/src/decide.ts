@@ -1,5 +1,6 @@
 import { checkStep } from "./check-step";
 import type { Facts } from "./facts";
+import { afterFailovers } from "./failover";
 import { refuse, type Step } from "./step";
 import { decideWithData, noteRival } from "./with-data";
 import { decideTakeover, decideWithoutData } from "./without-data";
@@ -9,7 +10,7 @@ import { decideTakeover, decideWithoutData } from "./without-data";
  * operator's order, the member's own data, the data of etcd, a running cluster. Only without any of them is a new cluster founded.
  */
 export function decide(facts: Facts): Step {
-  const step = nextStep(facts);
+  const step = nextStep(afterFailovers(facts));
   checkStep(facts, step);
   return step;
 }

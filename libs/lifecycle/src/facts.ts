@@ -27,8 +27,9 @@ export interface Facts {
  * - "return": nothing. It only takes its former place.
  * - "voter": a voter in place of a dead one, or else one more. It is a learner until it has caught up and been stable.
  * - "spare": a learner that takes the place of a silent voter.
+ * - "standby": a learner that waits for a switch or a failover.
  */
-export type RequestedRole = "return" | "voter" | "spare";
+export type RequestedRole = "return" | "voter" | "spare" | "standby";
 
 /** The options of `quorate member` or of a raft-node, in the same terms. */
 export interface Flags {
@@ -71,8 +72,9 @@ export interface Flags {
  * Work that a start must finish before it may look at the data.
  * - "settling": an operator may have replaced `member/`.
  * - "initial-backup": the founders have agreed on a new cluster, and this one has not restored its first data yet.
+ * - "succession": the data become those of the cluster after a failover.
  */
-export type UnfinishedWork = "recovery" | "settling" | "set-aside" | "initial-backup";
+export type UnfinishedWork = "recovery" | "settling" | "set-aside" | "initial-backup" | "succession";
 
 /** What is on the disk. */
 export interface Folder {
@@ -275,4 +277,10 @@ export interface MeasuredCopy extends Pick<Copy, "last"> {
   readonly fromRevision: number | undefined;
   /** The last time at which it saw an election or a write, in milliseconds since 1970. */
   readonly ledAt?: number | undefined;
+  /** The revision at `committed`. */
+  readonly committedRevision?: number | undefined;
+  /** The time of the measurement, in the same unit. */
+  readonly measuredAt?: number | undefined;
+  /** Whether the member is a learner, both at `committed` and at the end of its log. */
+  readonly isLearner?: boolean | undefined;
 }

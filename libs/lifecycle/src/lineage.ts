@@ -23,12 +23,14 @@ export interface Fork extends LogEnd {
   readonly revision: number;
 }
 
-/** A cluster that `quorate recover` has replaced. */
+/** A cluster that `quorate recover` or a failover has replaced. */
 export interface Ancestor extends ClusterIdentity {
   /** `undefined`: an earlier build did the recovery, or the new cluster was made from another ancestor. */
   readonly fork?: Fork | undefined;
   /** The time of the recovery, in milliseconds since 1970. `undefined`: an earlier build did it. */
   readonly replacedAt?: number | undefined;
+  /** A failover has replaced it. Its members then stop serving when they hear of that, even if they have a leader. */
+  readonly isFailover?: boolean | undefined;
 }
 
 /** A cluster with those that it replaces. */
@@ -69,4 +71,16 @@ export function ancestorIn(
   return found?.mark === ANY_MARK && clusterIdentity.mark !== undefined
     ? { ...found, fork: undefined }
     : found;
+}
+
+/** Whether a failover has replaced `clusterIdentity`, and `successor` comes from that. */
+export function hasFailedOverFrom(
+  successor: Pick<Lineage, "ancestors"> | undefined,
+  clusterIdentity: ClusterIdentity | undefined,
+): boolean {
+  return (
+    successor !== undefined &&
+    clusterIdentity !== undefined &&
+    ancestorIn(successor, clusterIdentity)?.isFailover === true
+  );
 }

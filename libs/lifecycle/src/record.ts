@@ -36,6 +36,25 @@ export interface MemberRecord {
   readonly vacated?: readonly Vacated[] | undefined;
   /** The cluster that this member has left by `--force-new-cluster`, under the same name. A majority of its voters may still serve. */
   readonly forcedFrom?: { readonly clusterId: bigint; readonly voters: readonly Voter[] } | undefined;
+  /** A failover has chosen this member as its source. The next start begins it, or drops it. */
+  readonly failoverOrder?: FailoverOrder | undefined;
+  /** A cluster that has failed over from this one. Shared brokers don't greet, so the running member notes it for its next start. */
+  readonly successor?: Lineage | undefined;
+  /** Set while the data are made those of the cluster after a failover. See `failover.ts`. */
+  readonly succession?: Succession | undefined;
+}
+
+export interface FailoverOrder {
+  /** The new one. */
+  readonly clusterId: bigint;
+  /** In milliseconds since 1970. */
+  readonly orderedAt: number;
+}
+
+export interface Succession {
+  readonly lineage: Lineage;
+  /** The source writes the failover into its log. The others get that entry from it. */
+  readonly isSource: boolean;
 }
 
 export interface Vacated {
@@ -82,7 +101,7 @@ export interface Retirement {
    * - "rolled-back": another member knows a later start, so this disk has forgotten votes and entries.
    * - "diverged": the leader lacks entries that this member knows to be committed.
    * - "removed": healing has given its place to another member while it was away.
-   * - "replaced": `quorate recover` has made another cluster.
+   * - "replaced": `quorate recover` or a failover has made another cluster.
    */
   readonly cause: "rolled-back" | "diverged" | "removed" | "replaced";
   /** The cluster in which the data are retired. The retirement doesn't hold in another cluster that `--force-new-cluster` makes of them. */

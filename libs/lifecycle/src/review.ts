@@ -1,7 +1,7 @@
 import { includesMajority, isMajority } from "@quorate/quorum";
 import { describeCopies, type AskedFounder, type CopyStatus, type FoundCopy } from "./decide-founding";
 import type { Answers, BrokerName, Flags, Notice } from "./facts";
-import { isSameCluster, type Lineage } from "./lineage";
+import { isSameCluster, hasFailedOverFrom, type Lineage } from "./lineage";
 import { isOfCluster } from "./leaders";
 import {
   isCautious,
@@ -64,10 +64,15 @@ const GIVE_WAY_MS = 8000;
 export function review(facts: RunningFacts): Review {
   const { record, lineage, own, heard } = facts;
   if (facts.hasOrder === true) return { step: { kind: "restart" } };
+  const failedOver = heard.notices?.find((notice) => hasFailedOverFrom(notice.lineage, lineage));
+  if (failedOver !== undefined)
+    return { step: { kind: "restart", changes: { successor: failedOver.lineage } } };
   const brokers = facts.flags.brokersOf(facts.cluster, lineage.clusterId);
   const { greetings = [] } = heard;
   const calls = isCautious(record) && { calls: safeUrls(listedUrls(facts), greetings, record, brokers) };
   const [successor] = successorsAmong(withoutOriginals(greetings, record), lineage);
+  // By a failover the operator has given up all later writes of this cluster too.
+  if (successor?.replaced.isFailover === true) return { step: restartTowards(successor.url, record) };
   if (successor !== undefined) {
     const otherCluster = { url: successor.url, isSuccessor: true };
     const report = { otherCluster, rival: otherCluster, ...calls };
@@ -147,7 +152,9 @@ function twinOf({ record, heard, isCalledByCopy }: RunningFacts, brokers: string
 }
 
 function onOwnBrokers({ heard: { notices = [] }, lineage }: RunningFacts): OtherCluster | undefined {
-  const others = notices.filter((notice) => !isOfCluster(notice, lineage));
+  const others = notices.filter(
+    (notice) => !isOfCluster(notice, lineage) && !hasFailedOverFrom(lineage, notice.lineage),
+  );
   const led = others.find(({ leader }) => leader !== undefined);
   const other = led ?? others[0];
   return other && { url: other.name, isSuccessor: false, isUnrelated: true, mayBeIdle: led === undefined };
@@ -172,7 +179,10 @@ function behindOtherBrokers({
   const running = greeted(withoutOriginals(heard.greetings ?? [], record)).filter(isOther);
   const other = running[0] ?? callers.find(isOther);
   if (other === undefined) return undefined;
-  const isFormer = lineage.ancestors.some((ancestor) => brokersOf(ancestor) === other.brokerCluster);
+  const former = lineage.ancestors.find((ancestor) => brokersOf(ancestor) === other.brokerCluster);
+  // After a failover the operator has chosen already. So this cluster stays ready while the other one gives way.
+  if (former?.isFailover === true) return { url: other.url, isSuccessor: false, mayBeIdle: true };
+  const isFormer = former !== undefined;
   // Guesses whether the other cluster has a leader. A replaced cluster that still runs has had one, or its members would have joined the
   // successor. A forced or recovered cluster begins with one. But the members that a forced cluster has left behind have a leader only if
   // they are a majority.

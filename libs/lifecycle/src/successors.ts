@@ -1,4 +1,5 @@
-import type { Answers, Greeting } from "./facts";
+import { parseHexId } from "@quorate/base";
+import type { Answers, Greeting, BrokerName } from "./facts";
 import { ancestorIn, type Ancestor, type ClusterIdentity } from "./lineage";
 
 /** Returns the greetings that came from members. */
@@ -6,7 +7,7 @@ export function greeted(greetings: Answers["greetings"]): Greeting[] {
   return greetings.filter((greeting) => "brokerCluster" in greeting);
 }
 
-/** Returns the peers whose cluster replaces `clusterIdentity`. Those that know the fork come first. */
+/** Returns the peers whose cluster replaces `clusterIdentity`. Those of a failover come first, then those that know the fork. */
 export function successorsAmong(
   greetings: Answers["greetings"],
   clusterIdentity: ClusterIdentity,
@@ -16,5 +17,15 @@ export function successorsAmong(
       const replaced = ancestorIn(greeting, clusterIdentity);
       return replaced === undefined ? [] : [{ ...greeting, replaced }];
     })
-    .sort((a, b) => Number(a.replaced.fork === undefined) - Number(b.replaced.fork === undefined));
+    .sort((a, b) => rankOf(a.replaced) - rankOf(b.replaced));
+}
+
+function rankOf({ isFailover, fork }: Ancestor): number {
+  if (isFailover === true) return 0;
+  return fork === undefined ? 2 : 1;
+}
+
+/** Returns the id of a forced, recovered or failed-over cluster, which ends the name of its brokers. */
+export function clusterIdIn({ cluster, brokerCluster }: BrokerName): bigint | undefined {
+  return brokerCluster === cluster ? undefined : parseHexId(brokerCluster.slice(cluster.length + 1));
 }

@@ -12,7 +12,8 @@
  * 2. The data were retired because their cluster was recovered: they are set aside once the new cluster would admit the member (`makeRoom`).
  * 3. The folder is a copy, and its original still runs: the start is refused (`refuseClone`).
  * 4. The member has a new address: it notes the old one, where its original may appear later (`moves.ts`).
- * 5. A peer belongs to a cluster that has replaced this one: the data are retired (`giveWay`).
+ * 5. A peer belongs to a cluster that has replaced this one: the data are retired (`giveWay`). After a failover, a learner may keep
+ *    them instead (`failover.ts`).
  * 6. The data are damaged or retired, or the log is gone: with `--auto-heal` they are set aside, otherwise the start is refused (`mend`).
  * 7. The member runs. If its folder holds no data any more, it must be admitted under a new id first (`run`).
  *
@@ -21,23 +22,25 @@
  * retirement. The next call then finds case 2, and so does the next start if the process is killed in between.
  */
 import { hexId } from "@quorate/base";
-import { apply, askForAdmission, mustApply, requestedRoleOf } from "./admission";
+import { apply, askForAdmission, mustApply, requestedRoleOf, isAfterFailover } from "./admission";
 import { compareCopies, compareLogEnds } from "./compare-copies";
 import type { Answers, Facts, Network } from "./facts";
+import { beginFailover, mayKeepData } from "./failover";
 import { findNetwork } from "./find-network";
-import type { Ancestor } from "./lineage";
+import { ancestorIn, type Ancestor, type Lineage } from "./lineage";
 import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
 import { lineageOf, lineageMarkOf, NO_RECORD, type Identity, type Retirement } from "./record";
 import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
 import { ask, connectTo, refuse, type Step } from "./step";
-import { greeted, successorsAmong } from "./successors";
+import { greeted, successorsAmong, clusterIdIn } from "./successors";
 
 /** Decides for a folder in which a member has run. */
 export function decideWithData(facts: Facts): Step {
   const { flags, folder } = facts;
   const identity = identityOf(facts);
   if (identity === undefined) return refuseLostLog(facts);
-  const { retirement: noted } = folder.record;
+  const { retirement: noted, failoverOrder } = folder.record;
+  if (failoverOrder !== undefined) return beginFailover(facts, identity, failoverOrder);
   const retirement = noted?.clusterId === identity.clusterId ? noted : undefined;
   const mayForce = folder.contents === "member" && !isLeftInPlace(facts, identity, retirement);
   if (flags.forceNewCluster && mayForce) return force(facts, identity);
@@ -67,7 +70,7 @@ function makeRoom(facts: Facts, { kept }: Retirement): Step {
     );
   if (verdict.kind !== "granted") return verdict;
   const loss = kept && ` They hold ${keptRevisionsText(kept)}, which the new cluster may lack`;
-  const note = `quorate recover has replaced this member's cluster, so it sets its data aside and joins the new one.${loss ?? ""}`;
+  const note = `${isAfterFailover(facts) ? "a failover" : "quorate recover"} has replaced this member's cluster, so it sets its data aside and joins the new one.${loss ?? ""}`;
   return { kind: "set-aside", part: "member", note };
 }
 
@@ -127,7 +130,11 @@ function force(facts: Facts, identity: Identity): Step {
     const forcedFrom = keepsName ? { clusterId, voters: heard.voters! } : undefined;
     const drawnId = keepsName ? drawn.clusterId.separated : drawn.clusterId.renamed;
     const forced = { clusterId: drawnId, token: flags.givenCluster };
-    const lineage = { clusterId: drawnId, ancestors: lineageOf(record, identity.clusterId).ancestors };
+    // A forced cluster doesn't list the members from before a failover, so they can't follow it with their data.
+    const ancestors = lineageOf(record, identity.clusterId).ancestors.map(
+      ({ isFailover: _ended, ...one }) => one,
+    );
+    const lineage = { clusterId: drawnId, ancestors };
     return {
       kind: "write",
       record: { ...record, identity: { ...identity, forced }, lineage, formerPeers: [], forcedFrom },
@@ -205,29 +212,53 @@ function knownUrls({ flags, folder: { record } }: Facts, { peers }: Identity): s
   return [...peers, ...flags.givenPeers, ...(record.formerPeers ?? []), ...vacatedUrls(record)];
 }
 
-/** Retires the data if `quorate recover` has replaced their cluster. This comes before the first vote. */
+/** Retires the data if another cluster has replaced theirs. This comes before the first vote. */
 function giveWay(facts: Facts, identity: Identity): Step | undefined {
-  const { flags, folder, heard } = facts;
-  const { record } = folder;
-  const { clusterId } = identity;
-  const isRival = record.rivalId === clusterId;
-  // A cautious member needs the greetings in any case, to know whom it may call.
-  if (!flags.hasOwnBroker || (isRival && !isCautious(record))) return undefined;
+  const {
+    flags,
+    folder: { record },
+    heard,
+  } = facts;
+  const lineage = lineageOf(record, identity.clusterId);
+  if (!flags.hasOwnBroker) return record.successor && giveWayTo(record.successor, [], lineage, facts);
   if (heard.greetings === undefined)
     return ask({ about: "greetings", urls: knownUrls(facts, identity), purpose: "check" });
-  const lineage = lineageOf(record, clusterId);
   const successors = successorsAmong(withoutOriginals(heard.greetings, record), lineage);
   const [best] = successors;
-  if (best === undefined || isRival) return undefined;
-  const { copy } = heard;
+  if (best === undefined || (record.rivalId === identity.clusterId && best.replaced.isFailover !== true))
+    return undefined;
+  const successor = { clusterId: clusterIdIn(best) ?? 0n, ancestors: best.ancestors };
+  return giveWayTo(
+    successor,
+    successors.map(({ url }) => url),
+    lineage,
+    facts,
+  );
+}
+
+/** @param rejoin The peer URLs at which the successor was heard. */
+function giveWayTo(
+  successor: Lineage,
+  rejoin: readonly string[],
+  lineage: Lineage,
+  facts: Facts,
+): Step | undefined {
+  const { record } = facts.folder;
+  const { clusterId } = lineage;
+  const replaced = ancestorIn(successor, lineage);
+  if (replaced === undefined) return undefined;
+  const { copy } = facts.heard;
   if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
-  const { fork } = best.replaced;
-  // The successor's own id and log don't matter, only where it has left this cluster.
-  const successor = { lineage: { clusterId: 0n, ancestors: best.ancestors }, last: { term: 0, index: 0 } };
-  const hasMore = copy === "unreadable" || compareCopies({ lineage, ...copy }, successor) === "diverged";
-  if (hasMore && record.retirement === undefined && hasServedSince(best.replaced, copy))
+  const { fork, isFailover = false } = replaced;
+  // The successor's log doesn't matter, only where it has left this cluster.
+  const hasMore =
+    copy === "unreadable" ||
+    compareCopies({ lineage, ...copy }, { lineage: successor, last: { term: 0, index: 0 } }) === "diverged";
+  if (!hasMore && mayKeepData(facts, lineage, successor, copy))
+    return { kind: "write", record: { ...record, succession: { lineage: successor, isSource: false } } };
+  if (hasMore && !isFailover && record.retirement === undefined && hasServedSince(replaced, copy))
     return { kind: "write", record: { ...record, rivalId: clusterId } };
-  const kept = mayHaveGoneBack(best.replaced, copy)
+  const kept = mayHaveGoneBack(replaced, copy)
     ? keptOf(copy, undefined)
     : hasMore
       ? keptOf(copy, fork && fork.revision + 1)
@@ -235,7 +266,7 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
   // Writes that an earlier cluster lacked are missing in its successor too.
   const earlier = record.retirement?.kept;
   const retirement = { cause: "replaced", clusterId, kept: earlier ?? kept } as const;
-  return { kind: "write", record: { ...record, retirement, rejoin: successors.map(({ url }) => url) } };
+  return { kind: "write", record: { ...record, retirement, rejoin } };
 }
 
 /**

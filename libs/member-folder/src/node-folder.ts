@@ -16,7 +16,7 @@ export function readNodeFolder(path: string): Folder {
   return {
     path,
     record,
-    unfinished: isSettingAside(path) ? "set-aside" : undefined,
+    unfinished: isSettingAside(path) ? "set-aside" : record.succession && "succession",
     contents: contentsOf(path, record),
     hasSetAside: setAsideIn(path).length > 0,
     fence: fenceIn(path),

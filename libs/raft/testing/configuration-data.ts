@@ -14,6 +14,7 @@ export function changeOf(data: Uint8Array): ConfigurationChange {
   if (data.length === 0) return { kind: "leave-joint" };
   const [kind, ...ids] = textOf(data).split(" ");
   const [member, by] = ids.map((id) => parseHexId(id) as MemberId);
+  if (kind === "switch") return { kind, voters: ids.map((id) => parseHexId(id) as MemberId) };
   if (kind === "replace") return { kind, member: member!, by: by! };
   return { kind: kind as "add-voter", member: member! };
 }
@@ -23,16 +24,27 @@ export function configurationAfter(configuration: Configuration, entries: readon
   let result = configuration;
   for (const { type, data } of entries) {
     if (type !== "configuration") continue;
-    const change = changeConfiguration(result, changeOf(data));
+    const change = changeConfiguration(result, data.length === 0 ? leaving(result) : changeOf(data));
     if (change.ok) result = change.configuration;
   }
   return result;
+}
+
+/** Specs store nothing beside the configuration. So an exchange of one voter counts as a replacement, and any other as a switch. */
+function leaving({ incoming, outgoing }: Configuration): ConfigurationChange {
+  const gone = outgoing.filter((id) => !incoming.includes(id));
+  return {
+    kind: "leave-joint",
+    staying: gone.length === 1 && incoming.length === outgoing.length ? [] : gone,
+  };
 }
 
 export function describeChange(change: ConfigurationChange): string {
   switch (change.kind) {
     case "leave-joint":
       return change.kind;
+    case "switch":
+      return [change.kind, ...change.voters.map(hexId)].join(" ");
     case "replace":
       return `${change.kind} ${hexId(change.member)} ${hexId(change.by)}`;
     case "add-learner":

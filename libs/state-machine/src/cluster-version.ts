@@ -13,7 +13,10 @@
 export const CLUSTER_VERSION_FIRST = 1;
 
 /** The highest version that this build can apply. */
-export const CLUSTER_VERSION_MAX = 9;
+export const CLUSTER_VERSION_MAX = 10;
+
+/** A cluster without a standby rises only to this version, so that its members can still go back to an earlier release. */
+export const CLUSTER_VERSION_USUAL = 9;
 
 /** A member works only beside builds that can apply at least this version. Stored data may have any version. */
 export const PEER_VERSION_MIN = 6;
@@ -51,6 +54,8 @@ export const SINCE = {
   healing: 9,
   /** Entries carry the trace contexts of sampled writes. No entry has another effect. */
   traces: 9,
+  /** Sites and standbys in the membership, with switches and failovers. */
+  standbys: 10,
 } as const;
 
 /**

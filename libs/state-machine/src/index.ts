@@ -21,6 +21,7 @@ export {
   type StateView,
 } from "./columns";
 export { comparedValue } from "./compared-value";
+export { revisionAfterFailover } from "./failover-revision";
 export { RESTORED_REVISION_MAX } from "./last-revision";
 export { leaseInRow } from "./lease-rows";
 export { loadPosition, STATE_FORMAT, STATE_FORMATS, UNFINISHED_FORMAT } from "./meta-rows";

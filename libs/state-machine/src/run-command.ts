@@ -22,9 +22,11 @@ import { ANSWER_LIMITS } from "./answer-limits";
 import type { Auth } from "./auth-row";
 import { SINCE } from "./cluster-version";
 import { refusalOfCommand, type CallerAccess } from "./command-access";
+import { revisionAfterFailover } from "./failover-revision";
 import { lastRevisionRefusal } from "./last-revision";
 import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
 import type { MembershipSession } from "./membership-session";
+import type { MembershipRequest } from "./membership/membership";
 import type { QuotaCommand } from "./quotas/quota";
 import { refusalOfPut, refusalOfTxn } from "./quotas/write-check";
 import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
@@ -67,7 +69,7 @@ function costOf({ cost }: WriteSession, room: AnswerRoom): number {
 
 function run(store: CommandStore, command: Command): CommandOutcome {
   // These commands take no revision.
-  if (command.kind === "membership") return store.membership.run(command.request);
+  if (command.kind === "membership") return runMembership(store, command.request);
   if (command.kind === "voided") return failed({ code: "voided", index: command.request.index });
   if (command.kind === "apply-report")
     return { ok: true, response: { kind: "apply-report", response: { revision: store.session.revision } } };
@@ -178,6 +180,14 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   if (isTxnTooLarge(answerLimitsOf(store), txn, path)) return failed({ code: "answer-too-large" });
   session.beginTxn(txn, path);
   return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.room) } };
+}
+
+function runMembership({ membership, session }: CommandStore, request: MembershipRequest): CommandOutcome {
+  const outcome = membership.run(request);
+  const { change } = request;
+  if (outcome.ok && change.kind === "failover")
+    session.jumpTo(revisionAfterFailover(session.revision, change.at));
+  return outcome;
 }
 
 function runCompact(session: WriteSession, revision: Revision): CommandOutcome {

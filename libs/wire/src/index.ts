@@ -31,6 +31,7 @@ export * from "./node/maintenance-requests";
 export * from "./node/member-waits";
 export * from "./node/batch-pace";
 export * from "./node/membership";
+export * from "./node/site-order";
 export * from "./node/node-requests";
 export * from "./node/leader-notice";
 export * from "./node/node-questions";

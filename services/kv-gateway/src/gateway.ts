@@ -7,6 +7,7 @@ import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { listEntriesMax } from "@quorate/protocol";
+import { SiteApi } from "./api/cluster/site-api";
 import type { RequestAudit } from "./middleware/audit/request-audit";
 import { AuthView } from "./middleware/auth/auth-view";
 import { guardedMethod } from "./middleware/auth/guards";
@@ -111,6 +112,7 @@ export class Gateway {
   readonly homeMember: MemberId | undefined;
   readonly maintenance: MaintenanceApi;
   readonly membership: MembershipApi;
+  readonly sites: SiteApi;
   readonly snapshots: SnapshotApi;
   readonly alarm: ApiMethod;
   readonly quotas: QuotaApi;
@@ -258,6 +260,7 @@ export class Gateway {
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
     this.alarm = alarmMethod(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
+    this.sites = new SiteApi(options, calls, routing, clock);
     this.watch = newWatchApi(options, dependencies, routing, guard, this.activity);
 
     const store = new RecipeStore({ ...recipeServices(this, audit), clock });

@@ -16,6 +16,7 @@ import { quotaCommand } from "./admin/quotas/quota-command";
 import { recoverCommand } from "./admin/recover/recover-command";
 import { restoreCommand } from "./admin/restore/restore-command";
 import { undeleteCommand } from "./admin/restore/undelete-command";
+import { siteCommand } from "./admin/sites/site-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
 import { devProgram } from "./dev/dev-program";
 import { kvCommands } from "./etcdctl-commands";
@@ -34,6 +35,7 @@ export function quorateProgram(): Command {
     importCommand(),
     restoreCommand(),
     recoverCommand(),
+    siteCommand(),
     undeleteCommand(),
     doctorCommand(),
     topCommand(),

@@ -120,7 +120,7 @@ export class NodeProcess {
         rolledBack: () => void this.#retire({ cause: "rolled-back" }),
         restart: () => {
           if (this.#isStopping) return;
-          logger.warn("this member starts again, because of quorate recover");
+          logger.warn("this member starts again, because of quorate recover or a failover");
           void this.#restart(EXIT.storageFailed);
         },
         refused: ({ text }) => {

@@ -74,6 +74,7 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly autoHealLimit: number;
   readonly site?: string | undefined;
   readonly leaderPriority: number;
+  readonly standby: boolean;
   /** What this member asks to be if the cluster has no member of its name. Default: "return". */
   readonly requestedRole?: RequestedRole | undefined;
   readonly brokerWaitMs: number;
@@ -160,6 +161,12 @@ export const NODE_SETTINGS = {
     schema: matching(/[A-Za-z0-9_.-]{1,64}/, "1 to 64 letters, digits, _, . and -").optional(),
     description:
       "Where this member is, such as a rack, a zone or a data centre. Reports say which sites may be lost, and a spare replaces a voter of its own site first",
+  },
+  standby: {
+    schema: onOrOff(),
+    description:
+      "Stay a learner with all data, until `quorate site switch` or `quorate site failover` gives this member's site the votes. It has no effect on a voter. Without --site, the site is named standby",
+    default: false,
   },
   leaderPriority: {
     schema: integer(0, 1000),

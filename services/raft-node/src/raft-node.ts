@@ -5,6 +5,7 @@ import type { Transport } from "@quorate/transport";
 import type { NodeStatus } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
+import { SiteOrders, type SiteOrdersDependencies } from "./sites/site-orders";
 import type { AutoCompaction } from "./space/auto-compaction";
 import { autoCompactionTicker } from "./space/auto-compactor";
 import { SpaceAlarm, type QuotaOptions } from "./space/space-alarm";
@@ -86,6 +87,7 @@ export interface RaftNodeDependencies
       | "repaired"
       | "membershipApplied"
     >,
+    Pick<SiteOrdersDependencies, "failOver">,
     Pick<NodeServerDependencies, "machine" | "waits"> {
   /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
@@ -144,6 +146,7 @@ export class RaftNode {
   readonly #attributes: AttributePublisher;
   readonly #versionRaise: ClusterVersionRaise;
   readonly #healer: Healer;
+  readonly #sites: SiteOrders;
   readonly #removalCheck: RemovalCheck | undefined;
   readonly #corruption: CorruptionMonitor;
   readonly #hashCheck: HashCheck;
@@ -238,14 +241,21 @@ export class RaftNode {
     });
     this.#versionRaise = new ClusterVersionRaise(
       { memberId, clusterVersionMax: options.clusterVersionMax },
-      { raft, status: () => view().raft, heard: (member) => peers.clusterVersionMaxOf(member), membership },
+      {
+        raft,
+        status: () => view().raft,
+        heard: (member) => peers.clusterVersionMaxOf(member),
+        hasStandby: () => this.#healer.hasHeardStandby,
+        membership,
+      },
     );
     this.#healer = new Healer(
       {
         ...options.healing,
         placement: options.placement,
-        // The former members of a recovered cluster come back by themselves.
-        admitsNoOthers: !options.autoHeal && !options.lineage?.ancestors.length,
+        // The former members of a recovered cluster come back by themselves. After a failover they are still listed.
+        admitsNoOthers:
+          !options.autoHeal && !options.lineage?.ancestors.some(({ isFailover }) => isFailover !== true),
         memberId,
         clusterIdentity: { clusterId, mark: options.lineage?.mark },
         incarnation: start.incarnation,
@@ -263,6 +273,10 @@ export class RaftNode {
         agrees: (member) => this.#corruption.agrees(member),
         clusterVersionMaxOf: (member) => peers.clusterVersionMaxOf(member),
       },
+    );
+    this.#sites = new SiteOrders(
+      { clusterId, mark: options.lineage?.mark },
+      { ...dependencies, raft, view, isWorking: () => this.isServing && this.#applyFailures.heldIndex === 0 },
     );
     if (options.autoHeal) {
       const receivedBytesOf = (member: MemberId): number => peers.traffic.of(member).receivedBytes;
@@ -302,7 +316,7 @@ export class RaftNode {
     this.#parts = new NodeParts(this.#listParts(raft, view));
 
     const configuration = initialConfiguration(dependencies);
-    this.#hasCluster = configuration.incoming.length > 0;
+    this.#hasCluster = configuration.incoming.length > 0 && !this.#precedesFailover(membership);
     this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
     if (membership.founded) this.#showMembership(membership);
   }
@@ -311,7 +325,7 @@ export class RaftNode {
     this.#parts.start();
     const { stateIsWhole, repairUntil } = this.#consensus.view().raft;
     const { start, position, logger, damaged } = this.dependencies;
-    if (repairUntil !== undefined) {
+    if (repairUntil !== undefined && !this.#precedesFailover(this.dependencies.membership)) {
       logger.error(
         "repair mode: the log lost entries that were acknowledged. Until a leader has sent them again, this member serves " +
           "nothing, does not campaign, and votes only for members that hold these entries",
@@ -372,6 +386,15 @@ export class RaftNode {
 
   get raftStatus(): RaftStatus {
     return this.#consensus.view().raft;
+  }
+
+  /** Whether the cluster has had a standby, so that a site can fail over. */
+  get hasSites(): boolean {
+    return this.#sites.hasSites;
+  }
+
+  get standbys(): SiteOrders["standbys"] {
+    return this.#sites.standbys;
   }
 
   /** For metrics. */
@@ -500,6 +523,13 @@ export class RaftNode {
         tick: () => this.#healer.tick(),
         membershipApplied: (membership) => this.#healer.applied(membership),
       },
+      {
+        start: () => this.#sites.open(),
+        stop: () => this.#sites.close(),
+        tick: () => this.#sites.tick(),
+        membershipApplied: (membership) => this.#sites.membershipApplied(membership),
+        reports: { applied: ({ position }) => this.#sites.applied(position) },
+      },
       { stop: () => this.#removalCheck?.close(), tick: () => this.#removalCheck?.tick() },
       {
         tick: () => this.#applyFailures.tick(),
@@ -604,7 +634,7 @@ export class RaftNode {
         this.dependencies.timeline?.membershipApplied(membership);
         const isRemoved = membership.removed.includes(this.options.raft.memberId);
         this.#removalHandshake.configurationApplied(membership.configuration, isRemoved);
-        if (this.#hasCluster) return;
+        if (this.#hasCluster || this.#precedesFailover(membership)) return;
         this.#hasCluster = true;
         this.#serve();
       },
@@ -644,7 +674,9 @@ export class RaftNode {
           spares: this.#healer.spares,
           absences: this.#healer.absences,
           sites: this.#healer.sites,
+          standbys: this.standbys,
         }),
+        takeSiteOrder: (order) => this.#sites.take(order),
         leaderChosen: (member) => this.#healer.leaderChosen(member),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
@@ -652,6 +684,14 @@ export class RaftNode {
         answerPart: (request, send) => this.#largeAnswers.ask(request, send),
         partsTransport: feedTransport,
       },
+    );
+  }
+
+  /** Such a state still has the old revisions. A watcher that began on it would pass the jump, and never learn of the lost writes. */
+  #precedesFailover({ clusterId }: Membership): boolean {
+    return (
+      this.options.lineage?.ancestors[0]?.isFailover === true &&
+      clusterId !== this.dependencies.start.identity.clusterId
     );
   }
 

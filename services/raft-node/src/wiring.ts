@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import { keptRevisionsText, remedyText, type OtherCluster, type Verdict } from "@quorate/lifecycle";
-import { changeRecord, readRecord, setAsideIn, LOG_DIRECTORY } from "@quorate/member-folder";
+import { changeRecord, readRecord, setAsideIn, LOG_DIRECTORY, drawClusterId } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
-import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX, SINCE } from "@quorate/state-machine";
 import {
   type HealthCheck,
   instantCheck,
@@ -101,6 +101,8 @@ export interface NodeEnvironment
 }
 
 const TICKS_PER_ELECTION = 10;
+/** The answer to the operator may pass through this process and its broker, which the restart ends. */
+const FAILOVER_ANSWER_MS = 300;
 /** So health knows of a broken link between two followers after ten seconds at most. */
 const ROUND_TRIPS = { everyMs: 4000, answerMs: 2000 };
 /** A member that lags by no more than this catches up before a rolling restart stops the next one. */
@@ -151,6 +153,11 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
         ...connections,
         clock: systemClock,
         status: () => status() ?? foundStatus(options, data),
+        mayBeReplaced: (): boolean =>
+          later.node === undefined
+            ? data.membership.clusterVersion >= SINCE.standbys
+            : later.node.hasSites &&
+              (roundTrips.unreached.length > 0 || later.node.raftStatus.peers.some(({ active }) => !active)),
       },
     ),
   );
@@ -165,7 +172,14 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   );
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
-  registerNodeMetrics(metrics, options, { meters, counts: () => node.counts, roundTrips, waits, disk });
+  registerNodeMetrics(metrics, options, {
+    meters,
+    counts: () => node.counts,
+    standbys: () => node.standbys,
+    roundTrips,
+    waits,
+    disk,
+  });
   const kept = new KeptDirectories(
     [...setAsideIn(options.dataDir), ...(environment.setAside ?? [])],
     systemClock,
@@ -185,6 +199,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     waits,
     metrics: () => metrics.text(),
     surroundings: () => life.surroundings,
+    failOver: () => orderFailover(environment),
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
@@ -228,6 +243,13 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     roundTrips,
     owned: stack.move(),
   });
+}
+
+async function orderFailover({ host, restart }: NodeEnvironment): Promise<bigint> {
+  const clusterId = drawClusterId(true);
+  await host.write({ ...host.record(), failoverOrder: { clusterId, orderedAt: Date.now() } });
+  systemClock.setTimer(FAILOVER_ANSWER_MS, restart);
+  return clusterId;
 }
 
 /** Returns the status of a member that doesn't run yet. */
@@ -343,7 +365,7 @@ function createNode(
   connections: Connections &
     Pick<
       RaftNodeDependencies,
-      "metrics" | "machine" | "surroundings" | "waits" | "liveBytes" | "historyAges" | "timeline"
+      "metrics" | "machine" | "surroundings" | "waits" | "liveBytes" | "historyAges" | "timeline" | "failOver"
     >,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {
@@ -388,7 +410,11 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       initialCorruptCheck: options.initialCorruptCheck === "on",
     },
     autoHeal: options.autoHeal,
-    placement: { site: options.site, leaderPriority: options.leaderPriority },
+    placement: {
+      site: options.site ?? (options.standby ? "standby" : undefined),
+      leaderPriority: options.leaderPriority,
+      isStandby: options.standby,
+    },
     lineage: options.lineage,
     healing: {
       spareAfterMs: parseDurationMs(options.autoHealAfter)!,

@@ -41,7 +41,7 @@ export class Accidents {
   happen(): void {
     const { world } = this;
     const kind = this.#sequel ?? randomPick(world.prng, this.#kinds);
-    const machine = randomPick(world.prng, this.#machines);
+    const machine = randomPick(world.prng, this.machines);
     this.#sequel =
       kind in SEQUELS && randomChance(world.prng, 0.5) ? SEQUELS[kind as keyof typeof SEQUELS] : undefined;
     world.note(`ACCIDENT ${kind} at ${machine.name}`);
@@ -49,7 +49,7 @@ export class Accidents {
       this.#snapshots.set(machine, copyOf(machine.disk));
     world.nodes.forEach(mayUpdate);
     checkLosses([
-      ...this.#machines.filter(hasCopy),
+      ...this.machines.filter(hasCopy),
       ...setAsideAt(machine),
       ...(world.backup ? [world.backup] : []),
     ]);
@@ -92,10 +92,10 @@ export class Accidents {
       for (const machine of this.world.machines) machine.end();
     },
     lose: (machine: Machine) => {
-      if (this.#machines.length > 1) this.world.lose(machine);
+      if (this.machines.length > 1) this.world.lose(machine);
     },
     wipe: (machine: Machine) => this.#swap(machine, emptyDisk()),
-    wipeNewest: () => this.#swap(this.#machines.at(-1)!, emptyDisk()),
+    wipeNewest: () => this.#swap(this.machines.at(-1)!, emptyDisk()),
     unmount: (machine: Machine) => {
       if (this.#unmounted.has(machine)) return this.#mount(machine);
       this.#unmounted.set(machine, machine.disk);
@@ -105,14 +105,14 @@ export class Accidents {
     // The images of the machines are from different moments, and not all machines start at once.
     rollBackAll: () => {
       this.world.termsAhead -= TERMS_BACK;
-      for (const machine of this.#machines) {
+      for (const machine of this.machines) {
         this.#swap(machine, this.#unsound(this.#snapshots.get(machine) ?? machine.disk));
         if (randomChance(this.world.prng, 0.3)) machine.end();
       }
     },
     swapVolumes: (machine: Machine) => {
       const other = machine.node?.peers()[0]?.machine as Machine | undefined;
-      if (other === undefined || this.world.isApart || !this.#machines.includes(other)) return;
+      if (other === undefined || this.world.isApart || !this.machines.includes(other)) return;
       const [one, another] = [machine.disk, other.disk];
       this.#swap(machine, another);
       this.#swap(other, one);
@@ -168,16 +168,16 @@ export class Accidents {
     // The operator stops a member that has no leader, loses the leader, and recovers the stopped one.
     panic: (machine: Machine) => {
       const { world } = this;
-      const stopped = this.#machines.find(({ node }) => node && !node.leader) ?? machine;
+      const stopped = this.machines.find(({ node }) => node && !node.leader) ?? machine;
       stopped.end();
-      for (const other of this.#machines) if (other.node?.leads === true) world.lose(other);
+      for (const other of this.machines) if (other.node?.leads === true) world.lose(other);
       world.network.repair();
       this.all.recover(stopped);
     },
     repair: () => this.world.network.repair(),
     join: (machine: Machine) => this.#join(machine),
     joinOnAddress: (machine: Machine) => {
-      const other = this.#machines.find((one) => one !== machine);
+      const other = this.machines.find((one) => one !== machine);
       if (other === undefined || this.world.isApart) return;
       this.world.lose(machine);
       this.#join(other, machine.url);
@@ -222,14 +222,13 @@ export class Accidents {
       for (const other of this.world.machines) if (other.disk.order === undefined) other.start();
     },
     backUp: () => {
-      const leader = this.#machines.findLast(({ node }) => node?.leads)?.node;
+      const leader = this.machines.findLast(({ node }) => node?.leads)?.node;
       if (leader !== undefined && !this.world.isApart) this.world.backup = backupOf(leader);
     },
     // The recovered cluster is backed up and lost.
     backUpAndLose: () => {
       this.all.backUp();
-      for (const machine of this.#machines)
-        if (machine.node?.lineage.ancestors.length) this.all.lose(machine);
+      for (const machine of this.machines) if (machine.node?.lineage.ancestors.length) this.all.lose(machine);
     },
     compact: () => {
       for (const { data } of this.world.nodes) if (data.commit > 0) data.compacted = data.commit;
@@ -244,7 +243,7 @@ export class Accidents {
   };
 
   /** The copies for staging have accidents of their own. */
-  get #machines(): Machine[] {
+  get machines(): Machine[] {
     return this.world.machines.filter((machine) => this.#staging?.machines.includes(machine) !== true);
   }
 

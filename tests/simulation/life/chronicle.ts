@@ -30,6 +30,8 @@ export class Chronicle {
   constructor(
     seed: number,
     private readonly trace?: (line: string, details?: object) => void,
+    /** The operator also runs standbys, switches and failovers. */
+    readonly hasSites = false,
   ) {
     this.prng = seededPrng(seed);
     this.isApart = randomChance(this.prng, 0.25);

@@ -50,7 +50,11 @@ export function mayUpdate({ id: own, leader, machine }: Node): boolean {
   const others = leader.acknowledging().filter(({ id }) => id !== own);
   const isMajority = (some: readonly Node[]): boolean =>
     new Set(some.map(({ id }) => id)).size * 2 > incoming.length;
-  if (outgoing.length > 0 || !isMajority(others.filter(isEndpointHealthy))) return false;
+  // For one round trip, a former voter doesn't know that a switch has ended.
+  const isSwitching = others.some(
+    ({ id, membership }) => !incoming.includes(id) && membership.configuration.outgoing.includes(id),
+  );
+  if (outgoing.length > 0 || isSwitching || !isMajority(others.filter(isEndpointHealthy))) return false;
   check(
     isMajority(others.filter(({ id }) => incoming.includes(id))),
     () => `an update of ${machine.name} takes the majority away`,

@@ -41,6 +41,7 @@ export interface Origin {
   readonly replaces: readonly Origin[];
   /** Set once a member has run in it. */
   identity?: ClusterIdentity;
+  isFailover?: boolean;
   acknowledged: bigint;
   /** The members that have voted or acknowledged an entry. */
   readonly voters: Set<MemberId>;

@@ -1,4 +1,4 @@
-import type { Flags } from "@quorate/lifecycle";
+import type { Flags, Lineage } from "@quorate/lifecycle";
 import type { Node, Place } from "./node";
 
 export const CLUSTER = "c";
@@ -6,8 +6,10 @@ export const CLUSTER = "c";
 export const FLAGS_CLUSTER_ID = 2n;
 
 /** Returns the flags in which a raft-node differs from `quorate member`. */
-export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID): Partial<Flags> {
-  const cluster = clusterId === FLAGS_CLUSTER_ID ? CLUSTER : `c${clusterId}`;
+export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineage?: Lineage): Partial<Flags> {
+  // A failover keeps the name.
+  const firstId = lineage?.ancestors.at(-1)?.clusterId ?? clusterId;
+  const cluster = firstId === FLAGS_CLUSTER_ID ? CLUSTER : `c${firstId}`;
   return {
     ...{ cluster, givenIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },
     ...{ hasOwnBroker: false, loneWaitMs: 0, clusterIdOf: () => clusterId, brokersOf: () => cluster },
@@ -22,8 +24,8 @@ export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Fla
 }
 
 /** Returns the flags that `member add` prints for a new member beside `member`. */
-export function addedFlags(id: bigint, { membership, data, machine }: Node): Partial<Flags> {
+export function addedFlags(id: bigint, { membership, data, machine, lineage }: Node): Partial<Flags> {
   const givenPeers = membership.members.flatMap(({ peerUrls }) => peerUrls);
-  const own = machine.world.isApart ? nodeFlags(id, data.clusterId) : { givenPeers };
+  const own = machine.world.isApart ? nodeFlags(id, data.clusterId, lineage) : { givenPeers };
   return { ...own, whenEmpty: "added", mustJoin: false, requestedRole: "return" };
 }

@@ -2,6 +2,7 @@ import { hexId, parseHexId, randomPick } from "@quorate/base";
 import type { Remedy } from "@quorate/lifecycle";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
+import { isLearner } from "@quorate/state-machine";
 import { doctor } from "./commands";
 import { hasCopy } from "./copies";
 import { emptyDisk } from "./data";
@@ -160,6 +161,10 @@ function restoreMajority(machine: Machine, world: World): Done | undefined {
   if (left.length === 0) return undefined;
   // "Members that hang must be stopped first": a removed one waits for a voter that has forgotten the removal.
   for (const other of left) if (other.node?.membership.removed.includes(other.node.id)) other.end();
+  // So does one whose disk has gone back to before a switch gave it its vote.
+  for (const other of world.hasSites ? left : [])
+    if (other.node?.data.origin?.isSound === false && isLearner(other.node.membership, other.node.id))
+      other.end();
   const first = randomPick(world.prng, left);
   const sound = [first, ...left].find(({ disk }) => disk.fence === undefined);
   if (world.isApart) return sound && startWith(sound, forcingFlags(sound));
@@ -180,7 +185,7 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   if (text === CLAIMED) return startAnew(machine, leader);
   if (text === OTHER_MEMBER) {
     const { memberId, clusterId } = machine.disk.data!;
-    return startWith(machine, nodeFlags(memberId, clusterId));
+    return startWith(machine, nodeFlags(memberId, clusterId, machine.disk.record.lineage));
   }
   const [, id, url] = /member update (\w+) --peer-urls=([^`]+)/.exec(text) ?? [];
   if (id !== undefined) {

@@ -75,6 +75,7 @@ class GatewayApart {
     this.memory.tick(
       this.#nodes().filter(({ lineage }) => clusterIdentity && isSameCluster(lineage, clusterIdentity)),
     );
+    for (const taker of takers) if (taker.replaces.includes(this.#served!)) this.#served = taker;
     for (const taker of takers)
       check(
         (this.#served ??= taker) === taker,

@@ -15,6 +15,7 @@ import {
 } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { runLifecycle, StartRefusedError } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
+import type { Placement } from "../../../services/raft-node/src/sites/placements";
 import type { Chronicle } from "./chronicle";
 import { appliedOf, changed, emptyDisk, firstEntry, lastOf, type Data, type Disk } from "./data";
 import type { Network } from "./network";
@@ -33,6 +34,7 @@ const LED_REVIEW_MS = 4000;
 /** A machine with a disk, on which `quorate member` or a raft-node starts, runs or has ended. */
 export class Machine {
   disk: Disk = emptyDisk();
+  placement: Placement = { site: "a", leaderPriority: 1 };
   /** Set from the start of the process to its end. */
   host: StartHost | undefined;
   node: Node | undefined;

@@ -1,6 +1,7 @@
 import { randomChance } from "@quorate/base";
 import {
   isSameCluster,
+  awaitedFailover,
   type Application,
   type Flags,
   type Lineage,
@@ -9,12 +10,16 @@ import {
   type Retirement,
   type Verdict,
 } from "@quorate/lifecycle";
+import { isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId } from "@quorate/raft";
-import type { Membership, MembershipChange } from "@quorate/state-machine";
+import { SINCE, type Membership, type MembershipChange } from "@quorate/state-machine";
 import { lacks } from "../../../libs/raft/src/log/divergence";
 import { judgeRequest, nextStep, type Situation } from "../../../services/raft-node/src/healing/heal-rules";
 import { HealthRecord } from "../../../services/raft-node/src/healing/health-record";
 import { applicantOf } from "../../../services/raft-node/src/lifecycle/base-host";
+import { isPublished } from "../../../services/raft-node/src/membership/attribute-publisher";
+import type { Placement } from "../../../services/raft-node/src/sites/placements";
+import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
 import type { Chronicle } from "./chronicle";
 import { appliedOf, changed, endOf, includes, lastOf, type Data, type Disk } from "./data";
 import type { Endpoint, Network } from "./network";
@@ -24,6 +29,7 @@ import { check } from "./violation";
 export interface Place extends Endpoint {
   readonly name: string;
   readonly flags: Flags;
+  readonly placement: Placement;
   readonly node: Node | undefined;
   readonly otherCluster: OtherCluster | undefined;
   readonly rival: OtherCluster | undefined;
@@ -54,6 +60,7 @@ export class Node {
   readonly #starts = new Map<MemberId, number>();
   #lonelyTicks = 0;
   #contradictedTicks = 0;
+  #preferred: PreferredLeader | undefined;
 
   constructor(
     readonly machine: Place,
@@ -71,6 +78,11 @@ export class Node {
 
   get membership(): Membership {
     return appliedOf(this.data).membership;
+  }
+
+  /** It has followed a failover, and lacks its entry. Raft is in repair mode then. */
+  get awaitsFailover(): boolean {
+    return awaitedFailover(this.lineage, endOf(this.data)) !== undefined;
   }
 
   get notice(): Notice {
@@ -110,7 +122,7 @@ export class Node {
   campaign(): void {
     const { data } = this;
     const { incoming, outgoing } = this.membership.configuration;
-    if (this.isStalled || ![...incoming, ...outgoing].includes(this.id)) return;
+    if (this.isStalled || this.awaitsFailover || ![...incoming, ...outgoing].includes(this.id)) return;
     const voters = this.peers().filter((peer) => !peer.leader && !peer.isStalled && !peer.#isAheadOf(data));
     const agreeing = voters.filter((peer) => !peer.#isContradictedBy(data.log));
     if (agreeing.length < voters.length) this.#contradictedTicks += 1;
@@ -146,13 +158,21 @@ export class Node {
     data.ledAt = world.now;
     this.#survey(heard);
     const own = nextStep(this.#situation());
-    const unpublished = [this, ...heard].find(({ id, machine }) => {
+    const unpublished = [this, ...heard].find((node) => {
+      const { id, machine } = node;
       const member = this.#member(id);
+      if (member && this.membership.clusterVersion >= SINCE.standbys)
+        return !isPublished(node.#publication(), this.membership);
       return member !== undefined && (member.clientUrls.length === 0 || member.name !== machine.name);
     });
     if (isJoint(this.membership.configuration)) this.propose({ kind: "leave-joint" });
     else if (unpublished !== undefined) this.propose(unpublished.#publication());
     else if (own?.kind === "step") this.propose(own.change);
+    else if (
+      this.membership.clusterVersion < SINCE.standbys &&
+      heard.some(({ machine }) => machine.placement.isStandby)
+    )
+      this.propose({ kind: "raise-version", version: SINCE.standbys });
     // Clients repeat what a leader without a majority doesn't answer.
     for (let puts = this.#lonelyTicks > 0 ? 3 : Number(randomChance(world.prng, 0.25)); puts > 0; puts -= 1) {
       const last = lastOf(data);
@@ -162,10 +182,32 @@ export class Node {
     if (!this.#isQuorum([this, ...heard.filter((peer) => peer.#follow(this))])) return;
     data.commit = data.log.length;
     data.origin!.acknowledged |= lastOf(data).writes;
-    if (this.#member(this.id) !== undefined) return;
-    // A leader that has removed itself tells the others, and steps down.
+    const staysVoter = isVoter(this.membership.configuration, this.id);
+    const successor = staysVoter && world.hasSites ? this.#betterLeader(heard) : undefined;
+    if (staysVoter && successor === undefined) return;
+    // A leader that has lost its vote, or that hands over, tells the others and steps down.
     for (const peer of heard) if (peer.machine.node === peer) peer.#follow(this);
     this.leader = undefined;
+    if (successor === undefined) return;
+    for (const peer of heard) peer.leader = undefined;
+    successor.campaign();
+  }
+
+  #betterLeader(heard: readonly Node[]): Node | undefined {
+    const { placement, world } = this.machine;
+    const voters = heard.filter(
+      (peer) => peer.machine.node === peer && this.membership.configuration.incoming.includes(peer.id),
+    );
+    this.#preferred ??= new PreferredLeader(placement.leaderPriority, LIMITS.stableAfterMs);
+    const chosen = this.#preferred.takeSuccessor(
+      voters.map(({ id, machine }) => ({
+        id,
+        priority: machine.placement.leaderPriority,
+        stableMs: this.#health.healthOf(id).stableMs,
+      })),
+      world.now,
+    );
+    return voters.find(({ id }) => id === chosen?.id);
   }
 
   /** @returns Whether the change is in the log now. */
@@ -239,9 +281,13 @@ export class Node {
     return hasMajority(incoming) && (outgoing.length === 0 || hasMajority(outgoing));
   }
 
-  #publication(): MembershipChange {
-    const { name, url } = this.machine;
-    return { kind: "publish", id: this.id, name, clientUrls: [url], clusterVersionMax: 9 };
+  #publication(): Extract<MembershipChange, { kind: "publish" }> {
+    const {
+      name,
+      url,
+      placement: { site, isStandby },
+    } = this.machine;
+    return { kind: "publish", id: this.id, name, clientUrls: [url], clusterVersionMax: 9, site, isStandby };
   }
 
   #survey(heard: readonly Node[]): void {

@@ -1,4 +1,10 @@
-import { isSameCluster, type Lineage, type MemberRecord } from "@quorate/lifecycle";
+import {
+  isSameCluster,
+  hasFailedOverFrom,
+  isCautious,
+  type Lineage,
+  type MemberRecord,
+} from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { appliedOf, includes, lastOf } from "./data";
 import type { Node, Place } from "./node";
@@ -86,7 +92,9 @@ export function checkGivingWay({ disk: { data, fence }, name, world }: Place): v
   // Only the first successor of a cluster knows where and when it has left it.
   const isOnlyOne = world.recoveries.filter((one) => one.origin.replaces.includes(origin)).length === 1;
   check(
-    !isOnlyOne || (appliedOf(data!).writes & origin.acknowledged) < last!.lastWrite,
+    !isOnlyOne ||
+      last!.origin.isFailover === true ||
+      (appliedOf(data!).writes & origin.acknowledged) < last!.lastWrite,
     () => `${name} gives way with writes that were acknowledged after the recovery`,
   );
 }
@@ -124,6 +132,25 @@ export class MeetingCheck {
     this.#since = new Map(silent.map((node) => [node, this.#since.get(node) ?? now]));
     for (const [{ machine }, since] of this.#since)
       check(now - since < REPORT_MS, () => `${machine.name} meets another cluster, and doesn't report it`);
+  }
+}
+
+const GIVE_WAY_MS = 6000;
+
+/** A member stops soon after it can hear that a site has failed over from its cluster. */
+export class GivingWayCheck {
+  #since = new Map<Node, number>();
+
+  check(nodes: readonly Node[], { now, network }: Place["world"]): void {
+    const hears = ({ lineage, machine, membership }: Node): boolean =>
+      // A copy keeps away from its original.
+      !isCautious(machine.disk.record) &&
+      membership.members.some(({ peerUrls }) =>
+        hasFailedOverFrom(network.reach(machine, peerUrls[0]!)?.node?.lineage, lineage),
+      );
+    this.#since = new Map(nodes.filter(hears).map((node) => [node, this.#since.get(node) ?? now]));
+    for (const [{ machine }, since] of this.#since)
+      check(now - since < GIVE_WAY_MS, () => `${machine.name} runs on after it has heard of a failover`);
   }
 }
 

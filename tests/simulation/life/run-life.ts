@@ -2,6 +2,7 @@ import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { Accidents } from "./accidents";
 import { followAdvice } from "./follow-advice";
 import type { Node } from "./node";
+import { SiteOperator } from "./sites";
 import { World } from "./world";
 
 const isLearner = ({ id, membership }: Node): boolean => membership.configuration.learners.includes(id);
@@ -11,15 +12,23 @@ const isLearner = ({ id, membership }: Node): boolean => membership.configuratio
  *
  * @throws {Violation}
  */
-export async function runLife(seed: number, trace?: (line: string, details?: object) => void): Promise<void> {
-  const world = new World(seed, trace);
+export async function runLife(
+  seed: number,
+  trace?: (line: string, details?: object) => void,
+  hasSites = false,
+): Promise<void> {
+  const world = new World(seed, trace, hasSites);
   const accidents = new Accidents(world);
+  const sites = new SiteOperator(world, () => accidents.tick());
+  if (hasSites) await sites.addStandbys();
+  const siteChance = hasSites ? randomPick(world.prng, [0.4, 0.7, 1]) : 0;
   for (let left = randomInteger(world.prng, 3, 24); left > 0; left -= 1) {
     // Some accidents wait for a healing, and strike in the middle of it.
     const awaitsLearner = randomChance(world.prng, 0.3);
     let ticks = awaitsLearner ? 8 : randomPick(world.prng, [0, 1, 1, 2, 5, 12]);
     for (; ticks > 0 && !(awaitsLearner && world.nodes.some(isLearner)); ticks -= 1) await accidents.tick();
-    accidents.happen();
+    if (hasSites && randomChance(world.prng, siteChance)) await sites.act(accidents.machines);
+    else accidents.happen();
   }
   for (let ticks = accidents.hasStaging ? 30 : 0; ticks > 0; ticks -= 1) await accidents.tick();
   world.note("THE ACCIDENTS STOP");

@@ -1,6 +1,7 @@
 import {
   isSameCluster,
   NO_RECORD,
+  afterSuccession,
   type Answers,
   type Drawn,
   type Flags,
@@ -16,6 +17,7 @@ import {
 } from "@quorate/lifecycle";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
+import { isLearner } from "@quorate/state-machine";
 import { pastOf } from "../../../services/raft-node/src/healing/ask-leader";
 import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
@@ -24,6 +26,7 @@ import { appliedOf, endOf, lastOf } from "./data";
 import type { Node, Place } from "./node";
 import { checkRecordFiles } from "./record-files";
 import { checkFirstStart, checkFounding, checkGivingWay, checkSetAside } from "./rules";
+import { continueData } from "./succession";
 import { check } from "./violation";
 
 /** The machine of a starting member. */
@@ -78,7 +81,13 @@ export class StartHost implements LifecycleHost {
   folder(): Folder {
     const { disk, name: path } = this.machine;
     check((this.#steps += 1) < STEPS_MAX, () => `${path} decides without end`);
-    const unfinished = disk.order ? "recovery" : disk === this.#disk ? undefined : "settling";
+    const unfinished = disk.order
+      ? "recovery"
+      : disk.record.succession
+        ? "succession"
+        : disk === this.#disk
+          ? undefined
+          : "settling";
     const { record, fence, hasSetAside, data } = disk;
     const [etcd, clusterId] = [disk.etcd?.member, data?.clusterId];
     return {
@@ -104,6 +113,7 @@ export class StartHost implements LifecycleHost {
 
   finish(work: UnfinishedWork): Promise<void> {
     if (work === "initial-backup") return this.#restoreInitialBackup();
+    if (work === "succession") return this.#finishSuccession();
     if (work === "recovery") this.machine.disk = this.machine.disk.order!;
     this.#disconnect();
     return this.#changed(`finishes ${work}`);
@@ -175,6 +185,16 @@ export class StartHost implements LifecycleHost {
       this.resume = resolve;
       this.paused();
     });
+  }
+
+  async #finishSuccession(): Promise<void> {
+    const { disk } = this.machine;
+    const succession = disk.record.succession!;
+    this.#disconnect();
+    continueData(this.machine, succession);
+    await this.#changed("continues its log");
+    await this.write(afterSuccession(disk.record, succession.lineage));
+    await this.write({ ...disk.record, succession: undefined });
   }
 
   /** Like the real one, it removes the record before the restored directory takes its place. */
@@ -268,6 +288,11 @@ export class StartHost implements LifecycleHost {
       revision: lastOf(data).revision,
       fromRevision: isInLog ? (data.log[fromIndex - 2]?.revision ?? 0) + 1 : undefined,
       ledAt: data.ledAt,
+      committedRevision: appliedOf(data).revision,
+      measuredAt: this.machine.world.now,
+      isLearner: [appliedOf(data), lastOf(data)].every(({ membership }) =>
+        isLearner(membership, data.memberId),
+      ),
     };
   }
 

@@ -1,4 +1,4 @@
-import { randomChance, randomInteger, randomPick } from "@quorate/base";
+import { randomChance, randomInteger, randomPick, hexId } from "@quorate/base";
 import { lineageMarkOf, type Flags } from "@quorate/lifecycle";
 import { Chronicle } from "./chronicle";
 import { CLUSTER, nodeFlags } from "./flags";
@@ -6,7 +6,7 @@ import { Gateways } from "./gateways";
 import { Machine } from "./machine";
 import { Network } from "./network";
 import type { Node, Place } from "./node";
-import { MeetingCheck, ReachCheck } from "./rules";
+import { MeetingCheck, ReachCheck, GivingWayCheck } from "./rules";
 
 const TICK_MS = 1000;
 
@@ -21,6 +21,7 @@ export class World extends Chronicle {
   readonly gateways: Gateways;
   readonly #meetings = new MeetingCheck();
   readonly #reach = new ReachCheck();
+  readonly #givingWay = new GivingWayCheck();
   #addresses = 0;
 
   constructor(...given: ConstructorParameters<typeof Chronicle>) {
@@ -53,7 +54,7 @@ export class World extends Chronicle {
       ...{ whenEmpty: "found", mustJoin: false, requestedRole: "return", autoHeal, forceNewCluster: false },
       ...{ hasInitialBackup, hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
       clusterIdOf: (directories) => 2n * BigInt(lineageMarkOf(directories)),
-      brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${clusterId}` : cluster),
+      brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${hexId(clusterId)}` : cluster),
       ...flags,
       peerUrls: this.isApart ? [] : [url],
       givenPeers: (flags.givenPeers ?? []).filter((peer) => peer !== url),
@@ -81,6 +82,7 @@ export class World extends Chronicle {
     const { nodes } = this;
     this.#meetings.check(nodes, this);
     this.#reach.check(nodes, this);
+    if (this.hasSites) this.#givingWay.check(nodes, this);
     this.gateways.tick();
   }
 }

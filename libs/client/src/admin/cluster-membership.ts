@@ -1,4 +1,4 @@
-import { decodeMessage, etcdserverpb, wireId, type ApiService } from "@quorate/protocol";
+import { decodeMessage, etcdserverpb, wireId, quorate, unsignedId, type ApiService } from "@quorate/protocol";
 import { checkNames } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
 import { givenId } from "../values/whole-number";
@@ -24,6 +24,25 @@ export interface NewMember {
   readonly peerUrls: readonly string[];
   /** Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has caught up. */
   readonly isLearner?: boolean | undefined;
+}
+
+/** Where the votes shall move. */
+export interface SiteChoice {
+  /** A failover needs it only if the standbys of several sites answer. */
+  readonly site?: string | undefined;
+  /** Changes nothing, and only tells what would be done. */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** A switch or a failover that has begun. It finishes by itself. */
+export interface SiteMove {
+  readonly site: string;
+  /** The names of the running members that will vote. */
+  readonly voters: readonly string[];
+  /** Sentences for the operator: what happens, and what may be lost. */
+  readonly notes: readonly string[];
+  /** The id that the cluster has afterwards. A dry run gives the present one. */
+  readonly clusterId: bigint;
 }
 
 /** Sends one request to a method of the API, without retries. */
@@ -89,6 +108,27 @@ export class ClusterMembership {
   async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
     const request = etcdserverpb.MoveLeaderRequest.encode({ targetID: wireId(givenId(id)) }).finish();
     return this.#ask({ service: "maintenance", method: "moveleader" }, request, options, () => undefined);
+  }
+
+  /** Moves all votes to a site of standbys, while both sites live. Nothing is lost. */
+  async switchSite(choice: SiteChoice, options: CallOptions = {}): Promise<SiteMove> {
+    return this.#moveVotes("siteswitch", choice, options);
+  }
+
+  /** Makes a site the cluster after the majority is lost. Writes that have not reached this site are lost. */
+  async failOver(choice: SiteChoice, options: CallOptions = {}): Promise<SiteMove> {
+    return this.#moveVotes("sitefailover", choice, options);
+  }
+
+  #moveVotes(method: string, choice: SiteChoice, options: CallOptions): Promise<SiteMove> {
+    // A typo would turn a rehearsal into a failover.
+    checkNames("a site", choice, ["site", "dryRun"]);
+    const { SiteRequest, SiteResponse } = quorate.api.v1;
+    const request = SiteRequest.encode({ site: choice.site ?? "", dryRun: choice.dryRun ?? false }).finish();
+    return this.#ask({ service: "cluster", method }, request, options, (payload) => {
+      const { site, voters, notes, clusterId } = decodeMessage("SiteResponse", SiteResponse, payload);
+      return { site, voters, notes, clusterId: unsignedId(clusterId) };
+    });
   }
 }
 

@@ -5,7 +5,10 @@ const COUNT = z.number().optional();
 const URLS = z.array(z.string());
 const CLUSTER_IDENTITY = z.object({ clusterId: ID, mark: COUNT });
 const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
-const ANCESTORS = z.array(CLUSTER_IDENTITY.extend({ fork: FORK.optional(), replacedAt: COUNT }));
+const ANCESTORS = z.array(
+  CLUSTER_IDENTITY.extend({ fork: FORK.optional(), replacedAt: COUNT, isFailover: z.boolean().optional() }),
+);
+const LINEAGE = CLUSTER_IDENTITY.extend({ ancestors: ANCESTORS });
 export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
 /** The fields of an agreement, as founders store it and tell it to each other. */
 export const AGREEMENT = z.object({
@@ -22,7 +25,7 @@ export const RECORD = z.object({
       ...{ origin: z.enum(["founder", "joined"]), hasRun: z.boolean(), peers: URLS },
     })
     .optional(),
-  lineage: CLUSTER_IDENTITY.extend({ ancestors: ANCESTORS }).optional(),
+  lineage: LINEAGE.optional(),
   agreement: AGREEMENT.optional(),
   admission: ADMISSION.optional(),
   retirement: z
@@ -39,6 +42,9 @@ export const RECORD = z.object({
   formerPeers: URLS.optional(),
   marksRestores: z.boolean().optional(),
   restoredAt: COUNT,
+  failoverOrder: z.object({ clusterId: ID, orderedAt: z.number() }).optional(),
+  successor: LINEAGE.optional(),
+  succession: z.object({ lineage: LINEAGE, isSource: z.boolean() }).optional(),
   vacated: z.array(z.object({ memberId: ID, url: z.string() })).optional(),
   forcedFrom: z
     .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URLS })) })

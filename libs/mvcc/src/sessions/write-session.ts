@@ -323,6 +323,11 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#compactRevision = revision;
   }
 
+  /** Goes on at a later revision, between two commands. All earlier ones count as compacted, so no watcher can pass the gap. */
+  jumpTo(revision: Revision): void {
+    this.#revision = this.#compactRevision = revision;
+  }
+
   /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
   flush(batch: WriteBatch): number {
     const growth = this.#overlay.flush(batch);

@@ -127,7 +127,7 @@ function memberCells(
   return [
     <b>{name}</b>,
     <span class={trouble === undefined ? `badge ${role}` : "badge error"}>
-      {trouble ?? (member.isSpare ? "spare" : role)}
+      {trouble ?? (member.isSpare ? "spare" : member.isStandby ? "standby" : role)}
     </span>,
     address,
     uptimeText(machine?.process?.startedAt, overview.time),

@@ -39,6 +39,7 @@ describe("declaredRpcs", () => {
       "grpc.health.v1.Health",
       "quorate.api.v1.Inspection",
       "quorate.api.v1.Quotas",
+      "quorate.api.v1.Sites",
       "quorate.api.v1.Tokens",
       "v3electionpb.Election",
       "v3lockpb.Lock",

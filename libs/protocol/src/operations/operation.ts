@@ -44,6 +44,7 @@ export type NatsSubject = `${ApiService}.${string}`;
  * - `own-user`, `own-role`: a user who asks about himself, or about a role that he has
  * - `root-to-change`: every user may read, only root may change
  * - `root`: nobody else
+ * - `last-known-root`: the same, but without a leader the last known users count, and so does a token for health
  */
 export type Permission =
   | "anyone"
@@ -57,7 +58,8 @@ export type Permission =
   | "own-user"
   | "own-role"
   | "root-to-change"
-  | "root";
+  | "root"
+  | "last-known-root";
 
 /**
  * - `write`: changes of keys and leases

@@ -58,6 +58,19 @@ const ROWS = {
   "etcdserverpb.Cluster/MemberList": { permission: "health", audit: "read", isForClients: true },
   "etcdserverpb.Cluster/MemberPromote": { permission: "root", audit: "admin", logs: { member: "ID" } },
 
+  "quorate.api.v1.Sites/Switch": {
+    permission: "root",
+    audit: "admin",
+    subject: "cluster.siteswitch",
+    logs: { site: "site", dryRun: "dryRun" },
+  },
+  "quorate.api.v1.Sites/Failover": {
+    permission: "last-known-root",
+    audit: "admin",
+    subject: "cluster.sitefailover",
+    logs: { site: "site", dryRun: "dryRun" },
+  },
+
   "etcdserverpb.Maintenance/Alarm": { permission: "root-to-change", audit: "admin" },
   "etcdserverpb.Maintenance/Status": { permission: "health", audit: "read", isForClients: true },
   "etcdserverpb.Maintenance/Defragment": { permission: "root", audit: "admin" },

@@ -2,9 +2,9 @@ import type { ByRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "../types";
 
 /**
- * A step from one configuration to the next. All kinds but "replace" change one member, so every old majority overlaps
- * with every new one (thesis §4.1). "replace" exchanges one voter for another through a joint configuration (§4.3),
- * which "leave-joint" ends.
+ * A step from one configuration to the next. Most kinds change one member, so every old majority overlaps with every
+ * new one (thesis §4.1). "replace" and "switch" exchange voters through a joint configuration (§4.3), which
+ * "leave-joint" ends.
  */
 export type ConfigurationChange =
   | { readonly kind: "add-learner"; readonly member: MemberId }
@@ -15,7 +15,10 @@ export type ConfigurationChange =
   | { readonly kind: "remove"; readonly member: MemberId }
   /** `by` is new or a learner. */
   | { readonly kind: "replace"; readonly member: MemberId; readonly by: MemberId }
-  | { readonly kind: "leave-joint" };
+  /** These voters or learners become the only voters. */
+  | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
+  /** A voter that loses its vote becomes a learner if it is among `staying`, and is removed otherwise. */
+  | { readonly kind: "leave-joint"; readonly staying?: readonly MemberId[] };
 
 /** The step that adds a new member in each role. */
 export const ADDING = { voter: "add-voter", learner: "add-learner" } as const satisfies ByRole<
@@ -48,9 +51,11 @@ export function isJoint(configuration: Configuration): boolean {
 export function changeConfiguration(configuration: Configuration, change: ConfigurationChange): ChangeResult {
   const { incoming, outgoing, learners } = configuration;
   if (change.kind === "leave-joint") {
-    return isJoint(configuration) ? changed(incoming, [], learners) : refused("not-joint");
+    const demoted = outgoing.filter((id) => !incoming.includes(id) && change.staying?.includes(id));
+    return isJoint(configuration) ? changed(incoming, [], [...learners, ...demoted]) : refused("not-joint");
   }
   if (isJoint(configuration)) return refused("joint");
+  if (change.kind === "switch") return switched(configuration, change.voters);
   const { member } = change;
   const isVoter = incoming.includes(member);
   const isLearner = learners.includes(member);
@@ -76,6 +81,17 @@ export function changeConfiguration(configuration: Configuration, change: Config
       if (incoming.includes(change.by)) return refused("member-exists");
       return changed([...without(incoming, member), change.by], incoming, without(learners, change.by));
   }
+}
+
+function switched({ incoming, learners }: Configuration, voters: readonly MemberId[]): ChangeResult {
+  if (voters.length === 0) return refused("no-voters-left");
+  if (!voters.every((id) => incoming.includes(id) || learners.includes(id)))
+    return refused("member-not-found");
+  return changed(
+    [...new Set(voters)],
+    incoming,
+    learners.filter((id) => !voters.includes(id)),
+  );
 }
 
 /**

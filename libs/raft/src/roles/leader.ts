@@ -288,6 +288,8 @@ export class LeaderRole implements RoleBehaviour {
       if (!this.#established) return "not-established";
       if (!this.#mayReconfigure || isJoint(configuration)) return "configuration-pending";
     }
+    // This leader is about to resign. If it appended more, the successor that it names might lack those entries and lose the election.
+    if (!configuration.incoming.includes(this.#member.id)) return "transferring";
     // A command larger than the limit is accepted if nothing else is uncommitted. Otherwise it would never be
     // accepted.
     if (this.#uncommittedBytes > 0 && this.#uncommittedBytes + data.length > options.uncommittedBytesMax)

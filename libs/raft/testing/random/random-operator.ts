@@ -82,6 +82,11 @@ export class RandomOperator {
     const other = (): MemberId => oneOf(candidates.filter((id) => !configuration.incoming.includes(id)));
     if (candidates.length === 0) return undefined;
     const kind = mix.shrinks && randomChance(prng, 0.4) ? "remove" : randomPick(prng, CHANGES);
+    if (kind === "replace" && configuration.learners.length > 0 && randomChance(prng, 0.5))
+      return {
+        kind: "switch",
+        voters: [...configuration.learners, ...configuration.incoming.filter(() => randomChance(prng, 0.3))],
+      };
     if (kind === "replace") return { kind, member: voter(), by: other() };
     return { kind, member: kind === "remove" ? voter() : other() };
   }

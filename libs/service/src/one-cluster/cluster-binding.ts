@@ -3,6 +3,7 @@ import {
   ancestorIn,
   isSameCluster,
   remedyText,
+  hasFailedOverFrom,
   type ClusterIdentity,
   type Lineage,
 } from "@quorate/lifecycle";
@@ -132,7 +133,11 @@ export class ClusterBinding implements ClusterScope {
     if (clusterIdentity === undefined)
       return this.#report(this.#preferred(all), "This process serves neither until one is left.");
     const own = all.filter(({ lineage }) => isSameCluster(lineage, clusterIdentity));
-    const others = all.filter((heard) => heard.hasLeader && !own.includes(heard));
+    // The members from before a failover stop by themselves.
+    const others = all.filter(
+      (heard) =>
+        heard.hasLeader && !own.includes(heard) && !hasFailedOverFrom(own[0]?.lineage, heard.lineage),
+    );
     this.#hasHadLeader ||= own.some(({ hasLeader }) => hasLeader);
     const successor = onlyClusterOf(others.filter(({ lineage }) => ancestorIn(lineage, clusterIdentity)));
     // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one that has served.

@@ -19,7 +19,7 @@ export async function serveOneCluster(
     if (isStopped) return;
     logger.warn(
       isSuccessor
-        ? "quorate recover has replaced the cluster: starting again"
+        ? "a failover or quorate recover has replaced the cluster: starting again"
         : "the cluster is silent, and another one of the same name has a leader: starting again for that one",
       { clusterId: clusterIdentity.clusterId },
     );

@@ -10,14 +10,18 @@ import {
   ADDING,
 } from "@quorate/raft";
 import { assertApplicable, CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
-import type {
-  ClusterMember,
-  Departure,
-  HealingChange,
-  Membership,
-  MembershipChange,
-  MembershipError,
-  MembershipRequest,
+import {
+  isLearner,
+  votesWithItsSite,
+  standbysOf,
+  type ClusterMember,
+  type Departure,
+  type HealingChange,
+  type Membership,
+  type MembershipChange,
+  type MembershipError,
+  type MembershipRequest,
+  type SiteChange,
 } from "./membership";
 
 /** The number of change ids that are remembered. Changes are rare, and a repetition comes within seconds. */
@@ -72,6 +76,10 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
       return departed(membership, change.id, { why: "left", at: change.at }, (noted) =>
         reconfigured(noted, { kind: "remove", member: change.id }),
       );
+    case "switch":
+      return switchVoters(membership, change.voters);
+    case "failover":
+      return failOver(membership, change);
     case "update": {
       const member = find(membership, change.id);
       if (member === undefined) return failed("member-not-found");
@@ -83,7 +91,7 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
       if (member === undefined) return failed("member-not-found");
       const { name, clientUrls } = change;
       const published = { ...member, name, clientUrls, ...publishedVersion(membership, change) };
-      return { ok: true, membership: withMember(membership, published) };
+      return { ok: true, membership: withMember(membership, placed(published, membership, change)) };
     }
     case "raise-version":
       if (change.version <= membership.clusterVersion) return { ok: true, membership };
@@ -91,7 +99,7 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
     case "leave-joint":
       // Two leaders may both add this entry. The second one has no effect.
       if (!isJoint(membership.configuration)) return { ok: true, membership };
-      return reconfigured(membership, change);
+      return reconfigured(membership, { ...change, staying: standbysOf(membership).map(({ id }) => id) });
     default:
       return assertNever(change);
   }
@@ -138,7 +146,7 @@ function add(
   if (urlsInUse(membership, member.peerUrls)) return failed("peer-urls-exist");
   const hasRoom: ByRole<boolean> = {
     voter: true,
-    learner: membership.configuration.learners.length < learnersMax,
+    learner: membership.configuration.learners.length - standbysOf(membership).length < learnersMax,
   };
   if (!hasRoom[role]) return failed("too-many-learners");
   return reconfigured(withMember(membership, member), { kind: ADDING[role], member: member.id });
@@ -181,6 +189,61 @@ function displace(
   );
 }
 
+/** The former voters are marked as standbys now, so that "leave-joint" keeps them, whichever leader adds it. */
+function switchVoters(membership: Membership, voters: readonly MemberId[]): MembershipResult {
+  const members = membership.members.map((member): ClusterMember =>
+    votesWithItsSite(membership, member) ? { ...asVoter(member), standing: "standby" } : member,
+  );
+  return reconfigured({ ...membership, members }, { kind: "switch", voters });
+}
+
+/**
+ * One member becomes the only voter, so that the failover is decided on one disk. Healing gives the others of its site their votes as they
+ * follow. The voters of other sites stay listed as standbys, which is the place that they get if they return.
+ */
+function failOver(
+  membership: Membership,
+  { clusterId, id }: Extract<SiteChange, { kind: "failover" }>,
+): MembershipResult {
+  const source = find(membership, id);
+  if (source === undefined) return failed("member-not-found");
+  const leaving = membership.members.filter((member) => isLeftOver(member, source, membership));
+  const learners = membership.members
+    .filter((member) => member !== source && !leaving.includes(member))
+    .map((member): ClusterMember =>
+      votesWithItsSite(membership, member) || member.replaces !== undefined
+        ? { ...asVoter(member), standing: member.site === source.site ? "joining" : "standby" }
+        : member,
+    );
+  return {
+    ok: true,
+    membership: {
+      ...membership,
+      clusterId,
+      members: byId([asVoter(source), ...learners]),
+      removed: idsInOrder([...membership.removed, ...leaving.map((member) => member.id)]),
+      configuration: { incoming: [id], outgoing: [], learners: learners.map((member) => member.id) },
+    },
+  };
+}
+
+/** An unfinished healing has two members for one place. After a failover the successor keeps it, unless the other one is the source. */
+function isLeftOver(
+  member: ClusterMember,
+  source: ClusterMember,
+  { members, configuration }: Membership,
+): boolean {
+  if (member === source) return false;
+  const isOutgoing = ({ id, standing }: ClusterMember): boolean =>
+    configuration.outgoing.includes(id) && !configuration.incoming.includes(id) && standing === undefined;
+  const succeedsSource =
+    member.replaces === source.id ||
+    (isOutgoing(source) &&
+      !configuration.outgoing.includes(member.id) &&
+      configuration.incoming.includes(member.id));
+  return succeedsSource || isOutgoing(member) || members.some(({ replaces }) => replaces === member.id);
+}
+
 /** Notes the departure of `id`, and goes on with `change`. */
 function departed(
   membership: Membership,
@@ -212,7 +275,7 @@ function reconfigured(membership: Membership, change: ConfigurationChange): Memb
       configuration,
       members: membership.members
         .filter(({ id }) => staying.has(id))
-        .map((member) => (configuration.learners.includes(member.id) ? member : asVoter(member))),
+        .map((member) => (configuration.incoming.includes(member.id) ? asVoter(member) : member)),
       removed: idsInOrder([...membership.removed, ...leaving]),
     },
   };
@@ -233,6 +296,17 @@ function publishedVersion(
   { clusterVersionMax }: Extract<MembershipChange, { kind: "publish" }>,
 ): Pick<ClusterMember, "clusterVersionMax"> {
   return clusterVersion >= SINCE.publishedVersions && clusterVersionMax > 0 ? { clusterVersionMax } : {};
+}
+
+function placed(
+  { site: _former, ...member }: ClusterMember,
+  membership: Membership,
+  { site, isStandby }: Extract<MembershipChange, { kind: "publish" }>,
+): ClusterMember {
+  if (membership.clusterVersion < SINCE.standbys) return member;
+  const becomesStandby =
+    isStandby === true && isLearner(membership, member.id) && member.standing === undefined;
+  return { ...member, ...(site !== undefined && { site }), ...(becomesStandby && { standing: "standby" }) };
 }
 
 function find(membership: Membership, id: MemberId): ClusterMember | undefined {

@@ -12,14 +12,16 @@ export interface ClusterMember {
   readonly clientUrls: readonly string[];
   /** The highest cluster version that the member can apply, if published; see `SINCE.publishedVersions`. */
   readonly clusterVersionMax?: number;
-  /** Only for a learner that healing has admitted. A learner that a person added has none, and is left alone. */
+  /** From `--site`, if published; see `SINCE.standbys`. */
+  readonly site?: string;
+  /** Only for a learner, and for a voter that a switch is making one. A plain learner that a person added has none, and is left alone. */
   readonly standing?: Standing;
   /** The voter whose place a joining learner takes. That one stays a voter until then. A spare with it waits for that place alone. */
   readonly replaces?: MemberId;
 }
 
-/** "joining": becomes a voter once it is stable. "spare": takes the place of a silent voter. */
-export type Standing = "joining" | "spare";
+/** "joining": becomes a voter once it is stable. "spare": takes the place of a silent voter. "standby": waits for a switch or a failover. */
+export type Standing = "joining" | "spare" | "standby";
 
 /** A member that healing has given up. */
 export interface Departure {
@@ -96,6 +98,9 @@ export type MembershipChange =
       readonly clientUrls: readonly string[];
       /** The highest cluster version that the member can apply; 0: not published. */
       readonly clusterVersionMax: number;
+      readonly site?: string | undefined;
+      /** It runs with `--standby`. That counts only for a learner without a standing. */
+      readonly isStandby?: boolean | undefined;
     }
   /**
    * A majority is lost for ever, so the cluster starts again as cluster `clusterId` with this one member. It is never proposed:
@@ -103,9 +108,10 @@ export type MembershipChange =
    */
   | { readonly kind: "refound"; readonly clusterId: bigint; readonly member: ClusterMember }
   | HealingChange
+  | SiteChange
   /** Added by the leader when every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
-  /** Added by the leader after "replace". */
+  /** Added by the leader to end a joint configuration. */
   | { readonly kind: "leave-joint" };
 
 /** Steps of healing, from `SINCE.healing` on. `at` is that of {@link Departure}. */
@@ -122,6 +128,16 @@ export type HealingChange =
   /** Removes a member at its own request. */
   | { readonly kind: "leave"; readonly id: MemberId; readonly at: number };
 
+/** Changes that move the votes to another site, from `SINCE.standbys` on. */
+export type SiteChange =
+  /** These members become the only voters, and the other voters become standbys. Finished when "leave-joint" is applied. */
+  | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
+  /**
+   * The cluster goes on as `clusterId` at the site of member `id`. Like "refound", it is written into that member's log, and never proposed.
+   * `at` is the time in milliseconds since 1970, from which the new revision follows.
+   */
+  | { readonly kind: "failover"; readonly clusterId: bigint; readonly id: MemberId; readonly at: number };
+
 export type MembershipError =
   | { readonly code: "member-exists" }
   | { readonly code: "peer-urls-exist" }
@@ -135,4 +151,17 @@ export type MembershipError =
 
 export function isLearner(membership: Membership, id: MemberId): boolean {
   return membership.configuration.learners.includes(id);
+}
+
+/** Returns the members that vote once their site has all the votes. Spares and plain learners stay what they are. */
+export function votersAt(membership: Membership, site: string): ClusterMember[] {
+  return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));
+}
+
+export function votesWithItsSite(membership: Membership, { id, standing }: ClusterMember): boolean {
+  return !isLearner(membership, id) || standing === "standby" || standing === "joining";
+}
+
+export function standbysOf({ members }: Membership): ClusterMember[] {
+  return members.filter(({ standing }) => standing === "standby");
 }

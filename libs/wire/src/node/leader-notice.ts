@@ -62,13 +62,20 @@ function wireIdentity({
   mark = 0,
   fork,
   replacedAt,
+  isFailover,
 }: Ancestor): quorate.internal.v1.ClusterIdentity.$Properties {
   const end = fork && {
     forkTerm: fork.term,
     forkIndex: fork.index,
     forkRevision: fork.revision,
   };
-  return { clusterId: wireId(clusterId), mark, ...end, replacedAt: replacedAt ?? null };
+  return {
+    clusterId: wireId(clusterId),
+    mark,
+    ...end,
+    replacedAt: replacedAt ?? null,
+    isFailover: isFailover ?? null,
+  };
 }
 
 function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
@@ -84,6 +91,7 @@ function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Proper
     ...(mark ? { mark } : {}),
     ...(fork.term > 0 && { fork }),
     ...(replacedAt > 0 && { replacedAt }),
+    ...(clusterIdentity.isFailover === true && { isFailover: true }),
   };
 }
 

@@ -13,6 +13,7 @@ import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
 import { memberOf, wireMember, type NodeMember } from "./node-status";
 import { knownMember, termOf } from "../raft-numbers";
+import type { SiteOrder } from "./site-order";
 
 const wire = quorate.internal.v1;
 type WireEntry = quorate.internal.v1.MembershipEntry.$Properties;
@@ -21,7 +22,8 @@ type WireEntry = quorate.internal.v1.MembershipEntry.$Properties;
 export interface MembershipChangeRequest {
   readonly order:
     | { readonly kind: "change"; readonly request: MembershipRequest }
-    | { readonly kind: "move-leader"; readonly to: MemberId };
+    | { readonly kind: "move-leader"; readonly to: MemberId }
+    | SiteOrder;
   /** True: change the membership even if too few members of the result would answer. */
   readonly skipHealthCheck: boolean;
 }
@@ -42,6 +44,7 @@ export function decodeMembershipEntry(payload: Uint8Array): MembershipRequest {
 }
 
 export function encodeMembershipOrder({ order, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
+  if (order.kind === "site") return wire.MembershipRequest.encode({ site: order }).finish();
   return wire.MembershipRequest.encode(
     order.kind === "change"
       ? { change: wireEntry(order.request), skipHealthCheck }
@@ -51,7 +54,7 @@ export function encodeMembershipOrder({ order, skipHealthCheck }: MembershipChan
 
 /** @throws {DecodeError} */
 export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeRequest {
-  const { change, moveLeader, skipHealthCheck } = decodeMessage(
+  const { change, moveLeader, site, skipHealthCheck } = decodeMessage(
     "MembershipRequest",
     wire.MembershipRequest,
     bytes,
@@ -59,6 +62,10 @@ export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeReques
   if (change) return { order: { kind: "change", request: entryOf(change) }, skipHealthCheck };
   if (moveLeader != null)
     return { order: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
+  if (site) {
+    const [isFailover, dryRun] = [site.isFailover === true, site.dryRun === true];
+    return { order: { kind: "site", site: site.site ?? "", isFailover, dryRun }, skipHealthCheck };
+  }
   throw new DecodeError("MembershipRequest", "it contains no request");
 }
 
@@ -117,6 +124,7 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
           member: wireClusterMember(member, "learner"),
           joining: standing === "joining",
           spare: standing === "spare",
+          standby: standing === "standby" || null,
           replaces: wireId(replaces),
           former: wireId(former),
           at,
@@ -127,6 +135,10 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       return { displace: { id: wireId(change.id), by: wireId(change.by), at: change.at } };
     case "leave":
       return { leave: { id: wireId(change.id), at: change.at } };
+    case "switch":
+      return { switchVoters: { voters: change.voters.map(wireId) } };
+    case "failover":
+      return { failOver: { clusterId: wireId(change.clusterId), id: wireId(change.id), at: change.at } };
     case "update":
       return { update: { id: wireId(change.id), peerUrls: [...change.peerUrls] } };
     case "publish":
@@ -136,6 +148,8 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
           name: change.name,
           clientUrls: [...change.clientUrls],
           clusterVersionMax: change.clusterVersionMax,
+          site: change.site ?? null,
+          standby: change.isStandby || null,
         },
       };
     case "refound":
@@ -154,7 +168,8 @@ function entryOf(entry: WireEntry): MembershipRequest {
 }
 
 function changeOf(entry: WireEntry): MembershipChange {
-  const { found, add, replace, update, publish, refound, admit, displace, leave } = entry;
+  const { found, add, replace, update, publish, refound, admit, displace, leave, switchVoters, failOver } =
+    entry;
   if (found) {
     const members = (found.members ?? []).map((member) => clusterMemberOf(member));
     return { kind: "found", clusterId: unsignedId(found.clusterId ?? 0), members };
@@ -180,15 +195,22 @@ function changeOf(entry: WireEntry): MembershipChange {
       at: counterOf(displace.at, "at"),
     };
   if (leave) return { kind: "leave", id: memberId(leave.id), at: counterOf(leave.at, "at") };
+  if (switchVoters) return { kind: "switch", voters: (switchVoters.voters ?? []).map(memberId) };
+  if (failOver) {
+    const clusterId = unsignedId(failOver.clusterId ?? 0);
+    return { kind: "failover", clusterId, id: memberId(failOver.id), at: counterOf(failOver.at, "at") };
+  }
   if (update) return { kind: "update", id: memberId(update.id), peerUrls: update.peerUrls ?? [] };
   if (publish) {
-    const { id, name, clientUrls, clusterVersionMax } = publish;
+    const { id, name, clientUrls, clusterVersionMax, site, standby } = publish;
     return {
       kind: "publish",
       id: memberId(id),
       name: name ?? "",
       clientUrls: clientUrls ?? [],
       clusterVersionMax: clusterVersionMax ?? 0,
+      ...(site ? { site } : {}),
+      ...(standby === true && { isStandby: true }),
     };
   }
   if (refound) {
@@ -201,7 +223,7 @@ function changeOf(entry: WireEntry): MembershipChange {
 
 function admissionOf(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
   const [replaces, former] = [knownMember(admit.replaces ?? 0), knownMember(admit.former ?? 0)];
-  const standing = admit.joining ? "joining" : admit.spare ? "spare" : undefined;
+  const standing = (["joining", "spare", "standby"] as const).find((name) => admit[name]);
   const member: ClusterMember = {
     ...clusterMemberOf(admit.member),
     ...(standing && { standing }),

@@ -38,6 +38,8 @@ export const HANDLERS: Readonly<Record<OperationName, Handler>> = {
   "etcdserverpb.Cluster/MemberUpdate": { call: ({ membership }) => membership.memberUpdate },
   "etcdserverpb.Cluster/MemberList": { call: ({ cluster }) => cluster.memberList },
   "etcdserverpb.Cluster/MemberPromote": { call: ({ membership }) => membership.memberPromote },
+  "quorate.api.v1.Sites/Switch": { call: ({ sites }) => sites.switch },
+  "quorate.api.v1.Sites/Failover": { call: ({ sites }) => sites.failover },
 
   "etcdserverpb.Maintenance/Alarm": { call: ({ alarm }) => alarm },
   "etcdserverpb.Maintenance/Status": { call: ({ maintenance }) => maintenance.status },

@@ -6,6 +6,11 @@ import {
   decodeNodeAnswer,
   encodeMaintenanceRequest,
   encodeReadRequest,
+  decodeExpiredLeases,
+  decodeStatusWithMetrics,
+  decodeStatusWithTimeline,
+  encodeNodeQuestion,
+  encodeMembershipOrder,
   type ExpiredLeaseList,
   type NodeAnswer,
   type NodeStatus,
@@ -13,14 +18,11 @@ import {
   type RawMaintenanceQuery,
   type ReadRequest,
   type Subjects,
-  decodeExpiredLeases,
-  decodeStatusWithMetrics,
-  decodeStatusWithTimeline,
-  encodeNodeQuestion,
   type NodeQuestion,
   type StatusWithMetrics,
   type StatusWithNotes,
   type StatusWithTimeline,
+  type SiteOrder,
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 
@@ -114,8 +116,33 @@ export class NodeQueries {
     timeoutMs: number,
     done: (answer: NodeAnswer | "absent" | undefined) => void,
   ): void {
-    const payload = encodeMaintenanceRequest(query, timeoutMs);
-    this.transport.request(this.subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
+    this.#order(member, "maintenance", encodeMaintenanceRequest(query, timeoutMs), timeoutMs, done);
+  }
+
+  /** @param done As for {@link maintenance}. */
+  failover(
+    member: MemberId,
+    order: SiteOrder,
+    timeoutMs: number,
+    done: (answer: NodeAnswer | "absent" | undefined) => void,
+  ): void {
+    this.#order(
+      member,
+      "membership",
+      encodeMembershipOrder({ order, skipHealthCheck: false }),
+      timeoutMs,
+      done,
+    );
+  }
+
+  #order(
+    member: MemberId,
+    operation: "maintenance" | "membership",
+    payload: Uint8Array,
+    timeoutMs: number,
+    done: (answer: NodeAnswer | "absent" | undefined) => void,
+  ): void {
+    this.transport.request(this.subjects.node(member, operation), payload, { timeoutMs }, (result) => {
       if (result.kind === "answer") done(tryDecode(decodeNodeAnswer, result.payload));
       else done(result.kind === "no-responders" ? "absent" : undefined);
     });

@@ -53,12 +53,14 @@ export function titleIn(serverName: string): BrokerTitle {
 
 /**
  * The first part has the ids of the ancestors, and earlier builds read it too. The second part, in version 1, has their marks and forks,
- * with 0 for what is unknown. The time of the recovery comes last, where earlier builds ignore it.
+ * with 0 for what is unknown. The time of the recovery, and a 1 for a failover, come last, where earlier builds ignore them.
  */
 function ancestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
-  const details = ancestors.map(({ mark = 0, fork, replacedAt }) =>
-    [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0].concat(replacedAt ?? []).join("-"),
+  const details = ancestors.map(({ mark = 0, fork, replacedAt, isFailover }) =>
+    [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0]
+      .concat(replacedAt ?? [], isFailover === true ? 1 : [])
+      .join("-"),
   );
   return `.after-${ancestors.map(({ clusterId }) => hexId(clusterId)).join("_")}.forks1-${details.join("_")}.`;
 }
@@ -67,13 +69,14 @@ function ancestorsTag(ancestors: readonly Ancestor[]): string {
 function ancestorsIn(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
   return (ids?.split("_") ?? []).map((id, at) => {
-    const [mark = 0, term = 0, index = 0, revision = 0, replacedAt] =
+    const [mark = 0, term = 0, index = 0, revision = 0, replacedAt, failover] =
       details.split("_")[at]?.split("-").map(Number) ?? [];
     return {
       clusterId: parseHexId(id),
       mark: mark || undefined,
       fork: term > 0 ? { term, index, revision } : undefined,
       replacedAt,
+      ...(failover === 1 && { isFailover: true }),
     };
   });
 }

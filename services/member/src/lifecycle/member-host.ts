@@ -32,6 +32,8 @@ import {
   writeMember,
   readMemberRecord,
   writeMemberRecord,
+  ownDirectoryIn,
+  readRecord,
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import {
@@ -126,7 +128,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     const { nodeDir, dataDir } = this.settings;
     const isSettled =
       this.#isSettled && (this.broker === undefined || this.#brokerFiles === this.#brokerFilesNow());
-    const unfinished = hasOrder(this.#root) ? "recovery" : isSettled ? undefined : "settling";
+    const unfinished = hasOrder(this.#root) ? "recovery" : isSettled ? undefined : this.#firstWork();
     if (unfinished !== undefined) return { path: nodeDir, unfinished, contents: "empty", record: NO_RECORD };
     const folder = { ...readNodeFolder(nodeDir), record: this.record() };
     if (this.#etcd === undefined || this.#hasOwnData()) return folder;
@@ -192,6 +194,10 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     const { logger } = this.dependencies;
     if (work === "set-aside")
       return logger.warn("healing: the old data are set aside", { path: await this.setAside("data") });
+    if (work === "succession") {
+      await this.#disconnect();
+      return await this.finishSuccession(this.#foundNodeDir, logger);
+    }
     if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
     // The broker keeps running, because the other founders may not have heard of the agreement yet.
     if (work === "initial-backup") return await restoreInitialBackup(this.given, this.record(), logger);
@@ -319,6 +325,16 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   /** `--data-dir`. After a takeover, the member's own directory is inside it. */
   get #root(): string {
     return givenDirectory(this.given);
+  }
+
+  /** Unlike that in `settings`, it is known before the folder is settled. */
+  get #foundNodeDir(): string {
+    return join(ownDirectoryIn(this.#root), "member");
+  }
+
+  /** In the middle of a succession the files have two cluster ids, and settling would take that for a replaced directory. */
+  #firstWork(): UnfinishedWork {
+    return readRecord(this.#foundNodeDir).succession === undefined ? "settling" : "succession";
   }
 
   get #subjects(): Subjects {

@@ -64,6 +64,7 @@ const parse = defineOptions({
     if (options.listenNatsUrl === "off" && options.natsClients !== undefined)
       problems.push("--nats-clients needs an address for applications, but --listen-nats-url is off");
     if (options.spare && options.join === undefined) problems.push("--spare needs --join");
+    if (options.spare && options.standby) problems.push("a member can't be both --spare and --standby");
     if ((options.initialBackup === undefined) !== (options.initialBackupFrom === undefined))
       problems.push("--initial-backup and --initial-backup-from need each other");
     pushAll(problems, checkLogOutputs(options.logOutputs));
@@ -204,8 +205,15 @@ function finish(
   };
 }
 
-function requestedRoleOf({ join, spare, memberFiles, autoHeal }: ReturnType<typeof parse>): RequestedRole {
+function requestedRoleOf({
+  join,
+  spare,
+  standby,
+  memberFiles,
+  autoHeal,
+}: ReturnType<typeof parse>): RequestedRole {
   if (spare) return "spare";
+  if (standby) return "standby";
   return join !== undefined || (autoHeal && memberFiles !== undefined) ? "voter" : "return";
 }
 

@@ -19,6 +19,13 @@ export interface MembershipChangesOptions {
   readonly founders: readonly ClusterMember[];
 }
 
+const VERSION_NEEDED: Partial<Record<MembershipRequest["change"]["kind"], number>> = {
+  admit: SINCE.healing,
+  displace: SINCE.healing,
+  leave: SINCE.healing,
+  switch: SINCE.standbys,
+};
+
 /** The leader's own proposals need no answer. */
 const NOBODY: Requester = { answer: () => undefined, span: undefined };
 
@@ -80,20 +87,20 @@ export class MembershipChanges {
     view: LeadershipView,
   ): void {
     if (order.kind === "move-leader") return this.#moveLeader(order.to, requester, view);
+    // `SiteOrders` answers these.
+    if (order.kind === "site") return requester.answer(refusal("malformed", view));
     const { change } = order.request;
-    // Only the leader itself proposes these. "refound" is written by --force-new-cluster alone.
+    // Only the leader itself proposes these. "refound" and "failover" are written into the log of a stopped member.
     if (
       change.kind === "found" ||
       change.kind === "leave-joint" ||
       change.kind === "raise-version" ||
-      change.kind === "refound"
+      change.kind === "refound" ||
+      change.kind === "failover"
     )
       return requester.answer(refusal("malformed", view));
     // An older member could not apply them.
-    if (
-      ["admit", "displace", "leave"].includes(change.kind) &&
-      this.#membership.clusterVersion < SINCE.healing
-    )
+    if (this.#membership.clusterVersion < (VERSION_NEEDED[change.kind] ?? 0))
       return requester.answer(refusal("malformed", view));
     const status = this.dependencies.raft.status();
     if (status.role === "leader") {

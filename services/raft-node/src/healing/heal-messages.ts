@@ -75,7 +75,7 @@ export type HealMessage = HealRequest | Verdict | Survey | SurveyReport | (Intro
 
 const ID_FIELDS = ["id", "clusterId", "formerId"];
 const ID_LISTS = ["about", "answering", "founders"];
-const REQUESTED_ROLES: readonly RequestedRole[] = ["return", "voter", "spare"];
+const REQUESTED_ROLES: readonly RequestedRole[] = ["return", "voter", "spare", "standby"];
 
 export function encodeHealMessage(message: HealMessage): Uint8Array {
   return utf8(jsonWithIds(message));

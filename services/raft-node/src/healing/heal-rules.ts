@@ -249,7 +249,7 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
 
 function roleText(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
   const isSpare = member.standing === "spare" && !isJoining(member);
-  const role = isSpare ? "a spare" : "a learner";
+  const role = isSpare ? "a spare" : member.standing === "standby" ? "a standby" : "a learner";
   if (former !== undefined)
     return `${role}, because ${label(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : "has lost its data"}`;
   return isSpare && wish !== "spare"
@@ -306,7 +306,14 @@ function placeOf(
 ): Place {
   if (!isLearner(membership, id)) return { standing: "joining", replaces: id };
   if (standing !== undefined) return { standing, ...(replaces !== undefined && { replaces }) };
-  return wish === "return" ? {} : { standing: wish === "voter" ? "joining" : "spare" };
+  return wish === "return" || wish === "standby"
+    ? plainPlace(wish, membership)
+    : { standing: wish === "voter" ? "joining" : "spare" };
+}
+
+/** The first standby joins as a plain learner. It publishes that it is one when the cluster version has risen. */
+function plainPlace(wish: Applicant["wish"], { clusterVersion }: Membership): Place {
+  return wish === "standby" && clusterVersion >= SINCE.standbys ? { standing: "standby" } : {};
 }
 
 /** Returns the place of an applicant that is no member, or why it gets none. */
@@ -315,6 +322,7 @@ function newPlace(applicant: Applicant, situation: Situation): Place | string {
   const { members, departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return `the cluster has ${LEARNERS_MAX} learners already`;
+  if (wish === "standby") return plainPlace(wish, situation.membership);
   // If a spare has replaced a silent voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
   const wasDisplaced = departures?.findLast((one) => one.name === name)?.why === "silent";
   if (wasDisplaced || wish === "spare") return { standing: "spare" };

@@ -154,6 +154,10 @@ export class Healer {
     return this.#placements.sites;
   }
 
+  get hasHeardStandby(): boolean {
+    return this.#placements.hasHeardStandby;
+  }
+
   /** An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities say. */
   leaderChosen(id: MemberId): void {
     const status = this.#leading();
@@ -176,7 +180,7 @@ export class Healer {
 
   applied(membership: Membership): void {
     this.#membership = membership;
-    this.#placements.membersChanged(membership.removed);
+    this.#placements.membersChanged(membership);
     if (this.#subscription !== undefined) this.#introduce(this.dependencies.view().raft);
   }
 

@@ -1,7 +1,8 @@
 import { randomBytes, randomUUID } from "node:crypto";
-import { pause, systemClock } from "@quorate/base";
+import { pause, systemClock, hexId } from "@quorate/base";
 import {
   founderAnswer,
+  afterSuccession,
   type Answers,
   type Application,
   type Drawn,
@@ -19,9 +20,11 @@ import {
   setDataAside,
 } from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
+import type { Logger } from "@quorate/service";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../healing/ask-leader";
 import type { Applicant } from "../healing/heal-messages";
+import { continueLog } from "../startup/force-new-cluster/force-new-cluster";
 import { Founders } from "./founders";
 import { measureCopy, storedVoters } from "./measure-copy";
 
@@ -117,6 +120,19 @@ export abstract class BaseHost implements AsyncDisposable {
     const connections = [...this.#connections.values()];
     this.#connections.clear();
     for (const { transport } of connections) await transport[Symbol.asyncDispose]();
+  }
+
+  /** Each step may be repeated, and the record names the succession until all are on disk. */
+  protected async finishSuccession(dataDir: string, logger: Logger): Promise<void> {
+    const succession = this.record().succession!;
+    const { lineage, isSource } = succession;
+    await continueLog(dataDir, succession);
+    const record = afterSuccession(this.record(), lineage);
+    await this.store(record);
+    await this.store({ ...record, succession: undefined });
+    logger.warn(`failover: this member ${isSource ? "begins" : "follows"} the new cluster with its data`, {
+      clusterId: hexId(lineage.clusterId),
+    });
   }
 
   protected store(record: MemberRecord): Promise<void> {

@@ -1,8 +1,9 @@
-import { textOf, utf8 } from "@quorate/base";
+import { utf8 } from "@quorate/base";
 import type { FounderAnswer } from "@quorate/lifecycle";
 import { ID, jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 import { AGREEMENT } from "@quorate/member-folder";
+import { parsedJson } from "../messages/parsed-json";
 
 export interface FounderQuestion {
   readonly requester: bigint;
@@ -30,7 +31,7 @@ export function encodeQuestion({ requester, hasBegun }: FounderQuestion): Uint8A
 
 /** @returns `undefined` if the question is malformed. */
 export function decodeQuestion(payload: Uint8Array): FounderQuestion | undefined {
-  const given = parsed(payload, QUESTION);
+  const given = parsedJson(payload, QUESTION);
   return given && { requester: given.asker, hasBegun: given.hasBegun };
 }
 
@@ -48,7 +49,7 @@ export function encodeAnswer(answer: FounderAnswer): Uint8Array {
 
 /** @returns `undefined` if the answer is malformed. */
 export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
-  const given = parsed(payload, ANSWER);
+  const given = parsedJson(payload, ANSWER);
   const hasInitialBackup = given?.hasInitialBackup;
   if (given?.state !== "begun")
     return (
@@ -60,12 +61,4 @@ export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
     agreement: clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup },
     copy,
   };
-}
-
-function parsed<T>(payload: Uint8Array, schema: z.ZodType<T>): T | undefined {
-  try {
-    return schema.parse(JSON.parse(textOf(payload)));
-  } catch {
-    return undefined; // requests about healing come on the same subject
-  }
 }

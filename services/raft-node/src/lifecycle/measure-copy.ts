@@ -16,9 +16,18 @@ export async function measureCopy(
   try {
     await using copy = await openMemberCopy(path, join(path, SCRATCH), fromIndex);
     const committed = { term: copy.committed.term, index: copy.committed.index };
-    const { last, position, fromRevision, identity } = copy;
+    const { last, position, fromRevision, identity, isLearner } = copy;
     const ledAt = lastLeadership(readTimeline({ ...identity, dataDir: path }, position.revision));
-    return { last, committed, revision: position.revision, fromRevision, ledAt };
+    return {
+      last,
+      committed,
+      revision: position.revision,
+      fromRevision,
+      ledAt,
+      isLearner,
+      committedRevision: copy.committed.revision,
+      measuredAt: Date.now(),
+    };
   } catch {
     return "unreadable";
   }

@@ -1,5 +1,5 @@
 import { systemClock } from "@quorate/base";
-import type { Flags, Folder, Network, Run, TakeoverOutcome } from "@quorate/lifecycle";
+import type { Flags, Folder, Network, Run, TakeoverOutcome, UnfinishedWork } from "@quorate/lifecycle";
 import { anchorOf, readNodeFolder } from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
@@ -78,7 +78,9 @@ export class NodeHost extends BaseHost implements LifecycleHost {
   }
 
   /** A raft-node's directory has no other unfinished work. */
-  async finish(): Promise<void> {
+  async finish(work: UnfinishedWork): Promise<void> {
+    if (work === "succession")
+      return await this.finishSuccession(this.given.dataDir, this.dependencies.logger);
     this.dependencies.logger.warn("healing: the old data are set aside", {
       path: await this.setAside("data"),
     });

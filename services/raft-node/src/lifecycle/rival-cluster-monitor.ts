@@ -54,6 +54,8 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly logger: Pick<Logger, "warn" | "error">;
   /** Before the node runs, this is what it has found on its disk. */
   readonly status: () => Pick<NodeStatus, "revision" | "lastIndex" | "appliedIndex" | "leader" | "members">;
+  /** Whether members that this one doesn't hear may have failed over. Default: no. */
+  readonly mayBeReplaced?: () => boolean;
   /** The process must start again, and decide anew. */
   readonly restart: () => void;
   /** The process must end. */
@@ -119,11 +121,14 @@ export class RivalClusterMonitor implements Disposable {
     const founders = await this.#founders.ask();
     // A peer whose machine is off makes greetings slow, so they are asked for only if another cluster has called.
     const brokers = host.callers?.().length ? await host.hearBrokers?.(this.#peerUrls()) : undefined;
-    const { step } = review(this.#facts({ founders, ...brokers }));
+    const asksMembers = !host.flags().hasOwnBroker && this.dependencies.mayBeReplaced?.() === true;
+    const notices = asksMembers ? await collectNotices(this.dependencies) : undefined;
+    const { step } = review(this.#facts({ founders, ...brokers, ...(notices && { notices }) }));
     if (step?.kind === "refuse") throw new StartRefusedError(step);
     if (step?.kind !== "restart") return;
+    if (step.changes !== undefined) await host.write({ ...host.record(), ...step.changes });
     restart();
-    throw new Error("quorate recover has replaced this member's cluster");
+    throw new Error("a failover or quorate recover has replaced this member's cluster");
   }
 
   /** Looks around until it is disposed. */
@@ -147,7 +152,11 @@ export class RivalClusterMonitor implements Disposable {
     const { hasLeader } = this.#own();
     if (hasLeader) this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
     const isMeeting = this.otherCluster !== undefined || this.#metSince !== undefined;
-    const isCalm = hasLeader && !isMeeting && host.isCalledByCopy?.() !== true;
+    const isCalm =
+      hasLeader &&
+      !isMeeting &&
+      host.isCalledByCopy?.() !== true &&
+      this.dependencies.mayBeReplaced?.() !== true;
     if (isCalm && checks > FIRST_CHECKS && checks % LED_CHECKS !== 0) return;
     const asksVoters = clock.now() >= this.#leaderlessLogAt;
     const [notices, brokers, founders] = await Promise.all([

@@ -1,7 +1,9 @@
 import type { MemberId } from "@quorate/raft";
-import { SINCE, type Membership } from "@quorate/state-machine";
+import { SINCE, isLearner, type Membership, type MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import { encodeMembershipOrder, type NodeMember, type Subjects } from "@quorate/wire";
+
+type Publication = Extract<MembershipChange, { kind: "publish" }>;
 
 /** How long the leader may take to answer, in milliseconds. A repeated request does no harm. */
 const ANSWER_MS = 2000;
@@ -17,7 +19,11 @@ export class AttributePublisher {
   readonly #asked = new Set<MemberId>();
 
   constructor(
-    private readonly options: { readonly self: NodeMember; readonly clusterVersionMax: number },
+    private readonly options: {
+      readonly self: NodeMember;
+      readonly clusterVersionMax: number;
+      readonly placement?: Pick<Publication, "site" | "isStandby"> | undefined;
+    },
     private readonly dependencies: {
       readonly transport: Transport;
       readonly subjects: Subjects;
@@ -26,9 +32,9 @@ export class AttributePublisher {
   ) {}
 
   applied(membership: Membership): void {
-    const { self, clusterVersionMax } = this.options;
+    const { self } = this.options;
     const isMember = membership.members.some(({ id }) => id === self.id);
-    this.#isDue = isMember && !isPublished({ ...self, clusterVersionMax }, membership);
+    this.#isDue = isMember && !isPublished(this.#publication, membership);
     // The leader accepts one change at a time. It may accept this one now that another was applied.
     this.tick();
   }
@@ -37,9 +43,7 @@ export class AttributePublisher {
     const { transport, subjects } = this.dependencies;
     const leader = this.#isDue ? this.dependencies.leader() : undefined;
     if (leader === undefined || this.#asked.has(leader)) return;
-    const { self, clusterVersionMax } = this.options;
-    const { id, name, clientUrls } = self;
-    const change = { kind: "publish", id, name, clientUrls, clusterVersionMax } as const;
+    const change = this.#publication;
     const payload = encodeMembershipOrder({
       order: { kind: "change", request: { changeId: 0n, change } },
       skipHealthCheck: false,
@@ -49,20 +53,36 @@ export class AttributePublisher {
       this.#asked.delete(leader);
     });
   }
+
+  get #publication(): Publication {
+    const { self, clusterVersionMax, placement } = this.options;
+    const { id, name, clientUrls } = self;
+    return {
+      kind: "publish",
+      id,
+      name,
+      clientUrls,
+      clusterVersionMax,
+      site: placement?.site,
+      isStandby: placement?.isStandby,
+    };
+  }
 }
 
 /**
  * Whether the log already holds these attributes. A member that lags behind does not know that yet, and repeats its
  * request.
  */
-export function isPublished(
-  member: Pick<NodeMember, "id" | "name" | "clientUrls"> & { readonly clusterVersionMax: number },
-  membership: Membership,
-): boolean {
+export function isPublished(member: Omit<Publication, "kind">, membership: Membership): boolean {
   const publishesVersions = membership.clusterVersion >= SINCE.publishedVersions;
   const known = membership.members.find(({ id }) => id === member.id);
+  const becomesStandby =
+    member.isStandby === true && isLearner(membership, member.id) && known?.standing === undefined;
+  const isPlaced =
+    membership.clusterVersion < SINCE.standbys || (known?.site === member.site && !becomesStandby);
   return (
     known !== undefined &&
+    isPlaced &&
     known.name === member.name &&
     known.clientUrls.join() === member.clientUrls.join() &&
     (!publishesVersions || known.clusterVersionMax === member.clusterVersionMax)

@@ -1,7 +1,7 @@
 import { type ActorRef, minOf } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
 import type { MemberId, PeerStatus, RaftStatus } from "@quorate/raft";
-import type { Membership } from "@quorate/state-machine";
+import { CLUSTER_VERSION_USUAL, type Membership } from "@quorate/state-machine";
 import type { RaftMessage } from "../messages/raft-messages";
 
 /** The part of the Raft status that is needed here. */
@@ -29,6 +29,8 @@ export class ClusterVersionRaise {
       readonly status: () => LeaderStatus;
       /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
       readonly heard: (member: MemberId) => number | undefined;
+      /** Whether a member runs with `--standby`. Default: no. */
+      readonly hasStandby?: () => boolean;
       /** As of the applied state. */
       readonly membership: Membership;
     },
@@ -44,12 +46,16 @@ export class ClusterVersionRaise {
   tick(): void {
     const { raft, status } = this.dependencies;
     const { founded, clusterVersion, configuration } = this.#membership;
-    if (!founded || clusterVersion >= this.options.clusterVersionMax) return;
+    const wanted = Math.min(
+      this.options.clusterVersionMax,
+      this.dependencies.hasStandby?.() === true ? Infinity : CLUSTER_VERSION_USUAL,
+    );
+    if (!founded || clusterVersion >= wanted) return;
     const { role, established, peers } = status();
     if (role !== "leader" || !established) return;
     const answering = new Set(peers.filter(({ active }) => active).map(({ member }) => member));
     const versions = membersOf(configuration).map((member) => this.#versionOf(member, answering));
-    const version = minOf(versions);
+    const version = minOf([wanted, ...versions]);
     if (version > clusterVersion) raft.tell({ kind: "raise-cluster-version", version });
   }
 

@@ -1,6 +1,7 @@
 import type { MetricRegistry, Sample } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { PeerCounts } from "../meters/peer-traffic";
+import type { SiteOrders } from "../sites/site-orders";
 import type { DiskSpace } from "./disk-space";
 import type { WaitHistograms } from "../meters/request-waits";
 import type { NodeCounts } from "../raft-node";
@@ -11,6 +12,7 @@ export interface NodeMetricsDependencies {
   readonly disk: Pick<DiskSpace, "last">;
   readonly meters: ThreadMeters;
   readonly counts: () => NodeCounts;
+  readonly standbys: () => SiteOrders["standbys"];
   readonly roundTrips: RoundTrips;
   readonly waits: WaitHistograms;
 }
@@ -21,7 +23,7 @@ export interface NodeMetricsDependencies {
 export function registerNodeMetrics(
   registry: MetricRegistry,
   { memberId }: { readonly memberId: MemberId },
-  { meters, counts, roundTrips, waits, disk }: NodeMetricsDependencies,
+  { meters, counts, standbys, roundTrips, waits, disk }: NodeMetricsDependencies,
 ): void {
   for (const [step, histogram] of Object.entries(waits))
     registry.show(
@@ -151,6 +153,22 @@ export function registerNodeMetrics(
         labels: { To: id, member: name },
         value: Number(answers),
       })),
+  );
+  const lags = (unit: "seconds" | "revisions") => (): readonly Sample[] =>
+    Object.entries(standbys()).flatMap(([id, { name, lag }]) =>
+      lag === undefined ? [] : { labels: { To: id, member: name }, value: lag[unit] },
+    );
+  registry.observe(
+    "gauge",
+    "quorate_standby_lag_seconds",
+    "Age of the oldest write that a standby has not stored. Only the leader has it.",
+    lags("seconds"),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_standby_lag_revisions",
+    "Revisions that a standby has not stored. Only the leader has it.",
+    lags("revisions"),
   );
   roundTrips.showIn(registry);
 }

@@ -38,6 +38,7 @@ function build(startedIn = 2) {
       subjects,
       raft: { tell: (message) => told.push(message) },
       lessor: { handle: () => undefined },
+      takeSiteOrder: () => Promise.reject(new Error("not used here")),
       tracer: NO_TRACER,
       status: () => ({ term: 4, leader: undefined }) as NodeStatus,
       directPeers: () => [],

@@ -20,14 +20,15 @@ import {
   decodeProposeRequest,
   decodeReadRequest,
   isApplicable,
+  decodeNodeQuestion,
+  encodeQuestionAnswer,
   type AgedNote,
   type AnswerPartRequest,
   type NodeStatus,
   type Subjects,
-  decodeNodeQuestion,
-  encodeQuestionAnswer,
   type NodeQuestion,
   type QuestionAnswer,
+  type SiteOrder,
 } from "@quorate/wire";
 import { FANOUT_NOTE_CHARACTERS_MAX, Notes } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
@@ -50,6 +51,8 @@ export interface NodeServerDependencies {
   readonly status: () => NodeStatus;
   /** Called before a `move-leader` is carried out. */
   readonly leaderChosen?: (member: MemberId) => void;
+  /** Returns the answer to a switch or a failover. */
+  readonly takeSiteOrder: (order: SiteOrder) => Promise<Uint8Array>;
   /** See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];
   /** Returns this member's metrics as text. */
@@ -186,6 +189,8 @@ export class NodeServer {
     const requester: Requester = { answer: this.#answerTo(message), span: undefined };
     const order = tryDecode(decodeMembershipOrder, message.payload);
     if (order === undefined) return requester.answer(malformed());
+    if (order.order.kind === "site")
+      return void this.dependencies.takeSiteOrder(order.order).then(requester.answer);
     if (order.order.kind === "move-leader") this.dependencies.leaderChosen?.(order.order.to);
     this.dependencies.raft.tell({ kind: "membership", order, requester });
   }

@@ -1,5 +1,6 @@
 import { hexId, type Instant } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
+import type { Membership } from "@quorate/state-machine";
 
 export const DEFAULT_LEADER_PRIORITY = 1;
 
@@ -7,6 +8,7 @@ export const DEFAULT_LEADER_PRIORITY = 1;
 export interface Placement {
   readonly site?: string | undefined;
   readonly leaderPriority: number;
+  readonly isStandby?: boolean | undefined;
 }
 
 /** The member that `move-leader` has named, and the term in which it leads for that reason. */
@@ -33,6 +35,8 @@ const PRIORITY_MS = 5 * INTRODUCE_MS;
  * change them at any start. Members only tell each other. A member with neither a site nor a priority sends nothing.
  */
 export class Placements {
+  /** Whether another member has said that it runs with `--standby`. */
+  hasHeardStandby = false;
   /** By id in hexadecimal. */
   readonly #sites = new Map<string, string | undefined>();
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly heardAt: Instant }>();
@@ -74,7 +78,8 @@ export class Placements {
     return this.#chosenTerm === term;
   }
 
-  heard({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
+  heard({ id, site, leaderPriority, sites, chosen, isStandby }: Introduction, now: Instant): void {
+    this.hasHeardStandby ||= isStandby === true;
     for (const [other, its] of Object.entries(sites))
       if (!this.#sites.has(other)) this.#sites.set(other, its);
     this.#sites.set(hexId(id), site);
@@ -91,7 +96,10 @@ export class Placements {
   }
 
   /** An introduction is due at once, because a member may be new. */
-  membersChanged(removed: readonly MemberId[]): void {
+  membersChanged({ members, removed }: Pick<Membership, "members" | "removed">): void {
+    // Only a cluster with standbys has the sites in its log.
+    for (const { id, site } of members)
+      if (site !== undefined && !this.#sites.has(hexId(id))) this.#sites.set(hexId(id), site);
     this.#introducedAt = -Infinity;
     for (const id of removed) {
       this.#sites.delete(hexId(id));

@@ -2,12 +2,14 @@ import { randomInt } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
+import { awaitedFailover } from "@quorate/lifecycle";
 import { LOG_DIRECTORY, directoryIdOf } from "@quorate/member-folder";
 import type { EntryId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { LogFoundation, LogStart } from "@quorate/storage";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { ReaderFallback } from "../answers/reader-fallback";
+import { endOf } from "../log/log-end";
 import type { LogWriterMessage, LogWriterReport } from "../messages/log-writer-messages";
 import { announceDamage } from "./connect-to-broker";
 import { DamagedStateError, isDamage } from "../disk/damage";
@@ -46,7 +48,7 @@ export interface OpenData extends ApplierFindings {
   /** The signs of life of both threads, by name. */
   readonly pulses: Readonly<Record<string, ThreadPulse>>;
   readonly start: LogStart;
-  /** The newest entry that the log has lost, if any. */
+  /** The newest entry that the log has lost, or that of a failover which it lacks. */
   readonly repairUntil: EntryId | undefined;
   /** Random per start, 32 bits. */
   readonly bootNonce: number;
@@ -86,13 +88,16 @@ export async function openData(
   });
   const decision: StartDecision = decideStart(options.dataDir, { ...found, ...state });
   const { incarnation, hardState, promised } = decision;
+  const awaited =
+    options.lineage && (awaitedFailover(options.lineage, endOf(found.start).at) as EntryId | undefined);
+  const isAwaitedLater = awaited !== undefined && awaited.term > (promised?.at.term ?? 0);
   return {
     ...state,
     logWriter,
     applier,
     pulses: { "log writer": logWriter.pulse, applier: thread.pulse },
     start: { ...found.start, incarnation, hardState },
-    repairUntil: promised?.at,
+    repairUntil: isAwaitedLater ? awaited : promised?.at,
     bootNonce,
     begin: () => {
       logWriter.tell({ kind: "begin", ...decision });

@@ -110,11 +110,12 @@ export class Timeline {
     });
   }
 
-  recovered({ clusterId, fork }: Ancestor): void {
+  recovered({ clusterId, fork, isFailover }: Ancestor): void {
     const source = fork === undefined ? "" : `, at its revision ${fork.revision}`;
-    this.#once("recovered", {
+    // The timeline goes on through failovers, so it may have several.
+    this.#once(isFailover === true ? `failover/${hexId(clusterId)}` : "recovered", {
       kind: "recovered",
-      text: `quorate recover has made this cluster from cluster ${hexId(clusterId)}${source}`,
+      text: `${isFailover === true ? "a failover" : "quorate recover"} has made this cluster from cluster ${hexId(clusterId)}${source}`,
     });
   }
 

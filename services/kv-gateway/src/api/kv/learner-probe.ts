@@ -29,10 +29,12 @@ export function refusingProbeAtLearner(
   },
 ): ApiMethod {
   if (homeMember === undefined) return range;
-  // A voter never becomes a learner again.
   let isVoter = false;
   return (request, context, done) => {
-    if (isVoter || !equalBytes(request, PROBE)) return range(request, context, done);
+    if (!equalBytes(request, PROBE)) return range(request, context, done);
+    // Only a switch makes a voter a learner again.
+    isVoter &&= !directory.isLearner(homeMember);
+    if (isVoter) return range(request, context, done);
     let call: Abandonable | undefined;
     let isAbandoned = false;
     // The directory may be seconds old, and takes a learner that has just started for a voter.

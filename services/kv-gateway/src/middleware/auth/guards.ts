@@ -45,7 +45,9 @@ class GuardedCall implements Abandonable {
 
   start(): void {
     const { login, context } = this.fields;
-    if (this.permission === "health" && login.admitsToHealth(context)) {
+    if (this.#needsNoLeader && login.admitsToHealth(context)) {
+      if (this.permission !== "health" && !login.isHealthTokenOfRoot(context))
+        return this.fields.done({ kind: "failed", failure: definite("permission-denied") });
       // Without a caller, the method tells nothing that is for root.
       this.#call = this.method(this.fields.request, context, this.fields.done);
       return;
@@ -58,6 +60,10 @@ class GuardedCall implements Abandonable {
   abandon(): void {
     this.#isAbandoned = true;
     this.#call?.abandon();
+  }
+
+  get #needsNoLeader(): boolean {
+    return this.permission === "health" || this.permission === "last-known-root";
   }
 
   #again(): void {
@@ -82,8 +88,8 @@ class GuardedCall implements Abandonable {
       refusal = definite("malformed", error.message);
     }
     if (refusal !== undefined) {
-      // A majority was asked already for "health". Without one, the refusal must not wait for it.
-      const isFinal = this.#isCurrent || this.permission === "health";
+      // A majority was asked already. Without one, the refusal must not wait for it.
+      const isFinal = this.#isCurrent || this.#needsNoLeader;
       return isFinal ? refuse(refusal) : this.#again();
     }
     const { caller } = result;

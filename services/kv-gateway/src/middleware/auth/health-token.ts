@@ -3,7 +3,7 @@ import type { AuthState, User } from "@quorate/auth";
 
 /*
  * Without a leader, nobody can confirm that a password is still valid. A login that asks for it then gets a token by the last known users.
- * That token only tells how the members are doing.
+ * That token only tells how the members are doing, and lets root order a failover.
  */
 
 const LIFE_MS = 3_600_000;

@@ -1,4 +1,4 @@
-import { WatchRights, type AccessControl, type AccessErrorCode, type Caller } from "@quorate/auth";
+import { WatchRights, ROOT, type AccessControl, type AccessErrorCode, type Caller } from "@quorate/auth";
 import type { Permission } from "@quorate/protocol";
 import { callerOfToken, type TokenProvider } from "@quorate/tokens";
 import type { CallContext, WatchableRanges } from "../../call/api-method";
@@ -33,6 +33,14 @@ export class Login {
     const user = userOfHealthToken(state, token, this.wallClock());
     if (user !== undefined) observer?.identified(user);
     return user !== undefined;
+  }
+
+  /** Whether the owner of a valid token for health has the role root. */
+  isHealthTokenOfRoot({ token = "" }: CallContext): boolean {
+    const { state } = this.view.access!;
+    return (
+      state.users.get(userOfHealthToken(state, token, this.wallClock()) ?? "")?.roles.includes(ROOT) === true
+    );
   }
 
   /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */

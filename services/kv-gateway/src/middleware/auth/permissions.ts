@@ -22,6 +22,7 @@ const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
   // Operators need these most when there is no majority.
   user: "recent",
   health: "recent",
+  "last-known-root": "recent",
   // Only the gateway checks these.
   watch: "current",
   "own-user": "current",
@@ -57,6 +58,7 @@ export function refusalOf(
     case "user-at-member":
       return access.refusalOfUser(caller);
     case "root":
+    case "last-known-root":
       return access.refusalOfRoot(caller);
     case "root-to-change":
       return decodeAlarmQuery(request).action === "get"

@@ -157,12 +157,12 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
 }
 
 /** `diagnose` drops these findings for a subject that has a problem. */
-function wellFindings({ name, role, isSpare, state }: MemberOverview): Finding[] {
+function wellFindings({ name, role, isSpare, isStandby, state }: MemberOverview): Finding[] {
   if (state === undefined) return [];
   const work = {
     leader: "leads",
     follower: "follows",
-    learner: `follows as a ${isSpare ? "spare" : "learner"}`,
+    learner: `follows as a ${isSpare ? "spare" : isStandby ? "standby" : "learner"}`,
   }[role];
   const memory = state.machine?.memory;
   return [

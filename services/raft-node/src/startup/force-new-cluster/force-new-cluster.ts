@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
-import { isRelistedByForce } from "@quorate/lifecycle";
+import { isRelistedByForce, type Succession } from "@quorate/lifecycle";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, changeRecord } from "@quorate/member-folder";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage } from "@quorate/storage";
 import type { HardState } from "@quorate/raft";
@@ -12,7 +12,7 @@ import { SINCE } from "@quorate/state-machine";
 import type { NodeMember } from "@quorate/wire";
 import type { NodeOptions } from "../../options";
 import { lookAtState } from "../stored-identity";
-import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
+import { rewriteAnchor, planNewCluster, planFailover } from "./plan-new-cluster";
 
 /**
  * Runs `--force-new-cluster` before the member's databases are opened. The cluster has lost its majority for good, and
@@ -88,6 +88,26 @@ export async function forceNewCluster(
       );
     }
   }
+}
+
+/**
+ * Gives the log of a stopped member to the cluster that a failover makes. A second call changes nothing.
+ */
+export async function continueLog(dataDir: string, { lineage, isSource }: Succession): Promise<void> {
+  const { clusterId, ancestors } = lineage;
+  await using log: LogStorage = await RocksLogStorage.open({ directory: join(dataDir, LOG_DIRECTORY) });
+  const { start } = log;
+  if (start.identity.clusterId === clusterId) return reanchor(dataDir, log, start.identity, start.hardState);
+  const identity = { ...start.identity, clusterId, refoundedFrom: start.identity.clusterId };
+  const write = isSource
+    ? planFailover(
+        start,
+        { kind: "failover", clusterId, id: identity.memberId, at: ancestors[0]!.replacedAt! },
+        drawTokenKey(),
+      )
+    : { truncateFrom: undefined, entries: [], hardState: start.hardState };
+  log.refound(identity, write);
+  reanchor(dataDir, log, identity, write.hardState!);
 }
 
 function reanchor(

@@ -1,8 +1,9 @@
 import { SYSTEM } from "@quorate/auth";
 import { crcChainHash, type LogIndex, type Term, type HardState } from "@quorate/raft";
-import type { AppliedPosition, ClusterMember } from "@quorate/state-machine";
+import type { AppliedPosition, ClusterMember, SiteChange } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
 import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
+import { endOf } from "../../log/log-end";
 
 /** The new cluster. */
 export interface NewClusterRequest {
@@ -106,6 +107,27 @@ export function planNewCluster(
   };
 }
 
+/** Plans the entries of a failover, by the same rules. The lost site has the key of tokens too, so it is replaced. */
+export function planFailover(
+  start: LogStart,
+  change: Extract<SiteChange, { kind: "failover" }>,
+  tokenKey: string,
+): LogWrite {
+  const { at, chain } = endOf(start);
+  const term = (start.hardState.term + 1) as Term;
+  const failover = entryAfter(
+    { index: at.index, term, chain },
+    "configuration",
+    encodeMembershipEntry({ changeId: 0n, change }),
+  );
+  const key = entryAfter(failover, "command", keyCommand(tokenKey));
+  return {
+    truncateFrom: undefined,
+    entries: [failover, key],
+    hardState: { term, vote: change.id, commit: key.index },
+  };
+}
+
 type Entry = LogWrite["entries"][number];
 
 function keyCommand(tokenKey: string): Uint8Array {
@@ -113,7 +135,11 @@ function keyCommand(tokenKey: string): Uint8Array {
   return encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
 }
 
-function entryAfter({ index, term, chain }: Entry, type: Entry["type"], data: Uint8Array): Entry {
+function entryAfter(
+  { index, term, chain }: Pick<Entry, "index" | "term" | "chain">,
+  type: Entry["type"],
+  data: Uint8Array,
+): Entry {
   const entry = { index: (index + 1) as LogIndex, term, type, data };
   return { ...entry, chain: crcChainHash(chain, entry) };
 }

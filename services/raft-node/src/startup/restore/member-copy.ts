@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { RecentChanges } from "@quorate/lifecycle";
 import { fenceOf, LOG_DIRECTORY } from "@quorate/member-folder";
 import type { EntryId, LogIndex } from "@quorate/raft";
-import { STATE_COLUMNS, type AppliedPosition, type Membership } from "@quorate/state-machine";
+import { STATE_COLUMNS, isLearner, type AppliedPosition, type Membership } from "@quorate/state-machine";
 import {
   StorageIdentityError,
   StorageLockedError,
@@ -30,6 +30,8 @@ export interface MemberCopy extends AsyncDisposable {
   readonly fromRevision: number | undefined;
   readonly position: AppliedPosition;
   readonly membership: Membership;
+  /** Both at `committed` and at the end. */
+  readonly isLearner: boolean;
   recentChanges(): RecentChanges;
   /** The rows, as in a full backup. */
   chunks(): AsyncIterable<Uint8Array>;
@@ -64,7 +66,7 @@ export async function openMemberCopy(
   const state = await openAppliedState(scratch, log.start.compacted.index);
   stack.use(state.storage);
   applyUpTo(log.start.hardState.commit, log, state);
-  const committed = state.stateMachine.position;
+  const { position: committed, membership: before } = state.stateMachine;
   applyUpTo(endOf(log.start).at.index, log, state);
   const { position, membership } = state.stateMachine;
   const owned = stack.move();
@@ -75,6 +77,7 @@ export async function openMemberCopy(
     fromRevision: fromIndex === undefined ? undefined : firstRevision(fromIndex, log, position),
     position,
     membership,
+    isLearner: [before, membership].every((one) => isLearner(one, log.start.identity.memberId)),
     recentChanges: () => recentChangesIn(state.store, position),
     chunks: () => chunksOf(state),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),

@@ -1,0 +1,42 @@
+import { decodeMessage, unsignedId, wireId, quorate } from "@quorate/protocol";
+
+const { SiteResult } = quorate.internal.v1;
+
+/** An operator's request to move the votes to a site. */
+export interface SiteOrder {
+  readonly kind: "site";
+  readonly isFailover: boolean;
+  /** Empty for a failover: the site of the members that answer. */
+  readonly site: string;
+  readonly dryRun: boolean;
+}
+
+/** See `SiteResponse` in `sites.proto`. */
+export interface SitePlan {
+  readonly site: string;
+  readonly voters: readonly string[];
+  readonly notes: readonly string[];
+  readonly clusterId: bigint;
+}
+
+/** Says why nothing was done, and what the operator can do. */
+export interface SiteRefusal {
+  readonly refusal: string;
+}
+
+export function encodeSiteResult(result: SitePlan | SiteRefusal): Uint8Array {
+  if ("refusal" in result) return SiteResult.encode(result).finish();
+  const { site, voters, notes, clusterId } = result;
+  return SiteResult.encode({
+    site,
+    voters: [...voters],
+    notes: [...notes],
+    clusterId: wireId(clusterId),
+  }).finish();
+}
+
+/** @throws {DecodeError} */
+export function decodeSiteResult(bytes: Uint8Array): SitePlan | SiteRefusal {
+  const { refusal, site, voters, notes, clusterId } = decodeMessage("SiteResult", SiteResult, bytes);
+  return refusal === "" ? { site, voters, notes, clusterId: unsignedId(clusterId) } : { refusal };
+}

@@ -1,0 +1,115 @@
+import { hexId, messageOf, pause, printable, systemClock } from "@quorate/base";
+import type { SiteMove, SiteChoice } from "@quorate/client";
+import { Command } from "commander";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { parseOutputFormat, textLines } from "../../output/output-format";
+import { CommandError } from "../../terminal/command-error";
+import { confirm } from "../recover/confirm";
+
+interface SiteFlags extends OutputFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+}
+
+const POLL_MS = 300;
+const FINISH_MS = 90_000;
+
+/** `quorate site`: moves the votes to a site of standbys. */
+export function siteCommand(): Command {
+  return (
+    new Command("site")
+      .description("move the votes to a site of standbys")
+      // A wrong format must be refused before anything is changed.
+      .hook("preAction", (_site, command) => void parseOutputFormat(command.opts<SiteFlags>().writeOut))
+      .addCommand(
+        clusterCommand("switch")
+          .description("while both sites live: give this site the votes, and make the other voters standbys")
+          .argument("<site>", "as --site names it")
+          .option("--dry-run", "only show what would be done")
+          .action(switchTo),
+      )
+      .addCommand(
+        clusterCommand("failover")
+          .description("at the standby site, after the loss of the main site: make its standbys the cluster")
+          .argument("[site]", "needed only if the standbys of several sites answer")
+          .option("--dry-run", "only show what would be done, and what may be lost")
+          .option("--yes", "don't ask")
+          .action(failOver),
+      )
+  );
+}
+
+async function switchTo(site: string, flags: SiteFlags): Promise<void> {
+  const move = await withClient(flags, ({ membership }) =>
+    membership.switchSite({ site, dryRun: flags.dryRun }),
+  );
+  say(flags, ...move.notes);
+  await finish(move, flags);
+}
+
+async function failOver(site: string | undefined, flags: SiteFlags): Promise<void> {
+  const order = (choice: SiteChoice): Promise<SiteMove> =>
+    withClient({ ...flags, healthIsEnough: true }, ({ membership }) => membership.failOver(choice));
+  const asks = flags.yes !== true && flags.dryRun !== true;
+  const plan = await order({ site, dryRun: asks || flags.dryRun });
+  say(flags, ...plan.notes);
+  if (!asks) return await finish(plan, flags);
+  await confirm(`Is the other site lost, and shall site ${plan.site} take over? Type yes: `);
+  const move = await order({ site: plan.site });
+  // Members may have come or gone while the question was open.
+  say(flags, ...move.notes.filter((note) => !plan.notes.includes(note)));
+  await finish(move, flags);
+}
+
+async function finish(move: SiteMove, flags: SiteFlags): Promise<void> {
+  if (flags.dryRun === true) say(flags, "This was a dry run. Nothing was changed.");
+  else await awaitVotes(move, flags);
+  if (flags.writeOut === "json")
+    process.stdout.write(`${JSON.stringify({ ...move, clusterId: hexId(move.clusterId) })}\n`);
+}
+
+async function awaitVotes(move: SiteMove, flags: SiteFlags): Promise<void> {
+  const deadline = systemClock.now() + FINISH_MS;
+  let hasServed = false;
+  let obstacle = "";
+  for (; systemClock.now() < deadline; await pause(POLL_MS)) {
+    // After a failover the members start again, so each look needs a new connection.
+    const found = await look(move, flags).catch(messageOf);
+    if (typeof found === "string") {
+      obstacle = found;
+      continue;
+    }
+    if (!hasServed) say(flags, `Site ${move.site} serves, at revision ${found.revision}.`);
+    hasServed = true;
+    if (found.waiting.length === 0) return say(flags, `Done. The voters are ${found.voters.join(", ")}.`);
+    obstacle = `these members have no vote yet: ${found.waiting.join(", ")}`;
+  }
+  throw new CommandError(
+    `The change has begun, but has not finished within ${FINISH_MS / 1000} s (${obstacle}). \`quorate doctor\` and the logs of the members say why.`,
+  );
+}
+
+/** @returns A text while the site doesn't lead. */
+function look(
+  move: SiteMove,
+  flags: SiteFlags,
+): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
+  return withClient({ ...flags, healthIsEnough: true }, async (client) => {
+    const { clusterId, leaderId, revision } = await client.status();
+    if (clusterId !== move.clusterId) return "the former cluster still answers";
+    const members = await client.members();
+    if (!members.some(({ id, name }) => id === leaderId && move.voters.includes(name)))
+      return `site ${move.site} has no leader`;
+    const voters = members
+      .filter(({ isLearner }) => !isLearner)
+      .map(({ name }) => name)
+      .sort();
+    return { revision, voters, waiting: move.voters.filter((name) => !voters.includes(name)) };
+  });
+}
+
+/** With `-w json`, standard output has only the result. */
+function say({ writeOut }: SiteFlags, ...lines: readonly string[]): void {
+  (writeOut === "json" ? process.stderr : process.stdout).write(textLines(lines.map(printable)));
+}

@@ -1,0 +1,246 @@
+import { hexId, messageOf, utf8, type ActorRef, type Clock, type Instant } from "@quorate/base";
+import type { Lag } from "@quorate/inspection";
+import { FAILOVER_ORDER_MS, isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import type { MemberId } from "@quorate/raft";
+import { SINCE, standbysOf, type AppliedPosition, type Membership } from "@quorate/state-machine";
+import { ID, jsonWithIds } from "@quorate/storage";
+import { answerTo, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
+import {
+  decodeNodeAnswer,
+  encodeSiteResult,
+  type SiteOrder,
+  type SitePlan,
+  type SiteRefusal,
+  type Subjects,
+} from "@quorate/wire";
+import * as z from "zod";
+import { answerWith, refusal } from "../messages/node-answers";
+import { parsedJson } from "../messages/parsed-json";
+import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { judgeFailover, judgeSwitch, type SiteReport, type SiteSurvey } from "./site-rules";
+import { StandbyLag } from "./standby-lag";
+
+export interface SiteOrdersDependencies {
+  readonly transport: Transport;
+  readonly subjects: Subjects;
+  readonly raft: ActorRef<RaftMessage>;
+  readonly view: () => NodeView;
+  readonly clock: Clock;
+  /** As of the applied state. */
+  readonly membership: Membership;
+  /** It serves, and can apply entries. */
+  readonly isWorking: () => boolean;
+  /** Stores the order of a failover, and lets this member start again soon. @returns The new cluster id. Default: it can't fail over. */
+  readonly failOver?: (() => Promise<bigint>) | undefined;
+}
+
+const MEMBER = ID.transform((id) => id as MemberId);
+
+/** JSON on `Subjects.founding`, where only members may publish. */
+const QUESTION = z.object({
+  kind: z.literal("site"),
+  cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
+  /** Asks the receiver to agree to this source of a failover. */
+  source: MEMBER.optional(),
+  /** All have agreed, and the receiver is the source. */
+  begins: z.boolean().optional(),
+});
+
+const ANSWER = z.object({
+  id: MEMBER,
+  last: z.object({ term: z.number(), index: z.number() }),
+  applied: z.number(),
+  revision: z.number(),
+  isSound: z.boolean(),
+  hasLeader: z.boolean(),
+  leaderlessMs: z.number().optional(),
+  source: MEMBER.optional(),
+  /** The new cluster id, from a source that has begun. */
+  begun: ID.optional(),
+  failure: z.string().optional(),
+});
+
+type Question = z.infer<typeof QUESTION>;
+type Answer = z.infer<typeof ANSWER>;
+
+/** The members of a lost site cost this much, until the brokers have noticed the loss. */
+const ANSWER_MS = 1000;
+/** The source syncs its order first. */
+const BEGIN_MS = 3000;
+/** A switch waits for standbys that lag by more. */
+const LAG_MS_MAX = 1000;
+
+/** Carries out an operator's switch or failover by `site-rules.ts`, answers the other members about them, and knows the lag of the standbys. */
+export class SiteOrders {
+  readonly #lag = new StandbyLag();
+  #membership: Membership;
+  #subscription: Subscription | undefined;
+  #ledAt: Instant | undefined;
+  /** A source is silent while it starts again. Without this, a second command would choose another source, and make a second cluster. */
+  #agreed: { readonly source: MemberId; readonly until: Instant } | undefined;
+  #beginning: Promise<bigint> | undefined;
+
+  constructor(
+    private readonly cluster: ClusterIdentity,
+    private readonly dependencies: SiteOrdersDependencies,
+  ) {
+    this.#membership = dependencies.membership;
+  }
+
+  /** By their ids in hexadecimal. Only a leader knows their lag. */
+  get standbys(): Record<string, { readonly name: string; readonly lag?: Lag | undefined }> {
+    const { view, clock } = this.dependencies;
+    const { peers } = view().raft;
+    return Object.fromEntries(
+      standbysOf(this.#membership).map(({ id, name }) => {
+        const peer = peers.find(({ member }) => member === id);
+        return [hexId(id), { name, lag: peer && this.#lag.of(peer.match, clock.now()) }];
+      }),
+    );
+  }
+
+  open(): void {
+    const { transport, subjects, view } = this.dependencies;
+    this.#subscription = transport.subscribe(subjects.founding(view().raft.memberId), (message) =>
+      this.#receive(message),
+    );
+    this.applied(view().position);
+  }
+
+  close(): void {
+    this.#subscription?.unsubscribe();
+  }
+
+  membershipApplied(membership: Membership): void {
+    this.#membership = membership;
+  }
+
+  applied({ index, revision }: AppliedPosition): void {
+    if (this.hasSites) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
+  }
+
+  tick(): void {
+    const { view, clock } = this.dependencies;
+    if (this.hasSites && view().raft.leader !== undefined) this.#ledAt = clock.now();
+  }
+
+  /** @returns The answer for the gateway. */
+  async take(order: SiteOrder): Promise<Uint8Array> {
+    return order.isFailover ? encoded(await this.#failOver(order)) : await this.#switch(order);
+  }
+
+  get hasSites(): boolean {
+    return this.#membership.clusterVersion >= SINCE.standbys;
+  }
+
+  async #switch({ site, dryRun }: SiteOrder): Promise<Uint8Array> {
+    const { view, clock, raft } = this.dependencies;
+    if (view().raft.role !== "leader") return refusal("not-leader", view().raft);
+    const recentIndex = this.#lag.indexAt(clock.now() - LAG_MS_MAX);
+    const plan = judgeSwitch(site, await this.#survey(), recentIndex);
+    if ("refusal" in plan || plan.change === undefined || dryRun) return encoded(plan);
+    const order = {
+      order: { kind: "change", request: { changeId: 0n, change: plan.change } },
+      skipHealthCheck: false,
+    } as const;
+    return await new Promise((resolve) => {
+      const answer = (bytes: Uint8Array): void => {
+        const result = decodeNodeAnswer(bytes);
+        resolve(
+          result.kind === "results" && result.results[0]?.ok === true
+            ? encoded(plan)
+            : Uint8Array.from(bytes),
+        );
+      };
+      raft.tell({ kind: "membership", order, requester: { answer, span: undefined } });
+    });
+  }
+
+  async #failOver(order: SiteOrder): Promise<SitePlan | SiteRefusal> {
+    const survey = await this.#survey();
+    const plan = judgeFailover(order, survey);
+    if ("refusal" in plan || order.dryRun) return plan;
+    const { source } = plan;
+    const answers = await Promise.all(survey.reports.map(({ id }) => this.#ask(id, { source })));
+    if (answers.some((answer) => answer?.source !== source))
+      return {
+        refusal:
+          "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
+      };
+    const answer = await this.#ask(source, { source, begins: true }, BEGIN_MS);
+    if (answer?.begun !== undefined) return { ...plan, clusterId: answer.begun };
+    return {
+      refusal:
+        answer === undefined
+          ? "the chosen member has not answered, and may have begun the failover. Look at `quorate status` before you try again"
+          : `the chosen member can't begin: ${answer.failure ?? "it has found a leader"}`,
+    };
+  }
+
+  async #survey(): Promise<SiteSurvey> {
+    const answers = await Promise.all(this.#membership.members.map(({ id }) => this.#ask(id, {})));
+    return { membership: this.#membership, reports: answers.filter((answer) => answer !== undefined) };
+  }
+
+  async #ask(
+    member: MemberId,
+    asked: Pick<Question, "source" | "begins">,
+    withinMs = ANSWER_MS,
+  ): Promise<Answer | undefined> {
+    const { transport, subjects, view } = this.dependencies;
+    const question: Question = { kind: "site", cluster: this.cluster, ...asked };
+    if (member === view().raft.memberId) return await this.#answer(question);
+    const payload = await answerTo(
+      transport,
+      subjects.founding(member),
+      utf8(jsonWithIds(question)),
+      withinMs,
+    );
+    return payload && parsedJson(payload, ANSWER);
+  }
+
+  #receive({ payload, reply }: InboundMessage): void {
+    if (reply === undefined || !this.hasSites) return;
+    const question = parsedJson(payload, QUESTION);
+    if (question === undefined || !isSameCluster(question.cluster, this.cluster)) return;
+    void this.#answer(question).then((answer) =>
+      this.dependencies.transport.publish(reply, utf8(jsonWithIds(answer))),
+    );
+  }
+
+  async #answer({ source, begins }: Question): Promise<Answer> {
+    const { clock, failOver } = this.dependencies;
+    const report = this.#report();
+    if (source === undefined || report.hasLeader || (report.source ?? source) !== source) return report;
+    this.#agreed = { source, until: clock.now() + FAILOVER_ORDER_MS + BEGIN_MS };
+    if (begins !== true) return { ...report, source };
+    try {
+      return { ...report, begun: await (this.#beginning ??= failOver?.()) };
+    } catch (error) {
+      this.#beginning = undefined;
+      return { ...report, failure: messageOf(error) };
+    }
+  }
+
+  #report(): SiteReport {
+    const { view, clock, isWorking } = this.dependencies;
+    const { raft, position, condition } = view();
+    const { memberId: id, last, leader } = raft;
+    const now = clock.now();
+    const isAlarmed = condition.alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id);
+    return {
+      id,
+      last,
+      applied: position.index,
+      revision: position.revision,
+      isSound: isWorking() && !isAlarmed,
+      hasLeader: leader !== undefined,
+      leaderlessMs: this.#ledAt === undefined ? undefined : now - this.#ledAt,
+      source: this.#agreed !== undefined && now < this.#agreed.until ? this.#agreed.source : undefined,
+    };
+  }
+}
+
+function encoded(result: SitePlan | SiteRefusal): Uint8Array {
+  return answerWith([{ ok: true, bytes: encodeSiteResult(result) }]);
+}
