@@ -141,6 +141,13 @@ export class Operator implements Disposable {
     });
   }
 
+  async untilStored(name: string, { revision }: Write): Promise<void> {
+    await this.until(`${name} to have revision ${revision}`, async () => {
+      const { header } = await this.client(name).status(CALL_MS);
+      return Number(header?.revision) >= revision;
+    });
+  }
+
   /** Stops demanding these writes, after the product has said that the cluster lacks them. */
   giveUp(writes: readonly Write[]): void {
     for (const { key } of writes) this.#acknowledged.delete(key);

@@ -1,56 +1,14 @@
 // Goal: a standby site takes over, in each way of running members. Method: real processes with TLS and users.
 import { readdirSync } from "node:fs";
 import { LinkedBrokers } from "../harness/linked-brokers";
-import { ROOT_LOGIN, type Operator } from "../harness/operator";
+import { ROOT_LOGIN } from "../harness/operator";
 import { SecuredMembers } from "../harness/secured-members";
 import { temporaryFolder } from "../harness/temporary-folder";
+import { succeed, twoSites, untilSwitchable } from "../harness/two-sites";
 import { ApartSite } from "./apart-site";
 
 const TEST_MS = 600_000;
 const KEY = Buffer.from("k");
-
-async function succeed(operator: Operator, at: string, ...words: string[]): Promise<string> {
-  const result = await operator.quorate(at, ...words);
-  expect(result).toMatchObject({ exitCode: 0, stderr: "" });
-  return result.stdout;
-}
-
-function untilSwitchable(operator: Operator, at: string, site: string, names: readonly string[]) {
-  return operator.until(
-    `site ${site} to keep up`,
-    async () => {
-      expect(await succeed(operator, at, "site", "switch", site, "--dry-run")).toContain(
-        `site ${site}: ${names.join(", ")}.`,
-      );
-      return true;
-    },
-    1000,
-  );
-}
-
-/** Founds the site `west`, and adds the other members as standbys in the `east`. None of them runs with --auto-heal. */
-async function twoSites(cluster: SecuredMembers, east: readonly string[]): Promise<void> {
-  const { members, operator } = cluster;
-  for (const { name, flags, environment } of members.plans)
-    members.replan(name, {
-      environment,
-      flags: [...flags, ...(east.includes(name) ? ["--site=east", "--standby"] : ["--site=west"])],
-    });
-  await cluster.found();
-  for (const [at, name] of east.entries()) {
-    await succeed(
-      operator,
-      "m1",
-      "member",
-      "add",
-      name,
-      "--learner",
-      `--peer-urls=${members.planOf(name).peerUrl}`,
-    );
-    members.start(name);
-    await untilSwitchable(operator, "m1", "east", east.slice(0, at + 1));
-  }
-}
 
 describe("a standby site", () => {
   it(
@@ -100,6 +58,7 @@ describe("a standby site", () => {
         const command = succeed(operator, "m1", "site", "switch", to).finally(() => (isOver = true));
         await Promise.all([command, ...cluster.names.map(load)]);
         await operator.untilWhole(sites[to], sites[from]);
+        await operator.until("a standby to be ready", () => operator.isReady(sites[from][0]!));
       }
       revisions.sort((a, b) => a - b);
       expect(revisions.at(-1)! - revisions[0]!).toBe(revisions.length - 1);
@@ -136,10 +95,7 @@ describe("a standby site", () => {
       // m3 has more than m2, and the west has more than both.
       await cluster.kill("m2");
       const last = await operator.write("m1");
-      await operator.until(
-        "m3 to have the write",
-        async () => Number((await operator.client("m3").status()).header!.revision) === last.revision,
-      );
+      await operator.untilStored("m3", last);
       await members.stop("m3");
       const lost = await operator.write("m1");
       operator.giveUp([lost]);

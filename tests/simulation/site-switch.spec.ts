@@ -69,6 +69,8 @@ describe("a cluster with a standby site", () => {
 
   it("gives a standby neither the place of a dead voter, nor a switch while its site is incomplete", async () => {
     const { cluster, order, voters } = await twoSites(1);
+    await cluster.until("the preferred leader", () => cluster.leader?.name === "n2");
+    await cluster.pass(1000);
     const down = cluster.hosts.filter(({ name }) => ["n1", "s1"].includes(name));
     for (const host of down) host.crash();
     await cluster.pass(20_000);

@@ -19,6 +19,13 @@ groups:
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratememberdown"
           summary: "No other member reaches {{ $labels.member }} ({{ $labels.To }})."
+      - alert: QuorateStandbyLags
+        expr: max by (To, member) (quorate_standby_lag_seconds) > 10
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratestandbylags"
+          summary: "The standby {{ $labels.member }} is {{ $value | humanizeDuration }} behind."
       - alert: QuorateGatewayDown
         expr: up{job="quorate"} == 0
         for: 1m

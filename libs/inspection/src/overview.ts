@@ -55,7 +55,7 @@ export interface MemberOverview {
   readonly isSpare?: boolean | undefined;
   /** Set for a learner that waits for a switch or a failover. */
   readonly isStandby?: boolean | undefined;
-  /** Only for a standby, while a leader answers. */
+  /** Only for a standby, if the leader knows how much of the log it has. */
   readonly lag?: Lag | undefined;
   /** Set if the member was added, and has not published its name yet. */
   readonly isUnstarted?: boolean | undefined;
@@ -220,7 +220,7 @@ export interface NoteContents {
     Pick<OverviewDetails, "growingPrefix"> & {
       /** The ids of the spares, in hexadecimal. Missing from earlier builds. */
       readonly spares?: readonly string[];
-      /** By their ids, in hexadecimal. Only a leader knows their lag. Missing from earlier builds. */
+      /** By their ids, in hexadecimal. Only a leader tells them. Missing from earlier builds. */
       readonly standbys?: Readonly<Record<string, Pick<MemberOverview, "lag">>>;
       /** By the members' ids, in hexadecimal. Only a leader knows them. Missing from earlier builds. */
       readonly absences?: Readonly<Record<string, Absence>>;

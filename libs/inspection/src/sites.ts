@@ -23,7 +23,9 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
     const left = members.map((member) => (member.site === name ? { ...member, state: undefined } : member));
     const [standby] = at(name)
       .filter(({ isStandby }) => isStandby)
-      .sort((one, other) => (one.lag?.seconds ?? 0) - (other.lag?.seconds ?? 0));
+      .sort(
+        (one, other) => (one.lag?.seconds ?? Number.MAX_VALUE) - (other.lag?.seconds ?? Number.MAX_VALUE),
+      );
     return {
       name,
       members: at(name).map((member) => member.name),
@@ -46,11 +48,12 @@ export function roundTripsText({ roundTrips }: SiteOverview): string {
   return roundTrips.map(({ site, ms }) => `${numberText(ms)} ms to ${site}`).join(", ");
 }
 
-function standbyText({ standby }: SiteOverview): string {
+/** Empty for a site without standbys. */
+export function standbyText({ standby }: SiteOverview): string {
   if (standby === undefined) return "";
   const { lag } = standby;
   return lag === undefined
-    ? "standby"
+    ? "standby, lag unknown"
     : `standby, ${numberText(lag.seconds)} s and ${numberText(lag.revisions)} revisions behind`;
 }
 

@@ -115,7 +115,8 @@ export function afterFailovers(facts: Facts): Facts {
   const lineages = folder.record.hasBegun
     ? [folder.record.lineage]
     : (notices ?? []).map(({ lineage }) => lineage);
-  const successor = lineages.find((lineage) => hasFailedOverFrom(lineage, givenIds));
+  const successor =
+    lineages.find((lineage) => hasFailedOverFrom(lineage, givenIds)) ?? withForgottenIds(facts);
   return {
     ...facts,
     flags:
@@ -124,6 +125,14 @@ export function afterFailovers(facts: Facts): Facts {
         : { ...flags, givenIds: { ...givenIds!, clusterId: successor.clusterId } },
     heard: notices === undefined ? heard : { ...heard, notices },
   };
+}
+
+/** After many failovers the lineage may have dropped the id in the flags. The member id still tells whether these are the right data. */
+function withForgottenIds({ flags, folder: { record } }: Facts): Lineage | undefined {
+  const isFull = record.lineage?.ancestors.filter(({ isFailover }) => isFailover).length === ANCESTORS_MAX;
+  return isFull && record.hasBegun && flags.givenIds !== undefined && !flags.forceNewCluster
+    ? record.lineage
+    : undefined;
 }
 
 function isReplaced({ lineage }: Notice, { heard: { notices = [] }, folder: { record } }: Facts): boolean {

@@ -59,6 +59,7 @@ export interface KnownMember {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
+  readonly isStandby?: boolean;
 }
 
 /** What is left of a cluster. */

@@ -62,9 +62,9 @@ describe("a start with sound data", () => {
     expect(next({}, {}, { greetings: [answer] }, more).kind).not.toBe("refuse");
   });
 
-  it("greets nobody if it has no broker of its own, or its cluster is a known rival", () => {
+  it("greets nobody if it has no broker of its own, but looks for a failover even as a known rival", () => {
     expect(next({ hasOwnBroker: false }, {}, { greetings: undefined }).kind).toBe("run");
-    expect(next({}, noting({ rivalId: 8n }), { greetings: undefined }).kind).toBe("run");
+    expect(next({}, noting({ rivalId: 8n }), { greetings: undefined })).toMatchObject(asks("greetings"));
   });
 
   it("greets as a rival too while it is cautious, and keeps its data", () => {

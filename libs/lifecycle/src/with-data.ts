@@ -27,7 +27,7 @@ import { compareCopies, compareLogEnds } from "./compare-copies";
 import type { Answers, Facts, Network } from "./facts";
 import { beginFailover, mayKeepData } from "./failover";
 import { findNetwork } from "./find-network";
-import { ancestorIn, type Ancestor, type Lineage } from "./lineage";
+import { ancestorIn, hasFailedOverFrom, type Ancestor, type Lineage } from "./lineage";
 import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
 import { lineageOf, lineageMarkOf, NO_RECORD, type Identity, type Retirement } from "./record";
 import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
@@ -91,9 +91,15 @@ function identityOf({ flags, folder }: Facts): Identity | undefined {
  * Whether `--force-new-cluster` is only left over from an earlier start, and must be ignored. A member can't tell a lost majority from one
  * that starts slowly. So the flag works only if the last start didn't have it, or if it comes with a new token.
  */
-function isLeftInPlace({ flags }: Facts, identity: Identity, retirement: Retirement | undefined): boolean {
-  // The flags of a raft-node name the new cluster. If its data were retired in that cluster, it has been forced before.
-  if (flags.givenIds !== undefined) return retirement !== undefined;
+function isLeftInPlace(
+  { flags, folder }: Facts,
+  identity: Identity,
+  retirement: Retirement | undefined,
+): boolean {
+  // The flags of a raft-node name the new cluster. If its data were retired in that cluster, or a site has failed over from it,
+  // it has been forced before.
+  if (flags.givenIds !== undefined)
+    return retirement !== undefined || hasFailedOverFrom(folder.record.successor, identity);
   const { forced, clusterId, cluster } = identity;
   return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.givenCluster);
 }

@@ -42,7 +42,7 @@ describe("the formats of this build", () => {
       prepared: 1,
       recovery: 1,
       timeline: 1,
-      clusterVersion: 9,
+      clusterVersion: 10,
     });
   });
 });

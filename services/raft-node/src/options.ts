@@ -165,7 +165,7 @@ export const NODE_SETTINGS = {
   standby: {
     schema: onOrOff(),
     description:
-      "Stay a learner with all data, until `quorate site switch` or `quorate site failover` gives this member's site the votes. It has no effect on a voter. Without --site, the site is named standby",
+      "Stay a learner with all data, until `quorate site switch` or `quorate site failover` gives this member's site the votes. A voter keeps its vote. Without --site, the site is named standby",
     default: false,
   },
   leaderPriority: {

@@ -4,12 +4,14 @@ const SEEDS_PER_TEST = 250;
 const FIRST_SEEDS = Array.from({ length: 4 }, (_, at) => 1 + at * SEEDS_PER_TEST);
 
 describe("members whose operator has accidents, and then follows the advice", () => {
-  it.each(FIRST_SEEDS)(
-    "keep all rules and reach full health, from seed %i on",
-    async (first) => {
+  it.each([...FIRST_SEEDS.map((first) => [first, false] as const), [1, true] as const])(
+    "keep all rules and reach full health, from seed %i on (with sites: %s)",
+    async (first, hasSites) => {
       const failures: string[] = [];
       for (let seed = first; seed < first + SEEDS_PER_TEST; seed += 1)
-        await runLife(seed).catch((error: Error) => failures.push(`seed ${seed}: ${error.message}`));
+        await runLife(seed, undefined, hasSites).catch((error: Error) =>
+          failures.push(`seed ${seed}: ${error.message}`),
+        );
       expect(failures).toEqual([]);
     },
     120_000,

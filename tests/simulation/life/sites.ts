@@ -82,7 +82,7 @@ export class SiteOperator {
     if (asked === undefined || asked.awaitsFailover) return;
     const plan = judgeFailover({ site, dryRun: false }, surveyAt(asked));
     if ("refusal" in plan) return world.note(plan.refusal);
-    const source = [asked, ...asked.peers()].find(({ id }) => id === plan.source)!.machine as Machine;
+    const source = [asked, ...asked.peers()].find(({ id }) => id === plan.sourceId)!.machine as Machine;
     world.note(`${source.name} gets the order to fail over`);
     source.disk.record = {
       ...source.disk.record,

@@ -32,6 +32,8 @@ export interface SiteChoice {
   readonly site?: string | undefined;
   /** Changes nothing, and only tells what would be done. */
   readonly dryRun?: boolean | undefined;
+  /** The source that a dry run has named. A failover is refused if it would take another one. */
+  readonly source?: string | undefined;
 }
 
 /** A switch or a failover that has begun. It finishes by itself. */
@@ -43,6 +45,8 @@ export interface SiteMove {
   readonly notes: readonly string[];
   /** The id that the cluster has afterwards. A dry run gives the present one. */
   readonly clusterId: bigint;
+  /** The member with whose data a failover goes on. Empty for a switch, and in a dry run while the cluster lives. */
+  readonly source: string;
 }
 
 /** Sends one request to a method of the API, without retries. */
@@ -122,12 +126,16 @@ export class ClusterMembership {
 
   #moveVotes(method: string, choice: SiteChoice, options: CallOptions): Promise<SiteMove> {
     // A typo would turn a rehearsal into a failover.
-    checkNames("a site", choice, ["site", "dryRun"]);
+    checkNames("a site", choice, ["site", "dryRun", "source"]);
     const { SiteRequest, SiteResponse } = quorate.api.v1;
-    const request = SiteRequest.encode({ site: choice.site ?? "", dryRun: choice.dryRun ?? false }).finish();
+    const request = SiteRequest.encode({
+      site: choice.site ?? "",
+      dryRun: choice.dryRun ?? false,
+      source: choice.source ?? "",
+    }).finish();
     return this.#ask({ service: "cluster", method }, request, options, (payload) => {
-      const { site, voters, notes, clusterId } = decodeMessage("SiteResponse", SiteResponse, payload);
-      return { site, voters, notes, clusterId: unsignedId(clusterId) };
+      const { site, voters, notes, clusterId, source } = decodeMessage("SiteResponse", SiteResponse, payload);
+      return { site, voters, notes, source, clusterId: unsignedId(clusterId) };
     });
   }
 }

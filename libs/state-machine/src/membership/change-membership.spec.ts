@@ -216,3 +216,69 @@ describe("a replicated membership", () => {
     });
   });
 });
+
+describe("a membership with standbys", () => {
+  const publish = (id: number, site: string, isStandby = false): MembershipChange => ({
+    kind: "publish",
+    ...memberOf(id),
+    clusterVersionMax: 10,
+    site,
+    isStandby,
+  });
+  const standings = ({ members }: Membership) =>
+    members.map(({ id, standing = "" }) => `${id}${standing}`).join(" ");
+  const failover = (id: number): MembershipChange => ({
+    kind: "failover",
+    clusterId: 0xdn,
+    id: idOf(id),
+    at: 0,
+  });
+  const sites = apply(
+    three,
+    { kind: "raise-version", version: 10 },
+    ...[1, 2, 3].map((id) => publish(id, "a")),
+    ...[4, 5].flatMap((id) => [add(id, { learner: true }), publish(id, "b", true)]),
+    add(6, { learner: true }),
+    publish(6, "b"),
+  );
+  const switching = apply(sites, { kind: "switch", voters: [idOf(4), idOf(5)] });
+
+  it("stores neither a site nor a standby that an earlier release would leave out", () => {
+    const usual = apply(
+      three,
+      { kind: "raise-version", version: 9 },
+      add(4, { learner: true }),
+      publish(4, "b", true),
+    );
+    expect(usual.members[3]).toEqual({ ...memberOf(4), clusterVersionMax: 10 });
+  });
+
+  it("makes only a learner a standby", () => {
+    expect(standings(apply(sites, publish(1, "a", true)))).toBe("1 2 3 4standby 5standby 6");
+  });
+
+  it("keeps the former voters of a switch, also over a restart in its middle", () => {
+    const switched = apply(decodeMembership(encodeMembership(switching)), { kind: "leave-joint" });
+    expect(switched.configuration).toEqual({ incoming: [4n, 5n], outgoing: [], learners: [6n, 1n, 2n, 3n] });
+    expect(standings(switched)).toBe("1standby 2standby 3standby 4 5 6");
+  });
+
+  it.each([
+    ["at rest", sites, 4, "1standby 2standby 3standby 4 5joining 6"],
+    ["to the new site of a switch", switching, 5, "1standby 2standby 3standby 4joining 5 6"],
+    ["to the old site of a switch", switching, 1, "1 2joining 3joining 4standby 5standby 6"],
+    [
+      "during a replacement",
+      apply(sites, { kind: "replace", id: idOf(3), by: memberOf(7) }),
+      4,
+      "1standby 2standby 4 5joining 6 7standby",
+    ],
+  ])("fails over %s", (_, before, source, expected) => {
+    const after = apply(before, failover(source));
+    expect(standings(after)).toBe(expected);
+    expect(after).toMatchObject({
+      clusterId: 0xdn,
+      configuration: { incoming: [idOf(source)], outgoing: [] },
+    });
+  });
+});

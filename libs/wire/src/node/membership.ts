@@ -64,7 +64,16 @@ export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeReques
     return { order: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
   if (site) {
     const [isFailover, dryRun] = [site.isFailover === true, site.dryRun === true];
-    return { order: { kind: "site", site: site.site ?? "", isFailover, dryRun }, skipHealthCheck };
+    return {
+      order: {
+        kind: "site",
+        site: site.site ?? "",
+        isFailover,
+        dryRun,
+        ...(site.source ? { source: site.source } : {}),
+      },
+      skipHealthCheck,
+    };
   }
   throw new DecodeError("MembershipRequest", "it contains no request");
 }

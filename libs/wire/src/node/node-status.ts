@@ -80,6 +80,7 @@ export interface NodeMember {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
+  readonly isStandby?: boolean;
 }
 
 export function encodeNodeStatus(status: NodeStatus): Uint8Array {
@@ -156,6 +157,7 @@ export function wireMember(member: NodeMember): quorate.internal.v1.NodeMember.$
     peerUrls: [...member.peerUrls],
     clientUrls: [...member.clientUrls],
     learner: isLearnerRole(member.role),
+    standby: member.isStandby ?? null,
   };
 }
 
@@ -166,5 +168,6 @@ export function memberOf(member: quorate.internal.v1.NodeMember.$Properties): No
     peerUrls: member.peerUrls ?? [],
     clientUrls: member.clientUrls ?? [],
     role: roleOfLearnerFlag(member.learner),
+    ...(member.standby === true && { isStandby: true }),
   };
 }

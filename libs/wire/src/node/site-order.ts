@@ -2,13 +2,14 @@ import { decodeMessage, unsignedId, wireId, quorate } from "@quorate/protocol";
 
 const { SiteResult } = quorate.internal.v1;
 
-/** An operator's request to move the votes to a site. */
+/** An operator's request to move the votes to a site. See `SiteRequest` in `sites.proto`. */
 export interface SiteOrder {
   readonly kind: "site";
   readonly isFailover: boolean;
   /** Empty for a failover: the site of the members that answer. */
   readonly site: string;
   readonly dryRun: boolean;
+  readonly source?: string;
 }
 
 /** See `SiteResponse` in `sites.proto`. */
@@ -17,6 +18,7 @@ export interface SitePlan {
   readonly voters: readonly string[];
   readonly notes: readonly string[];
   readonly clusterId: bigint;
+  readonly source?: string;
 }
 
 /** Says why nothing was done, and what the operator can do. */
@@ -26,9 +28,9 @@ export interface SiteRefusal {
 
 export function encodeSiteResult(result: SitePlan | SiteRefusal): Uint8Array {
   if ("refusal" in result) return SiteResult.encode(result).finish();
-  const { site, voters, notes, clusterId } = result;
+  const { voters, notes, clusterId } = result;
   return SiteResult.encode({
-    site,
+    ...result,
     voters: [...voters],
     notes: [...notes],
     clusterId: wireId(clusterId),
@@ -37,6 +39,6 @@ export function encodeSiteResult(result: SitePlan | SiteRefusal): Uint8Array {
 
 /** @throws {DecodeError} */
 export function decodeSiteResult(bytes: Uint8Array): SitePlan | SiteRefusal {
-  const { refusal, site, voters, notes, clusterId } = decodeMessage("SiteResult", SiteResult, bytes);
-  return refusal === "" ? { site, voters, notes, clusterId: unsignedId(clusterId) } : { refusal };
+  const { refusal, site, voters, notes, clusterId, source } = decodeMessage("SiteResult", SiteResult, bytes);
+  return refusal === "" ? { site, voters, notes, source, clusterId: unsignedId(clusterId) } : { refusal };
 }

@@ -34,7 +34,7 @@ export interface HealthChecksDependencies {
   readonly clusterCheck?: HealthCheck | undefined;
   readonly range: ApiMethod;
   readonly tracker: Pick<LeaderTracker, "leader">;
-  readonly directory: Pick<MemberDirectory, "isLearner">;
+  readonly directory: Pick<MemberDirectory, "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: StopNotice;
   /** Reads the active alarms; none if no member answers in time. */
@@ -141,6 +141,8 @@ export class HealthChecks {
 
   #isLearner(): boolean {
     const { homeMember } = this;
-    return homeMember !== undefined && this.dependencies.directory.isLearner(homeMember);
+    const { directory } = this.dependencies;
+    // A standby waits for no promotion, and a probe must not restart it for ever.
+    return homeMember !== undefined && directory.isLearner(homeMember) && !directory.isStandby(homeMember);
   }
 }

@@ -15,6 +15,7 @@ const SEARCH_MS = 200;
 export class MemberDirectory {
   #voters: readonly MemberId[] = [];
   #learners: readonly MemberId[] = [];
+  #standbys: readonly MemberId[] = [];
   #turn = 0;
   #timer: Timer | undefined;
   #closed = false;
@@ -52,6 +53,15 @@ export class MemberDirectory {
     return this.#learners.includes(member);
   }
 
+  isStandby(member: MemberId): boolean {
+    return this.#standbys.includes(member);
+  }
+
+  /** The listed members and all that have sent a notice, because the list may come from a member that lags. */
+  get heardOf(): readonly MemberId[] {
+    return [...new Set([...this.all, ...this.#announced()])];
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
@@ -61,7 +71,7 @@ export class MemberDirectory {
     const known = this.#voters.length > 0;
     // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that aren't in the list,
     // since all of its members may have been replaced.
-    const candidates = [...new Set([...this.all, ...this.#announced()])];
+    const candidates = this.heardOf;
     const target = candidates[this.#turn % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#turn += 1;
     this.#timer = onBeat(this.clock, known ? REFRESH_MS : SEARCH_MS, () => this.#refresh());
@@ -72,6 +82,7 @@ export class MemberDirectory {
       for (const { id, role } of status.members) lists[role].push(id);
       this.#voters = lists.voter;
       this.#learners = lists.learner;
+      this.#standbys = status.members.filter(({ isStandby }) => isStandby).map(({ id }) => id);
     });
   }
 

@@ -56,7 +56,9 @@ export class ReadTargets implements Targets {
     const preferred = this.#preferred(isOnly);
     if (preferred !== undefined && candidates.includes(preferred)) return preferred;
     this.#turn = (this.#turn + 1) >>> 0;
-    return candidates[this.#turn % candidates.length];
+    // A standby may lie behind a slow link, which its replication needs.
+    const near = candidates.filter((member) => !this.directory.isStandby(member));
+    return near[this.#turn % near.length] ?? candidates[this.#turn % candidates.length];
   }
 
   #preferred(isOnly: boolean): MemberId | undefined {

@@ -12,14 +12,14 @@ export function publishedCheck(status: () => Pick<NodeStatus, "memberId" | "memb
 }
 
 /**
- * Fails while the member is a learner. The gateway's own check uses a list of members that it gets a moment later. Until then, that
- * check takes a learner for a voter.
+ * Fails while the member is a learner, but no standby. The gateway's own check uses a list of members that it gets a moment later.
+ * Until then, that check takes a learner for a voter.
  */
 export function voteCheck(status: () => Pick<NodeStatus, "memberId" | "members">): HealthCheck {
   return instantCheck("has_vote", () => {
     const { memberId, members } = status();
     const self = members.find(({ id }) => id === memberId);
     if (self === undefined) return "the member does not know the members of the cluster yet";
-    return hasVote(self) ? undefined : `the member is a ${self.role}`;
+    return hasVote(self) || self.isStandby === true ? undefined : `the member is a ${self.role}`;
   });
 }

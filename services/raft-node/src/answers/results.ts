@@ -56,6 +56,7 @@ export function listMembers(membership: Membership): NodeMember[] {
   return membership.members.map((member) => ({
     ...member,
     role: roleIn(membership.configuration, member.id),
+    ...(member.standing === "standby" && { isStandby: true }),
   }));
 }
 

@@ -155,7 +155,7 @@ export class Healer {
   }
 
   get hasHeardStandby(): boolean {
-    return this.#placements.hasHeardStandby;
+    return this.#membership.configuration.learners.some((id) => this.#placements.standbys.has(id));
   }
 
   /** An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities say. */

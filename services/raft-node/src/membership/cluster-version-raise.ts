@@ -29,7 +29,7 @@ export class ClusterVersionRaise {
       readonly status: () => LeaderStatus;
       /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
       readonly heard: (member: MemberId) => number | undefined;
-      /** Whether a member runs with `--standby`. Default: no. */
+      /** Whether a learner runs with `--standby`. Default: no. */
       readonly hasStandby?: () => boolean;
       /** As of the applied state. */
       readonly membership: Membership;

@@ -155,19 +155,20 @@ export function registerNodeMetrics(
       })),
   );
   const lags = (unit: "seconds" | "revisions") => (): readonly Sample[] =>
-    Object.entries(standbys()).flatMap(([id, { name, lag }]) =>
-      lag === undefined ? [] : { labels: { To: id, member: name }, value: lag[unit] },
-    );
+    Object.entries(standbys()).map(([id, { name, lag }]) => ({
+      labels: { To: id, member: name },
+      value: lag?.[unit] ?? Infinity,
+    }));
   registry.observe(
     "gauge",
     "quorate_standby_lag_seconds",
-    "Age of the oldest write that a standby has not stored. Only the leader has it.",
+    "Age of the oldest write that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
     lags("seconds"),
   );
   registry.observe(
     "gauge",
     "quorate_standby_lag_revisions",
-    "Revisions that a standby has not stored. Only the leader has it.",
+    "Revisions that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
     lags("revisions"),
   );
   roundTrips.showIn(registry);

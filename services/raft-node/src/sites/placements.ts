@@ -35,8 +35,8 @@ const PRIORITY_MS = 5 * INTRODUCE_MS;
  * change them at any start. Members only tell each other. A member with neither a site nor a priority sends nothing.
  */
 export class Placements {
-  /** Whether another member has said that it runs with `--standby`. */
-  hasHeardStandby = false;
+  /** The other members that have said that they run with `--standby`. */
+  readonly standbys = new Set<MemberId>();
   /** By id in hexadecimal. */
   readonly #sites = new Map<string, string | undefined>();
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly heardAt: Instant }>();
@@ -79,7 +79,7 @@ export class Placements {
   }
 
   heard({ id, site, leaderPriority, sites, chosen, isStandby }: Introduction, now: Instant): void {
-    this.hasHeardStandby ||= isStandby === true;
+    if (isStandby === true) this.standbys.add(id);
     for (const [other, its] of Object.entries(sites))
       if (!this.#sites.has(other)) this.#sites.set(other, its);
     this.#sites.set(hexId(id), site);

@@ -72,7 +72,7 @@ const LAG_MS_MAX = 1000;
 
 /** Carries out an operator's switch or failover by `site-rules.ts`, answers the other members about them, and knows the lag of the standbys. */
 export class SiteOrders {
-  readonly #lag = new StandbyLag();
+  #lag = new StandbyLag();
   #membership: Membership;
   #subscription: Subscription | undefined;
   #ledAt: Instant | undefined;
@@ -87,14 +87,17 @@ export class SiteOrders {
     this.#membership = dependencies.membership;
   }
 
-  /** By their ids in hexadecimal. Only a leader knows their lag. */
+  /** By their ids in hexadecimal. Only a leader tells them. The lag is unknown until a standby has acknowledged an entry to it. */
   get standbys(): Record<string, { readonly name: string; readonly lag?: Lag | undefined }> {
     const { view, clock } = this.dependencies;
     const { peers } = view().raft;
     return Object.fromEntries(
-      standbysOf(this.#membership).map(({ id, name }) => {
+      standbysOf(this.#membership).flatMap(({ id, name }) => {
         const peer = peers.find(({ member }) => member === id);
-        return [hexId(id), { name, lag: peer && this.#lag.of(peer.match, clock.now()) }];
+        if (peer === undefined) return [];
+        return [
+          [hexId(id), { name, lag: peer.match > 0 ? this.#lag.of(peer.match, clock.now()) : undefined }],
+        ];
       }),
     );
   }
@@ -112,6 +115,8 @@ export class SiteOrders {
   }
 
   membershipApplied(membership: Membership): void {
+    // The jump of the revision in a failover is no lag.
+    if (membership.clusterId !== this.#membership.clusterId) this.#lag = new StandbyLag();
     this.#membership = membership;
   }
 
@@ -160,7 +165,7 @@ export class SiteOrders {
     const survey = await this.#survey();
     const plan = judgeFailover(order, survey);
     if ("refusal" in plan || order.dryRun) return plan;
-    const { source } = plan;
+    const source = plan.sourceId;
     const answers = await Promise.all(survey.reports.map(({ id }) => this.#ask(id, { source })));
     if (answers.some((answer) => answer?.source !== source))
       return {

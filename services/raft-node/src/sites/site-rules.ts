@@ -79,9 +79,9 @@ export function judgeSwitch(
 
 /** A dry run also gets a plan while the cluster lives, because it is the rehearsal. */
 export function judgeFailover(
-  order: Pick<SiteOrder, "site" | "dryRun">,
+  order: Pick<SiteOrder, "site" | "dryRun" | "source">,
   survey: SiteSurvey,
-): (SitePlan & { readonly source: MemberId }) | SiteRefusal {
+): (SitePlan & { readonly sourceId: MemberId }) | SiteRefusal {
   const { membership, reports } = survey;
   const site = order.site || onlySite(survey);
   if (typeof site !== "string") return site;
@@ -98,21 +98,27 @@ export function judgeFailover(
     .sort((a, b) => compareLogEnds(b.last, a.last) || (a.id < b.id ? -1 : 1));
   const [source] = fit;
   if (source === undefined) return { refusal: `no member of site ${site} runs with whole data. Start one` };
+  const sourceName = nameIn(membership, source.id);
+  if ((order.source ?? sourceName) !== sourceName)
+    return {
+      refusal: `the fullest member that answers is ${sourceName} now, and not ${order.source}. Nothing was changed`,
+    };
   const begun = reports.find((one) => (one.source ?? source.id) !== source.id)?.source;
   if (begun !== undefined)
     return {
-      refusal: `a failover to ${nameIn(membership, begun)} has begun. If that member is lost too, try again in a minute`,
+      refusal: `a failover to ${nameIn(membership, begun)} may have begun. If the site doesn't serve within a minute, try again`,
     };
   const running = listed.filter(({ id }) => fit.some((one) => one.id === id));
   const missing = listed.filter((one) => !running.includes(one));
   const notes = [
     life !== undefined && `The cluster lives (${life}), so a failover would be refused now.`,
-    `Site ${site} becomes the cluster: ${namesOf(running)}. It goes on with the data of ${nameIn(membership, source.id)}.`,
+    `Site ${site} becomes the cluster: ${namesOf(running)}. It goes on with the data of ${sourceName}.`,
+    running.length > 1 && "Until the others have followed that member, new writes are on one disk.",
     missing.length > 0 &&
-      `These members of the site get their votes when they are back: ${namesOf(missing)}.`,
+      `Warning: these members of the site don't answer, and may have newer writes: ${namesOf(missing)}. Start them first if you can.`,
     ...lossNotes(source, survey),
     "The revision jumps, and all earlier ones count as compacted, so watchers and caches read anew. Users must log in again.",
-    "If the other site still runs, it serves its own clients until it hears of the failover. It then sets their writes aside.",
+    "If the other site still runs, both sites take writes and give out locks until it hears of the failover. It then sets its writes aside.",
     reserveNote(running.length),
   ].filter((note) => note !== false);
   return {
@@ -120,7 +126,8 @@ export function judgeFailover(
     voters: running.map(nameOf).sort(),
     notes,
     clusterId: membership.clusterId,
-    source: source.id,
+    sourceId: source.id,
+    ...(life === undefined && { source: sourceName }),
   };
 }
 
@@ -155,7 +162,7 @@ function lossNotes(source: SiteReport, { membership, reports }: SiteSurvey): str
     `May be lost: writes after revision ${revision} that have not reached ${nameIn(membership, source.id)}, which ${when}.`,
     ...fuller.map(
       (one) =>
-        `LOST, at most: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: one.revision })}, which ${nameIn(membership, one.id)} has. It sets them aside.`,
+        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: one.revision })}, which ${nameIn(membership, one.id)} has. It sets them aside.`,
     ),
   ];
 }

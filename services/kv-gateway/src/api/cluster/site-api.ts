@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import { decodeMessage, quorate, tryDecode, wireId } from "@quorate/protocol";
-import { decodeSiteResult, type SiteOrder } from "@quorate/wire";
+import { decodeSiteResult, type SiteOrder, type NodeStatus } from "@quorate/wire";
 import type { ApiMethod } from "../../call/api-method";
 import { definite, unknownOutcome } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
@@ -35,7 +35,10 @@ export class SiteApi {
       const order = orderOf(bytes, true);
       const unserved = {
         kind: "failed",
-        failure: definite("site-refused", "no member that can fail over answers"),
+        failure: definite(
+          "site-refused",
+          "no member with whole data answers. If the only voter was lost right after a failover, use `quorate recover` or --force-new-cluster",
+        ),
       } as const;
       this.#findMember((member) => {
         if (member === undefined) return done(unserved);
@@ -47,18 +50,18 @@ export class SiteApi {
       });
     });
 
-  /** Takes the first member that answers with data. An order that got no answer can't be sent to the next member, because it may have begun. */
+  /** Takes the member that has applied most. One that lags may not know the members that have the newest writes. */
   #findMember(found: (member: MemberId | undefined) => void): void {
     const { directory, queries } = this.routing;
-    const members = directory.all;
+    const members = directory.heardOf;
     let awaited = members.length;
+    let fullest: NodeStatus | undefined;
     if (awaited === 0) return found(undefined);
     for (const member of members)
       queries.status(member, NODE_ANSWER_MS, (status) => {
-        if (awaited === 0) return;
-        const hasData = status !== undefined && status.members.length > 0 && !status.repairing;
-        awaited = hasData ? 0 : awaited - 1;
-        if (awaited === 0) found(hasData ? member : undefined);
+        if (status?.repairing === false && status.appliedIndex > (fullest?.appliedIndex ?? 0))
+          fullest = status;
+        if ((awaited -= 1) === 0) found(fullest?.memberId);
       });
   }
 }
@@ -66,19 +69,19 @@ export class SiteApi {
 const UNANSWERED: CallOutcome = { kind: "failed", failure: unknownOutcome("timeout") };
 
 function orderOf(bytes: Uint8Array, isFailover: boolean): SiteOrder {
-  const { site, dryRun } = decodeMessage("SiteRequest", SiteRequest, bytes);
-  return { kind: "site", isFailover, site, dryRun };
+  const { site, dryRun, source } = decodeMessage("SiteRequest", SiteRequest, bytes);
+  return { kind: "site", isFailover, site, dryRun, source };
 }
 
 function outcomeOf(bytes: Uint8Array): CallOutcome {
   const result = tryDecode(decodeSiteResult, bytes);
   if (result === undefined) return UNANSWERED;
   if ("refusal" in result) return { kind: "failed", failure: definite("site-refused", result.refusal) };
-  const { site, voters, notes, clusterId } = result;
+  const { voters, notes, clusterId } = result;
   return {
     kind: "ok",
     bytes: SiteResponse.encode({
-      site,
+      ...result,
       voters: [...voters],
       notes: [...notes],
       clusterId: wireId(clusterId),

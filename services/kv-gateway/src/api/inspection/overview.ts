@@ -20,9 +20,8 @@ export function overviewOf(
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
   const spares = contentsOf("machine", newestOf(statuses)?.notes ?? [])[0]?.spares ?? [];
-  const { absences = {}, silentMs = {} } = contentsOf("machine", leader?.notes ?? [])[0] ?? {};
-  const { standbys = {} } = contentsOf("machine", (leader ?? newestOf(statuses))?.notes ?? [])[0] ?? {};
-  const listed = members.map(({ id, name, clientUrls, peerUrls, role }) => {
+  const { absences = {}, silentMs = {}, standbys = {} } = contentsOf("machine", leader?.notes ?? [])[0] ?? {};
+  const listed = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     const unheardMs = status ? undefined : silentMs[hexId(id)];
     // A member that answers knows its site best.
@@ -37,7 +36,7 @@ export function overviewOf(
       peerUrls: peerUrls.filter((url) => /^(?:http|unix)/.test(url)),
       role: shownRole(role, id === leader?.memberId),
       ...(!hasVote({ role }) && spares.includes(hexId(id)) && { isSpare: true }),
-      ...(!hasVote({ role }) && hexId(id) in standbys && { isStandby: true, lag: standbys[hexId(id)]!.lag }),
+      ...(isStandby === true && { isStandby, lag: standbys[hexId(id)]?.lag }),
       ...(site !== undefined && { site }),
       ...(name === "" && { isUnstarted: true }),
       absence: absences[hexId(id)],
@@ -69,7 +68,7 @@ function stateOf(status: StatusWithNotes, committed: number): MemberState {
       ({
         growingPrefix: _onlyForRoot,
         spares: _inMembers,
-        standbys: _asIsStandby,
+        standbys: _asLag,
         absences: _alsoInMembers,
         sites: _asSite,
         silentMs: _asSilentSince,

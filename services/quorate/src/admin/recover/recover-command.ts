@@ -25,7 +25,7 @@ import {
   writeOrder,
   type RecoveryOrder,
 } from "@quorate/member";
-import { RESTORED_REVISION_MAX } from "@quorate/restore";
+import { RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/restore";
 import { Command } from "commander";
 import {
   drawClusterId,
@@ -231,6 +231,9 @@ function orderFor(
     mark === undefined ? [] : { clusterId: hexId(clusterId), mark },
   );
   const listed = members.flatMap(({ peerUrls }) => peerUrls);
+  const newest = maxOf(copies.map(({ revision }) => revision));
+  // A standby may have failed over since these copies were made, and clients may know its revisions.
+  const least = members.some(({ isStandby }) => isStandby) ? revisionAfterFailover(newest, Date.now()) : 0;
   return {
     name: member.name,
     ...urlsAfterRecovery(readMemberRecord(folder), member.peerUrls, listed),
@@ -239,7 +242,7 @@ function orderFor(
     clusterId: hexId(drawClusterId(true)),
     formerIds: [...new Set(formerIds)],
     marked,
-    revision: maxOf(copies.map(({ revision }) => revision)) + given.bump,
+    revision: Math.max(newest + given.bump, least),
     aside: freeFormerName(folder),
     isStaged: false,
   };

@@ -30,7 +30,9 @@ export async function readStopped(
       changes: copy.recentChanges(),
     },
     cluster: identity.clusterName,
-    members: membership.members.map((member) => named({ ...member, role: roleIn(configuration, member.id) })),
+    members: membership.members.map((member) =>
+      named({ ...member, role: roleIn(configuration, member.id), isStandby: member.standing === "standby" }),
+    ),
     ...(configuration.outgoing.length > 0 && { joint: configuration }),
   };
 }

@@ -55,8 +55,12 @@ async function failOver(site: string | undefined, flags: SiteFlags): Promise<voi
   const plan = await order({ site, dryRun: asks || flags.dryRun });
   say(flags, ...plan.notes);
   if (!asks) return await finish(plan, flags);
+  if (plan.source === "")
+    throw new CommandError(
+      "The cluster lives, so nothing was changed. `quorate site switch` moves the votes without a loss.",
+    );
   await confirm(`Is the other site lost, and shall site ${plan.site} take over? Type yes: `);
-  const move = await order({ site: plan.site });
+  const move = await order({ site: plan.site, source: plan.source });
   // Members may have come or gone while the question was open.
   say(flags, ...move.notes.filter((note) => !plan.notes.includes(note)));
   await finish(move, flags);
@@ -86,25 +90,27 @@ async function awaitVotes(move: SiteMove, flags: SiteFlags): Promise<void> {
     obstacle = `these members have no vote yet: ${found.waiting.join(", ")}`;
   }
   throw new CommandError(
-    `The change has begun, but has not finished within ${FINISH_MS / 1000} s (${obstacle}). \`quorate doctor\` and the logs of the members say why.`,
+    `The change has begun, but has not finished within ${FINISH_MS / 1000} s (${obstacle}). \`quorate doctor\` and the logs of the members say why. ` +
+      "If a site was lost in the middle of a switch, run `quorate site failover` at the other one.",
   );
 }
 
-/** @returns A text while the site doesn't lead. */
+/** @returns A text while the site doesn't serve. */
 function look(
   move: SiteMove,
   flags: SiteFlags,
 ): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
-  return withClient({ ...flags, healthIsEnough: true }, async (client) => {
-    const { clusterId, leaderId, revision } = await client.status();
+  return withClient(flags, async (client) => {
+    // A linearizable read shows that the cluster serves. Unlike the status, it doesn't need the gateway's own member.
+    const { clusterId, revision } = (await client.range("site", { countOnly: true })).header;
     if (clusterId !== move.clusterId) return "the former cluster still answers";
     const members = await client.members();
-    if (!members.some(({ id, name }) => id === leaderId && move.voters.includes(name)))
-      return `site ${move.site} has no leader`;
     const voters = members
       .filter(({ isLearner }) => !isLearner)
       .map(({ name }) => name)
       .sort();
+    const isSwitch = move.source === "";
+    if (isSwitch && voters.some((name) => !move.voters.includes(name))) return "the former voters still vote";
     return { revision, voters, waiting: move.voters.filter((name) => !voters.includes(name)) };
   });
 }

@@ -1,0 +1,108 @@
+import { seededPrng, VirtualTime } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
+import type { MemberId } from "@quorate/raft";
+import { UNFOUNDED, type Membership } from "@quorate/state-machine";
+import { decodeNodeAnswer, decodeSiteResult, Subjects } from "@quorate/wire";
+import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import type { NodeView } from "../messages/raft-messages";
+import { SiteOrders } from "./site-orders";
+
+const IDS = [1n, 2n, 3n, 4n] as MemberId[];
+const MEMBERSHIP: Membership = {
+  ...UNFOUNDED,
+  clusterVersion: 10,
+  members: IDS.map((id, at) => ({
+    id,
+    name: `m${id}`,
+    peerUrls: [],
+    clientUrls: [],
+    site: "abbc"[at]!,
+    ...(at > 0 && { standing: "standby" }),
+  })),
+  configuration: { incoming: IDS.slice(0, 1), outgoing: [], learners: IDS.slice(1) },
+};
+
+/** Runs the members with these numbers, without a leader. A higher number has a longer log. */
+function running(...numbers: number[]) {
+  const time = new VirtualTime();
+  const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
+  const sources: number[] = [];
+  const members = new Map(
+    numbers.map((index) => {
+      const view = {
+        raft: { memberId: BigInt(index), last: { term: 1, index } },
+        position: { index, revision: index },
+        condition: { alarms: [] },
+      } as unknown as NodeView;
+      const orders = new SiteOrders(
+        { clusterId: 1n },
+        {
+          transport: network.connect(`m${index}`),
+          subjects: new Subjects(parseClusterName("c")),
+          raft: { tell: () => undefined },
+          view: () => view,
+          clock: time,
+          membership: MEMBERSHIP,
+          isWorking: () => true,
+          failOver: () => Promise.resolve(BigInt(100 + sources.push(index))),
+        },
+      );
+      orders.open();
+      return [index, orders];
+    }),
+  );
+  const failOver = async (at: number, site = "", dryRun = false, confirmed = {}) => {
+    const taken = members.get(at)!.take({ kind: "site", isFailover: true, site, dryRun, ...confirmed });
+    for (let steps = 0; steps < 50; steps += 1) {
+      await new Promise((resolve) => setImmediate(resolve));
+      time.advance(100);
+    }
+    const answer = decodeNodeAnswer(await taken) as unknown as { results: [{ bytes: Uint8Array }] };
+    return decodeSiteResult(answer.results[0].bytes);
+  };
+  return { time, members, sources, failOver };
+}
+
+const refusal = (text: string) => ({ refusal: expect.stringContaining(text) });
+
+describe("an order to fail over", () => {
+  it("goes once to the fullest member, also if two operators give it", async () => {
+    const { sources, failOver } = running(2, 3);
+    const plan = { site: "b", voters: ["m2", "m3"], clusterId: 101n };
+    expect(await Promise.all([failOver(2), failOver(3)])).toMatchObject([plan, plan]);
+    expect(sources).toEqual([3]);
+  });
+
+  it("doesn't make a cluster of each of two sites that hear each other", async () => {
+    const { sources, failOver } = running(2, 3, 4);
+    await Promise.all([failOver(2, "b"), failOver(4, "c")]);
+    expect(sources.length).toBeLessThan(2);
+  });
+
+  it("chooses no other source until the order of a silent one has expired", async () => {
+    const { time, members, sources, failOver } = running(2, 3);
+    await failOver(2);
+    members.get(3)!.close();
+    expect(await failOver(2)).toEqual(refusal("a failover to m3 may have begun"));
+    time.advance(60_000);
+    await failOver(2);
+    expect(sources).toEqual([3, 2]);
+  });
+
+  it("takes no other source than the one that the operator has confirmed", async () => {
+    const { sources, failOver } = running(2);
+    expect(await failOver(2, "b", false, { source: "m3" })).toEqual(refusal("is m2 now, and not m3"));
+    expect(sources).toEqual([]);
+  });
+
+  it("changes nothing during an election, in a dry run, or without a clear site", async () => {
+    const { sources, failOver } = running(1, 2, 4);
+    expect(await failOver(2, "b")).toEqual(refusal("a majority of the voters runs"));
+    expect(await failOver(2)).toEqual(refusal("Name one of them: b, c"));
+    expect(await failOver(2, "x")).toEqual(refusal("The sites are: a, b, c"));
+    expect(await failOver(2, "b", true)).toMatchObject({
+      notes: expect.arrayContaining([expect.stringContaining("revisions 3 to 4, which m4 has")]),
+    });
+    expect(sources).toEqual([]);
+  });
+});

@@ -1,0 +1,45 @@
+import type { Operator } from "./operator";
+import type { SecuredMembers } from "./secured-members";
+
+export async function succeed(operator: Operator, at: string, ...words: string[]): Promise<string> {
+  const result = await operator.quorate(at, ...words);
+  expect(result).toMatchObject({ exitCode: 0, stderr: "" });
+  return result.stdout;
+}
+
+export function untilSwitchable(operator: Operator, at: string, site: string, names: readonly string[]) {
+  return operator.until(
+    `site ${site} to keep up`,
+    async () => {
+      expect(await succeed(operator, at, "site", "switch", site, "--dry-run")).toContain(
+        `site ${site}: ${names.join(", ")}.`,
+      );
+      return true;
+    },
+    1000,
+  );
+}
+
+/** Founds the site `west`, and adds the other members as standbys in the `east`. None of them runs with --auto-heal. */
+export async function twoSites(cluster: SecuredMembers, east: readonly string[]): Promise<void> {
+  const { members, operator } = cluster;
+  for (const { name, flags, environment } of members.plans)
+    members.replan(name, {
+      environment,
+      flags: [...flags, ...(east.includes(name) ? ["--site=east", "--standby"] : ["--site=west"])],
+    });
+  await cluster.found();
+  for (const [at, name] of east.entries()) {
+    await succeed(
+      operator,
+      "m1",
+      "member",
+      "add",
+      name,
+      "--learner",
+      `--peer-urls=${members.planOf(name).peerUrl}`,
+    );
+    members.start(name);
+    await untilSwitchable(operator, "m1", "east", east.slice(0, at + 1));
+  }
+}
