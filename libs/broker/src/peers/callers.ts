@@ -30,7 +30,7 @@ export class Callers implements Disposable {
         else opened(socket);
       });
       this.#servers.push(server);
-      await listenOn(server, url, options.listenPeerUrls);
+      await listenOn(server, url);
     }
   }
 

@@ -27,15 +27,9 @@ export class PeerRelay {
    *
    * @param brokerPort The broker's port for other brokers, on the loopback address.
    * @param tls For `https://` and `unixs://` URLs.
-   * @param beside See `listenOn`.
    * @throws {ListenError} The address is taken.
    */
-  async accept(
-    peerUrl: string,
-    brokerPort: number,
-    tls: TlsOptions | undefined,
-    beside: readonly string[] = [],
-  ): Promise<void> {
+  async accept(peerUrl: string, brokerPort: number, tls: TlsOptions | undefined): Promise<void> {
     const { loopback, logger, revoked } = this.dependencies;
     const opened = (socket: Socket): void => this.#join(loopback.connect(brokerPort), socket.setNoDelay());
     const termination =
@@ -53,7 +47,7 @@ export class PeerRelay {
       else opened(socket);
     });
     this.#servers.push(server);
-    await listenOn(server, peerUrl, beside);
+    await listenOn(server, peerUrl);
   }
 
   /** Returns an address on this machine from which the broker is connected to another member. */

@@ -48,7 +48,7 @@ export async function relayedRoutes(
   // As in etcd, the files don't matter if no URL is encrypted.
   const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...later].some(isEncryptedUrl);
   const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
-  for (const url of options.listenPeerUrls) await relay.accept(url, brokerPort, tls, options.listenPeerUrls);
+  for (const url of options.listenPeerUrls) await relay.accept(url, brokerPort, tls);
   for (const url of others) routes.add(url, await relay.addressFor(url, dialer));
   const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];
   await writeFile(cert, loopback.cert, { mode: 0o600 });

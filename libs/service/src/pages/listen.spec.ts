@@ -16,10 +16,10 @@ describe("listenOn", () => {
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  function listen(url: string, beside: readonly string[] = []): Promise<string> {
+  function listen(url: string): Promise<string> {
     const server = createServer((socket) => socket.end());
     servers.push(server);
-    return listenOn(server, url, beside);
+    return listenOn(server, url);
   }
 
   it("returns the port that the system has chosen, and takes localhost for 127.0.0.1", async () => {
@@ -41,7 +41,9 @@ describe("listenOn", () => {
       await new Promise((resolve) => servers.pop()!.close(resolve));
 
       const both = [`http://0.0.0.0:${port}`, `http://[::1]:${port}`];
-      expect([await listen(both[0]!, both), await listen(both[1]!, both)]).toEqual(both);
+      // A member checks its addresses one by one, and different parts of it then listen on them.
+      for (const url of both) await ensureFree([url]);
+      expect([await listen(both[0]!), await listen(both[1]!)]).toEqual(both);
     },
   );
 

@@ -7,17 +7,27 @@ import { parseListenUrl, socketPathOf, withPort } from "../options/listen-url";
 /** The system cuts off longer paths without a word (unix(7): 108 bytes with the final zero; macOS has 4 less). */
 const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 
+/** The ports at which this process listens on another host than `0.0.0.0`. Its listeners belong to parts that don't know each other. */
+const portsOfOtherHosts = new Set<number>();
+
+/** Notes where this process will listen, so that `0.0.0.0:P` leaves IPv6 to an address such as `[::1]:P`, whichever comes first. */
+export function planListeners(urls: readonly string[]): void {
+  for (const url of urls) {
+    const port = /^(?!unix)\w+:\/\/(?!0\.0\.0\.0:).*:([1-9]\d*)$/.exec(url)?.[1];
+    if (port !== undefined) portsOfOtherHosts.add(Number(port));
+  }
+}
+
 /**
  * Makes `server` listen on a URL as `listenUrl` allows. The socket file of a process that is gone is replaced.
  *
- * @param beside The other URLs at which the process listens for the same purpose.
  * @returns The URL with the real port, because port 0 lets the system choose one.
  * @throws {ListenError} The address can't be used, usually because another process uses it.
  */
-export async function listenOn(server: Server, url: string, beside: readonly string[] = []): Promise<string> {
+export async function listenOn(server: Server, url: string): Promise<string> {
   const path = socketPathOf(url);
   try {
-    if (path === undefined) await listenOnTcp(server, url, beside);
+    if (path === undefined) await listenOnTcp(server, url);
     else await listenOnSocket(server, path);
   } catch (cause) {
     throw new ListenError(path ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
@@ -30,32 +40,30 @@ export async function listenOn(server: Server, url: string, beside: readonly str
 }
 
 /**
- * Checks that each address is free now, so that a process can refuse to start before it has done anything.
+ * Checks that each address is free now, so that a process can refuse to start before it has done anything. It includes
+ * {@link planListeners}.
  *
  * @throws {ListenError} The first address that can't be used.
  */
 export async function ensureFree(urls: readonly string[]): Promise<void> {
+  planListeners(urls);
   for (const url of urls) {
     const server = createServer();
-    await listenOn(server, url, urls);
+    await listenOn(server, url);
     await new Promise((resolve) => server.close(resolve));
   }
 }
 
 /** As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too. */
-async function listenOnTcp(server: Server, url: string, beside: readonly string[]): Promise<void> {
+async function listenOnTcp(server: Server, url: string): Promise<void> {
   const address = await tcpAddressOf(url);
-  // Another host with the same port can only be one of IPv6, which has a listener of its own.
-  const isPortShared = beside.some(
-    (other) => other.endsWith(`:${address.port}`) && !other.includes("//0.0.0.0:"),
-  );
-  if (address.host !== "0.0.0.0" || (isPortShared && address.port !== 0)) return listening(server, address);
+  if (address.host !== "0.0.0.0" || portsOfOtherHosts.has(address.port)) return listening(server, address);
   // The machine may have no IPv6, or another program may have this port there.
   await listening(server, { ...address, host: "::" }).catch(() => listening(server, address));
 }
 
 /** Prefers IPv4, as Go does for a server: `localhost` must be the 127.0.0.1 that most clients connect to. */
-async function tcpAddressOf(url: string): Promise<ListenOptions> {
+async function tcpAddressOf(url: string): Promise<{ host: string; port: number }> {
   const { host, port } = parseListenUrl(url);
   if (isIP(host) !== 0) return { host, port };
   const addresses = await lookup(host, { all: true });

@@ -9,7 +9,7 @@ import { tlsOptionsOf, type TlsSettings } from "../options/tls-settings";
 import { answer, type HttpHandler } from "./http-exchange";
 import type { HealthCheck } from "./health-check";
 import { createHttp1Server } from "./http1-server";
-import { listenOn } from "./listen";
+import { listenOn, planListeners } from "./listen";
 import { PROCESS_FILES } from "../metrics/open-files";
 import { pageHandler } from "./page-handler";
 import { healthPage, probePages, runChecks } from "./probe-pages";
@@ -86,7 +86,8 @@ export class PageServer implements AsyncDisposable {
     ]);
     const server = new PageServer(pageHandler(pages), urls.some(isEncryptedUrl) ? tls : undefined, logger);
     try {
-      for (const url of urls) await server.#listen(url, urls);
+      planListeners(urls);
+      for (const url of urls) await server.#listen(url);
     } catch (error) {
       await server[Symbol.asyncDispose]();
       throw error;
@@ -104,14 +105,14 @@ export class PageServer implements AsyncDisposable {
     this.#http.close().closeAllConnections();
   }
 
-  async #listen(url: string, beside: readonly string[]): Promise<void> {
+  async #listen(url: string): Promise<void> {
     const listener = createServer({ allowHalfOpen: true }, (socket) => {
       if (!PROCESS_FILES.admit(socket, "monitoring")) socket.destroy();
       else if (isEncryptedUrl(url)) this.#tls!.take(socket);
       else this.#http.emit("connection", socket);
     });
     listener.maxConnections = CONNECTIONS_MAX;
-    await listenOn(listener, url, beside);
+    await listenOn(listener, url);
     this.#listeners.push(listener);
   }
 }

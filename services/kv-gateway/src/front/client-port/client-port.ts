@@ -8,8 +8,6 @@ import type { ConnectionLimits } from "../../middleware/limits/connection-limits
 export interface ClientPortOptions {
   /** The address to listen on, as `listenUrl` allows. Port 0 chooses a free one. */
   readonly url: string;
-  /** See `listenOn`. */
-  readonly beside?: readonly string[];
   /** A client that has not sent its first bytes after this many milliseconds is disconnected. Default: {@link SNIFF_MS}. */
   readonly sniffMs?: number;
   /** If set, TLS connections are accepted. */
@@ -81,7 +79,7 @@ export class ClientPort implements AsyncDisposable {
    */
   static async listen(options: ClientPortOptions, takers: ProtocolServers): Promise<ClientPort> {
     const clientPort = new ClientPort(options, takers);
-    clientPort.#url = await listenOn(clientPort.#server, options.url, options.beside);
+    clientPort.#url = await listenOn(clientPort.#server, options.url);
     return clientPort;
   }
 

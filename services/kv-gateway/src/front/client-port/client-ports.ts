@@ -155,7 +155,6 @@ export class ClientPorts {
       const port = await ClientPort.listen(
         {
           url: sameAddress[0]!,
-          beside: urls,
           tls: sameAddress.some(isEncryptedUrl) ? (this.#tls ??= tlsOptionsOf(this.options)) : undefined,
           plain: !sameAddress.every(isEncryptedUrl),
           limits,
