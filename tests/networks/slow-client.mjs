@@ -1,10 +1,12 @@
-// An application at the far end of a slow link:   node slow-client.mjs NATS_URL CLUSTER
+// An application at the far end of a slow link:   node slow-client.mjs NATS_URL CLUSTER [NKEY_FILE]
+import { readFileSync } from "node:fs";
 import { QuorateClient } from "@quorate/client";
-import { connect } from "nats";
+import { connect, nkeyAuthenticator } from "nats";
 
-const [servers, cluster] = process.argv.slice(2);
-const plain = await connect({ servers, reconnect: false });
-const client = await QuorateClient.connect({ servers, cluster, timeoutMs: 60_000 });
+const [servers, cluster, credentialsFile] = process.argv.slice(2);
+const authenticator = credentialsFile && nkeyAuthenticator(readFileSync(credentialsFile).subarray(0, -1));
+const plain = await connect({ servers, authenticator, reconnect: false });
+const client = await QuorateClient.connect({ servers, cluster, credentialsFile, timeoutMs: 60_000 });
 
 await client.put("large", Buffer.alloc(1_000_000, "v"));
 const { value } = await client.get("large");

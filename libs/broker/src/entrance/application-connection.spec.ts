@@ -59,13 +59,13 @@ function entrance({ hasTurns = false, isShort = false } = {}) {
   };
 }
 
-function connect(shared = entrance()) {
+function connect(shared = entrance(), hasSecret = false) {
   const [client, broker, { clock }] = [end(), end(), shared];
   const calls: { value: string; headers: unknown; answer: AnswerWriter }[] = [];
   const state = { serves: true };
   const flush = jest.fn(() => Promise.resolve());
   new ApplicationConnection(
-    { sharesInboxes: false, address: "10.0.0.1:1", payloadBytesMax: 3_000_000 },
+    { hasSecret, sharesInboxes: false, address: "10.0.0.1:1", payloadBytesMax: 3_000_000 },
     {
       ...shared,
       ...{ client: client.socket, broker: broker.socket, clock, scheduler: clock },
@@ -99,6 +99,14 @@ describe("ApplicationConnection", () => {
     const delivered = 'MSG a 1 6\r\nPONG\r\n\r\nHMSG a 1 b 2 3\r\n\r\n\xff\r\nINFO {"a":1}\r\nPONG\r\n';
     await broker.sends(delivered, pieceBytes);
     expect(await client.got()).toBe(delivered);
+  });
+
+  it("leaves all that a client with a secret sends to the broker", async () => {
+    const { client, broker, values } = connect(entrance(), true);
+    const unusual = `SUB > 1\r\nCONNECT {}\r\nSUB ${"a".repeat(4096)} 2\r\n`;
+    const sent = INBOX + put("a") + put("b", "quorate.c.inbox.app.1") + unusual;
+    await client.sends(sent);
+    expect([await broker.got(), ...values()]).toEqual([sent]);
   });
 
   it.each(["CONNECT {}\r\n", `SUB ${"a".repeat(4096)}`])("ends at invalid line %#", async (line) => {

@@ -1,5 +1,5 @@
 /**
- * Serves one NATS client without a secret at a member's entrance, the port that stands between such clients and the broker.
+ * Serves one NATS client at a member's entrance, the port that stands between applications and the broker.
  *
  * Through the broker, a request and its answer would cross six sockets, often only to reach the gateway in this very process. A subject
  * that keeps calls at the client's own member would gain little, because they would still cross the broker. So this connection reads the
@@ -15,20 +15,22 @@
  * - Liveness. The broker ends a connection from which it hears nothing, and it doesn't hear requests that take the short way. So this
  *   connection sends it a `PONG` from time to time. It also answers the broker's pings for a slow client: see `StandInPongs`.
  *
- * Clients with a secret always go through the broker, because only the broker checks their logins.
+ * Clients with a secret always go through the broker, because only the broker checks their logins and permissions.
  */
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
 import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { GatewayLink } from "./gateway-link";
-import { guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
+import { commandOf, guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { LINE_END, NatsPipe } from "./nats-pipe";
 import { StandInPongs } from "./stand-in-pongs";
 import type { UnreadMessages } from "./unread-messages";
 import { Upload, type UploadLimits } from "./upload";
 
 export interface ApplicationConnectionOptions extends InboxGuardOptions {
+  /** True if the client has given a login of its own, right or wrong. The broker alone then judges what it sends, and guards its inbox. */
+  readonly hasSecret: boolean;
   /** The client's host and port. */
   readonly address: string;
   /** The broker's `max_payload`. */
@@ -106,7 +108,8 @@ export class ApplicationConnection {
     this.#signOfLifeAt = clock.now();
     this.#pongs = new StandInPongs(client, clock);
     this.#toBroker = new NatsPipe(client, broker, {
-      lineBytesMax: LINE_BYTES_MAX,
+      // The broker doesn't count the verb, and tells the client why it refuses a line.
+      lineBytesMax: options.hasSecret ? 2 * LINE_BYTES_MAX : LINE_BYTES_MAX,
       line: (text) => this.#clientLine(text),
       payload: (bytes, isLast) => this.#clientPayload(bytes, isLast),
       metBug,
@@ -133,15 +136,20 @@ export class ApplicationConnection {
   }
 
   #clientLine(text: string): number | undefined {
-    const command = guardedCommand(text, this.options);
-    if (command === undefined) return undefined;
+    const { hasSecret } = this.options;
+    const command = hasSecret ? commandOf(text) : guardedCommand(text, this.options);
+    if (command === undefined) {
+      if (!hasSecret) return undefined;
+      this.#toBroker.pass(text);
+      return 0;
+    }
     const { words, payloadBytes: bytes } = command;
     // The broker refuses a message that is too large as soon as it has read the line.
     if (bytes === undefined || bytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
       this.#passToBroker(command);
     else {
-      const sid =
-        this.dependencies.gateway()?.takes(words[0]!) === true ? this.#sidForAnswer(command) : undefined;
+      const isForGateway = !hasSecret && this.dependencies.gateway()?.takes(words[0]!) === true;
+      const sid = isForGateway ? this.#sidForAnswer(command) : undefined;
       this.#message = { command, sid };
       if (sid !== undefined && this.#isBrokerBehind) this.#awaitBroker();
       this.#upload.begin(bytes);

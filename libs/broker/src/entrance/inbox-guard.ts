@@ -39,16 +39,24 @@ const SIZE = /^\d{1,9}$/;
  * @returns `undefined` if the line is no command of a client.
  */
 export function guardedCommand(line: string, options: InboxGuardOptions): Command | undefined {
+  const command = commandOf(line);
+  if (command === undefined) return undefined;
+  const { verb, words, reply } = command;
+  const isForbidden =
+    verb === "SUB" ? hearsOthers(words[0]!, options) : reply !== undefined && isForeignReply(reply, options);
+  return isForbidden ? { ...command, words: words.with(0, `${REFUSED_PREFIX}.${words[0]}`) } : command;
+}
+
+/** Like {@link guardedCommand}, but forbids nothing. */
+export function commandOf(line: string): Command | undefined {
   const [first = "", ...words] = line.match(/[^ \t\r\n]+/g) ?? [];
   const verb = first.toUpperCase();
   const [min, max] = ARGUMENTS.get(verb) ?? [];
   if (min === undefined || max === undefined || words.length < min || words.length > max) return undefined;
-  if (verb === "SUB" && hearsOthers(words[0]!, options)) words[0] = `${REFUSED_PREFIX}.${words[0]}`;
   if (verb !== "PUB" && verb !== "HPUB") return { verb, words, headerBytes: 0 };
   const [headerBytes, bytes] = [verb === "HPUB" ? words.at(-2)! : "0", words.at(-1)!];
   if (!SIZE.test(headerBytes) || !SIZE.test(bytes)) return undefined;
   const reply = words.length === max ? words[1] : undefined;
-  if (reply !== undefined && isForeignReply(reply, options)) words[0] = `${REFUSED_PREFIX}.${words[0]}`;
   return { verb, words, reply, payloadBytes: Number(bytes), headerBytes: Number(headerBytes) };
 }
 

@@ -150,15 +150,14 @@ export class NatsEntrance {
     if (given === undefined) return void client.destroy();
     const login = withLogin(given, this.password, this.options.onlyKey);
     broker.write(login);
-    // A client with a secret has an inbox of its own, which the broker guards.
-    if (!login.includes(this.password)) return void client.pipe(broker);
+    const hasSecret = !login.includes(this.password);
     broker.unpipe(client);
     // Only the broker confirms each command, takes the headers off an answer, or copies it to a shared inbox.
     const { verbose, headers } = fieldsOf(login, "CONNECT") ?? {};
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
     new ApplicationConnection(
-      { ...this.options, address: addressOf(client), payloadBytesMax: this.#payloadBytesMax },
+      { ...this.options, hasSecret, address: addressOf(client), payloadBytesMax: this.#payloadBytesMax },
       { ...this.#shared, client, broker, gateway },
     );
   }

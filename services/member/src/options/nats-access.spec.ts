@@ -13,7 +13,7 @@ describe("the broker of a member", () => {
     [CERTIFICATES, "with-secret", false, []],
     [`${TLS} --trusted-ca-file=ca`, "with-secret", false, []],
     [`${CERTIFICATES} ${PLAIN}`, "anybody", true, ["--listen-nats-url"]],
-    [`${CERTIFICATES} ${PLAIN} --nats-clients=secrets`, "with-secret", false, []],
+    [`${CERTIFICATES} ${PLAIN} --nats-clients=secrets`, "with-secret", true, []],
     [`${CERTIFICATES} ${ENCRYPTED}`, "with-certificate", true, []],
     [`${TLS} ${ENCRYPTED} --nats-clients=secrets`, "with-secret", true, []],
     ["--listen-nats-url=off", "off", false, []],

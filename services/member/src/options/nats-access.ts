@@ -38,7 +38,10 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
     return { listenNatsUrl: NATS_URL_DEFAULT, natsEntranceUrl: given, natsAdmits };
   }
   const url = given ?? NATS_URL_DEFAULT;
-  return natsClients !== undefined || (needsCertificates && given === undefined)
+  // The broker itself would cut off an application that is slow or busy.
+  if (natsClients !== undefined)
+    return { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "with-secret" };
+  return needsCertificates && given === undefined
     ? { listenNatsUrl: url, natsEntranceUrl: undefined, natsAdmits: "with-secret" }
     : { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "anybody" };
 }
