@@ -73,7 +73,7 @@ async function gainsAt(address) {
   const answers = {
     grpc: both((isEncrypted) => askGrpc(address, isEncrypted)),
     json: both((isEncrypted) => ask(address, isEncrypted, post)),
-    nats: Promise.all(logins.map((login) => askBroker(address, natsRequest(login), /MSG .*\n[^]*\r\n/))),
+    nats: Promise.all(logins.map((login) => askBroker(address, natsRequest(login), /MSG .*\r\n[^]*\r\n/))),
     metrics: both((isEncrypted) => ask(address, isEncrypted, metrics)),
   };
   const joined = askBroker(address, route, /PONG/);
