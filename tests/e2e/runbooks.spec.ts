@@ -15,10 +15,15 @@ const FAST = ["--heartbeat-interval", "30", "--election-timeout", "300"];
 const FORCE = "--force-new-cluster";
 
 function etcdctl(members: MemberCluster, name: string, ...args: string[]): Promise<string> {
+  const failures: string[] = [];
   return eventually(`etcdctl ${args.join(" ")} at ${name}`, { withinMs, everyMs: 100 }, async () => {
     const endpoint = ["--endpoints", members.planOf(name).address, "--dial-timeout", "1s"];
-    const { exitCode, stdout } = await run("etcdctl", [...endpoint, ...args], { timeoutMs: withinMs });
-    return exitCode === 0 ? stdout : undefined;
+    const { exitCode, stdout, stderr } = await run("etcdctl", [...endpoint, ...args], {
+      timeoutMs: withinMs,
+    });
+    if (exitCode === 0) return stdout;
+    failures.push(stderr);
+    throw new Error(`first: ${failures[0]}last: ${stderr}`);
   });
 }
 
@@ -37,6 +42,8 @@ function says(members: MemberCluster, name: string, text: string): Promise<unkno
 /** Adds a member at m1, and starts it with the printed variables in place of all flags about the cluster. */
 async function add(members: MemberCluster, name: string, ...more: string[]): Promise<void> {
   const { peerUrl, flags } = members.planOf(name);
+  // A call that waits for the start of m1 may take effect just as it times out. A lone member then has no majority for a second call.
+  await etcdctl(members, "m1", "get", "any");
   const printed = await etcdctl(members, "m1", "member", "add", name, "--peer-urls", peerUrl);
   const variables = [...printed.matchAll(/^(ETCD_\w+)="(.*)"$/gm)].map(
     ([, key, value]) => [key!, value!] as const,
