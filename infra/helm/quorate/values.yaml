@@ -45,6 +45,8 @@ members:
   antiAffinity: required
   # The label of nodes over which members are spread as well, if that is possible. Empty: none.
   spreadOver: topology.kubernetes.io/zone
+  # Takes each member's site from the zone of its node. It needs Kubernetes 1.35: see the chart's README.
+  siteFromZone: false
   # Time for a member to stop, which takes seconds. One that leaves the cluster may have to wait until another has restarted.
   terminationGracePeriodSeconds: 120
   priorityClassName: ""

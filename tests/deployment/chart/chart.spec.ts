@@ -89,18 +89,31 @@ function settingsOf(values: Mapping, map = "-members"): Readonly<Record<string, 
 }
 
 /** What each member makes of its file and the variables of its pod. */
-async function optionsOfPods(values: Mapping): Promise<(ParsedMemberOptions & { readonly file: string })[]> {
+async function optionsOfPods(
+  values: Mapping,
+  zone?: string,
+): Promise<(ParsedMemberOptions & { readonly file: string })[]> {
   await using folder = await temporaryFolder("chart");
   const member = containerNamed(podsOf(renderChart(values)), "member");
   return Object.entries(settingsOf(values, "-settings")).map(([file, text]) => {
     const path = join(folder.path, file);
     writeFileSync(path, text);
-    const { environment } = startOf(member, file.replace(".yaml", ""));
+    const { environment } = startOf(member, file.replace(".yaml", ""), zone);
     return { file, ...parseMemberOptions([`--config-file=${path}`], environment) };
   });
 }
 
 describe("the values of the chart", () => {
+  it.each([
+    [{}, "west-1a", undefined],
+    [{ siteFromZone: true }, "west-1a", "west-1a"],
+    [{ siteFromZone: true }, "", undefined],
+    [{ siteFromZone: true, settings: { site: "home" } }, "west-1a", "home"],
+  ])("give members with %j in the zone %j the site %j", async (members, zone, site) => {
+    const [first] = await optionsOfPods({ ...PLAIN, members }, zone);
+    expect([first!.options.site, ...first!.warnings, ...problemsOf({ ...PLAIN, members })]).toEqual([site]);
+  });
+
   it.each([
     [{}, "space"],
     [{ "auto-compaction-retention": "0" }, undefined],

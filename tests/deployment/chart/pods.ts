@@ -10,7 +10,11 @@ export interface Container {
   readonly name: string;
   readonly command?: readonly string[];
   readonly args?: readonly string[];
-  readonly env?: readonly { readonly name: string; readonly value?: string }[];
+  readonly env?: readonly {
+    readonly name: string;
+    readonly value?: string;
+    readonly valueFrom?: { readonly fieldRef?: { readonly fieldPath: string } };
+  }[];
   readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
   readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
   readonly securityContext: Mapping;
@@ -63,14 +67,22 @@ interface OwnerSpec {
   };
 }
 
-/** A container's command line and variables in a pod of this name. */
+const ZONE_FIELD = "metadata.labels['topology.kubernetes.io/zone']";
+
+/** A container's command line and variables in a pod of this name, on a node of this zone. */
 export function startOf(
   { command = [], args = [], env = [] }: Container,
   pod: string,
+  zone = "",
 ): { readonly command: readonly string[]; readonly environment: Readonly<Record<string, string>> } {
   return {
     command: [...command, ...args].map((word) => word.replace("$(POD_NAME)", pod)),
-    environment: Object.fromEntries(env.map(({ name, value = pod }) => [name, value])),
+    environment: Object.fromEntries(
+      env.map(({ name, value, valueFrom }) => [
+        name,
+        value ?? (valueFrom?.fieldRef?.fieldPath === ZONE_FIELD ? zone : pod),
+      ]),
+    ),
   };
 }
 

@@ -76,6 +76,12 @@ spec:
               value: /etc/quorate
             - name: QUORATE_DEFAULT_AUTO_COMPACTION_MODE
               value: space
+            {{- if index $members "siteFromZone" }}
+            - name: QUORATE_SITE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- end }}
             {{- if eq .Values.topology "external" }}
             - name: QUORATE_BROKER_WAIT_MS
               value: {{ include "quorate.brokerWaitMs" . | quote }}
