@@ -29,6 +29,7 @@ export {
   socketPathOf,
   withoutZone,
   withPort,
+  withZoneSign,
 } from "./options/listen-url";
 export { bytesOfSize, integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";
 export {

@@ -404,6 +404,11 @@ export class RaftNode {
     return { traffic, directPeers, ...loop.readCounts, reads: this.#server.reads, leaders };
   }
 
+  /** Costs less than the whole status. */
+  members(): NodeStatus["members"] {
+    return this.#consensus.leaderNotices.members();
+  }
+
   status(): NodeStatus {
     const { raft, position, databaseBytes, condition } = this.#consensus.view();
     const { quotaBytes } = this.options.quota;

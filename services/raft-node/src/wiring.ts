@@ -167,7 +167,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   const roundTrips = stack.use(
     new RoundTrips(
       { memberId: options.memberId, ...ROUND_TRIPS },
-      { ...connections, clock: systemClock, members: () => node.status().members },
+      { ...connections, clock: systemClock, members: () => node.members() },
     ),
   );
   const metrics = new MetricRegistry();

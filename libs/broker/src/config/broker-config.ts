@@ -1,4 +1,5 @@
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
+import { withZoneSign } from "@quorate/service";
 import { HANDSHAKE_MS } from "@quorate/tls";
 
 export interface BrokerPlan {
@@ -123,15 +124,12 @@ function routesLine(peers: readonly string[]): string {
 }
 
 function hostAndPort(url: string): string {
-  return url
-    .slice(url.indexOf("://") + 3)
-    .replace(/\/$/, "")
-    .replace("%25", "%");
+  return withZoneSign(authority(url), "%");
 }
 
-/** Like {@link hostAndPort}, for an address that a broker reads as part of a URL. There, the zone of a link-local address follows `%25`. */
+/** Like {@link hostAndPort}, for an address that a broker reads as part of a URL. */
 function authority(url: string): string {
-  return hostAndPort(url).replace("%", "%25");
+  return withZoneSign(url.slice(url.indexOf("://") + 3).replace(/\/$/, ""), "%25");
 }
 
 /** Returns a string for the configuration. JSON has the same syntax except for `\uXXXX`, which is not needed here. */

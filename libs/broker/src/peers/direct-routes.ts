@@ -58,9 +58,7 @@ export function directRoutes(
       for (const url of added) routes.add(url);
       running?.connectTo(routes.urls);
     },
-    redial: (peerUrls) => {
-      if (routes.renew(peerUrls)) running?.connectTo(routes.urls);
-    },
+    redial: (peerUrls) => routes.redial(peerUrls, running),
     close: () => clearInterval(timer),
   };
 }

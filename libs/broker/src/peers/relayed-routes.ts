@@ -66,9 +66,7 @@ export async function relayedRoutes(
     },
     listening: () => ports[Symbol.dispose](),
     connect: (peerUrls) => peerUrls.forEach(connect),
-    redial: (peerUrls) => {
-      if (routes.renew(peerUrls)) broker?.connectTo(routes.urls);
-    },
+    redial: (peerUrls) => routes.redial(peerUrls, broker),
     close: () => {
       ports[Symbol.dispose]();
       relay.close();

@@ -1,3 +1,5 @@
+import type { RunningBroker } from "./broker-routes";
+
 /**
  * The addresses that a broker dials, by the peer URLs that they stand for.
  *
@@ -23,10 +25,10 @@ export class RouteList {
     this.#routes.set(peerUrl, { url, renewals: 0 });
   }
 
-  /** The broker closes the routes that it has dialled for these peers. @returns False if none of them is in the list. */
-  renew(peerUrls: readonly string[]): boolean {
+  /** The broker closes the routes that it has dialled for these peers, and dials them anew. */
+  redial(peerUrls: readonly string[], broker: RunningBroker | undefined): void {
     const routes = peerUrls.flatMap((peerUrl) => this.#routes.get(peerUrl) ?? []);
     for (const route of routes) route.renewals += 1;
-    return routes.length > 0;
+    if (routes.length > 0) broker?.connectTo(this.urls);
   }
 }

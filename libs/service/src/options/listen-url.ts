@@ -38,6 +38,11 @@ export function withoutZone(url: string): string {
   return url.replace(ZONE, "");
 }
 
+/** Returns the URL with `sign` before the zone of a link-local address. An address has `%` there, and a strict URL has `%25`. */
+export function withZoneSign(url: string, sign: "%" | "%25"): string {
+  return url.replace(ZONE, `${sign}$1`);
+}
+
 /**
  * Returns the path of a unix socket, or `undefined` for another URL. As in etcd, `unix://localhost:12345` is the file `localhost:12345` in
  * the working directory, and `unix:///run/etcd.sock` has an absolute path.

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { everyBeat, hexId, type Clock, type Timer } from "@quorate/base";
+import { BackOff, everyBeat, hexId, type Clock, type Timer } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
 import type { NodeMember } from "@quorate/wire";
@@ -16,13 +16,13 @@ export interface RediallerDependencies {
 }
 
 const CHECK_MS = 2000;
-/** The member may simply be down, so the pauses double up to this many checks. */
-const PAUSE_CHECKS_MAX = 8;
+/** The member may simply be down, so the pauses grow. */
+const PAUSES = { firstMs: CHECK_MS, maxMs: 16_000 };
 
 /** Lets the broker dial absent members anew, if their peer URLs have names. It may have given such a name up: see `RouteList`. */
 export class Redialler implements Disposable {
-  /** For how many checks in a row each member has been unreached. */
-  #checks = new Map<MemberId, number>();
+  /** The pause before each unreached member is dialled again. */
+  readonly #pauses = new Map<MemberId, { readonly backOff: BackOff; leftMs: number }>();
   readonly #timer: Timer;
 
   constructor(private readonly dependencies: RediallerDependencies) {
@@ -38,10 +38,13 @@ export class Redialler implements Disposable {
     const ids = unreached();
     const all = ids.length === 0 ? [] : members();
     const silent = all.filter(({ id }) => ids.includes(hexId(id)));
-    this.#checks = new Map(silent.map(({ id }) => [id, (this.#checks.get(id) ?? 0) + 1]));
+    for (const id of this.#pauses.keys()) if (!ids.includes(hexId(id))) this.#pauses.delete(id);
     for (const member of silent) {
-      const checks = this.#checks.get(member.id)!;
-      if (checks % PAUSE_CHECKS_MAX !== 0 && !Number.isInteger(Math.log2(checks))) continue;
+      const pause = this.#pauses.get(member.id) ?? { backOff: new BackOff(PAUSES), leftMs: 0 };
+      this.#pauses.set(member.id, pause);
+      pause.leftMs -= CHECK_MS;
+      if (pause.leftMs > 0) continue;
+      pause.leftMs = pause.backOff.next();
       // The successor of a lost member has the same peer URL, and must keep its connection.
       const isShared = (url: string): boolean =>
         all.some((one) => one !== member && one.peerUrls.includes(url));

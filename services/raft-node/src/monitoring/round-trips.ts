@@ -27,7 +27,6 @@ interface Peer {
   misses: number;
   /** The times of the last answers, in milliseconds. */
   recentMs: readonly number[];
-  answers: boolean;
   askedAt: number;
 }
 
@@ -59,7 +58,7 @@ export class RoundTrips implements Disposable {
   get members(): readonly { readonly id: string; readonly name: string; readonly answers: boolean }[] {
     return this.dependencies.members().flatMap(({ id, name = "" }) => {
       const peer = this.#peers.get(id.toString(16));
-      return peer === undefined ? [] : [{ id: id.toString(16), name, answers: peer.answers }];
+      return peer === undefined ? [] : [{ id: id.toString(16), name, answers: isAnswering(peer) }];
     });
   }
 
@@ -98,13 +97,12 @@ export class RoundTrips implements Disposable {
     const { everyMs, answerMs: timeoutMs } = this.options;
     const peer = this.#peerOf(member.toString(16));
     const askedAt = clock.now();
-    if (peer.answers && askedAt - peer.askedAt < everyMs) return;
+    if (isAnswering(peer) && askedAt - peer.askedAt < everyMs) return;
     peer.askedAt = askedAt;
     // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is answer enough.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
-      peer.answers = kind === "answer";
-      peer.misses = peer.answers ? 0 : peer.misses + 1;
-      if (!peer.answers) return void (peer.failures += 1);
+      peer.misses = kind === "answer" ? 0 : peer.misses + 1;
+      if (peer.misses > 0) return void (peer.failures += 1);
       const tookMs = clock.now() - askedAt;
       peer.seconds.observe(tookMs / 1000);
       peer.recentMs = [...peer.recentMs, tookMs].slice(-RECENT_TIMES);
@@ -119,7 +117,6 @@ export class RoundTrips implements Disposable {
         failures: 0,
         misses: 0,
         recentMs: [],
-        answers: false,
         askedAt: -Infinity,
       };
       this.#peers.set(id, peer);
@@ -132,4 +129,8 @@ export class RoundTrips implements Disposable {
     }
     return peer;
   }
+}
+
+function isAnswering({ misses, recentMs }: Peer): boolean {
+  return misses === 0 && recentMs.length > 0;
 }
