@@ -292,6 +292,18 @@ describe("MemoryNetwork", () => {
     expect([arrived[0]! < 200, arrived.at(-1)! > 800]).toEqual([true, true]);
   });
 
+  it("reassembles fragments that a slow link delivers many seconds apart", () => {
+    const { time, network } = start({ fragmentBytes: 100, faults: { delayMs: { min: 0, max: 25_000 } } });
+    const [a, b] = [network.connect("a"), network.connect("b")];
+    let arrived = 0;
+    b.subscribe("x", () => void (arrived += 1));
+    for (let at = 0; at < 20; at += 1) {
+      a.publish("x", new Uint8Array(200));
+      time.advance(25_000);
+    }
+    expect(arrived).toBe(20);
+  });
+
   it("reassembles fragments despite loss, duplication and reordering, or drops the message", () => {
     const { time, network } = start(
       {

@@ -26,7 +26,7 @@ export interface TransportCoreOptions {
   readonly fragmentBytes?: number;
   /** The maximum message size. Only answers may be larger. Default {@link MESSAGE_BYTES_MAX}. */
   readonly messageBytesMax?: number;
-  /** Milliseconds without a new part after which an incomplete message is dropped. Default 5000. */
+  /** Milliseconds without a new part after which an incomplete message is dropped. Default 30,000, so that a slow link has time for a part. */
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
@@ -86,7 +86,7 @@ export class TransportCore implements Transport {
     });
     this.#reassembler = new Reassembler(
       {
-        timeoutMs: options.reassemblyTimeoutMs ?? 5000,
+        timeoutMs: options.reassemblyTimeoutMs ?? 30_000,
         messageBytesMax: this.#messageBytesMax,
         bytesMax: options.reassemblyBytesMax ?? 4 * this.#messageBytesMax,
       },
