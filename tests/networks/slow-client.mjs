@@ -8,8 +8,9 @@ const authenticator = credentialsFile && nkeyAuthenticator(readFileSync(credenti
 const plain = await connect({ servers, authenticator, reconnect: false });
 const client = await QuorateClient.connect({ servers, cluster, credentialsFile, timeoutMs: 60_000 });
 
-await client.put("large", Buffer.alloc(1_000_000, "v"));
+const { revision } = await client.put("large", Buffer.alloc(1_000_000, "v"));
 const { value } = await client.get("large");
+for await (const _event of client.watch("large", { fromRevision: revision })) break;
 
 // It is busy, and answers no ping.
 Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10_000);

@@ -65,6 +65,8 @@ export interface WatchConnectionDependencies {
   readonly transport: Transport;
   /** Sends the requests to open a stream, and ends those that the broker denies. Default: `transport`. */
   readonly requests?: Pick<Transport, "request"> | undefined;
+  /** Settles when all that the broker has sent so far has arrived. Default: the link to the broker is fast. */
+  readonly drained?: (() => Promise<void>) | undefined;
   /** Hears why a stream could not be opened. */
   readonly outage?: OutageWarning | undefined;
   /** Shared by all streams of a client. Default: requests are sent at once. */
@@ -415,8 +417,19 @@ export class WatchConnection {
       if (result.kind === "answer") return this.#receive(result);
       if (result.kind === "not-sent") return; // disconnected: it continues with the next heartbeat or connection
       this.#missed += 1;
-      if (result.kind === "no-responders" || this.#missed >= 2) this.#reopen();
+      if (result.kind === "no-responders") this.#reopen();
+      else if (this.#missed === 2) this.#reopenIfSilent();
     });
+  }
+
+  /** On a slow link, answers wait behind a large event. A new stream would send that event again, for ever. */
+  #reopenIfSilent(): void {
+    const { drained } = this.dependencies;
+    if (drained === undefined) return this.#reopen();
+    const decide = (): void => {
+      if (!this.#closed && this.#missed >= 2) this.#reopen();
+    };
+    drained().then(decide, decide);
   }
 
   #requestOptions({ token }: LoginSession): RequestOptions {

@@ -68,6 +68,7 @@ export function newWatchConnection(ports: WatchPorts, listener: WatchListener): 
     {
       ...ports,
       transport,
+      drained: () => transport.flush(),
       newStreamId: () => randomId() as StreamId,
       consumer: (items, delivery, _origin, traces) => listener.receive(items, delivery, traces),
       refused: listener.failed,
