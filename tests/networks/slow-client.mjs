@@ -10,7 +10,8 @@ const client = await QuorateClient.connect({ servers, cluster, credentialsFile, 
 
 const { revision } = await client.put("large", Buffer.alloc(1_000_000, "v"));
 const { value } = await client.get("large");
-for await (const _event of client.watch("large", { fromRevision: revision })) break;
+for await (const { keyValue } of client.watch("large", { fromRevision: revision }))
+  if (keyValue.value.length === value.length) break;
 
 // It is busy, and answers no ping.
 Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10_000);

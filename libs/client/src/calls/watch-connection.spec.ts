@@ -31,7 +31,7 @@ class Bench {
   readonly connection: WatchConnection;
 
   /** @param near The fan-out that is asked first. */
-  constructor(near?: bigint) {
+  constructor(near?: bigint, drained?: () => Promise<void>) {
     this.connection = new WatchConnection(
       {
         openSubject: this.subjects.watchOpen,
@@ -44,6 +44,7 @@ class Bench {
       },
       {
         transport: this.network.connect("client"),
+        drained,
         clock: this.time,
         scheduler: this.time,
         newStreamId: () => (this.#streams += 1n) as StreamId,
@@ -147,6 +148,20 @@ describe("WatchConnection", () => {
     bench.replaceFanout();
     expect(bench.fanout.wanted).toEqual([[4, 4]]);
     expect(bench.seenKeys).toEqual(["a", "b"]); // also events that aren't consumed yet come once
+  });
+
+  it("gives a silent fan-out up only after all that the broker has sent has arrived", async () => {
+    const drained = Promise.resolve();
+    const bench = new Bench(0n, () => drained);
+    const far = bench.store.fanout(9);
+    bench.watch(0);
+    bench.fill(1);
+    bench.network.faults.cutOneWay("fanout0", "client");
+    bench.time.advance(60_000);
+    expect(far.wanted).toEqual([]);
+    await drained;
+    bench.time.advance(60_000);
+    expect(far.wanted).toHaveLength(1);
   });
 
   it("prefers the near fan-out, and takes another one while that doesn't serve", () => {
