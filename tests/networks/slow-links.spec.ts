@@ -4,8 +4,7 @@ import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { describeWithNetwork, TestNetwork, type Host } from "./test-network";
 
 const TEST_MS = 300_000;
-const VALUES = 8;
-const VALUE_BYTES = 1_000_000;
+const STORE_BYTES = 8_000_000;
 
 /** Returns the revision of the member's own state. */
 async function revisionAt(host: Host): Promise<number> {
@@ -17,22 +16,23 @@ async function revisionAt(host: Host): Promise<number> {
 
 describeWithNetwork("a slow link", () => {
   it.each([
-    ["a snapshot", "3", 1, 1.2],
-    // Raft repeats an append whose answer is slow.
-    ["the log", "5000", 0, 4],
+    ["a snapshot", "3", 1, 8],
+    ["a log of large entries", "5000", 0, 8],
+    ["a log of small entries", "5000", 0, 200],
   ])(
     "of 4 Mbit/s carries %s to a new member",
-    async (_what, keptEntries, snapshots, bytesFactor) => {
+    async (_what, keptEntries, snapshots, values) => {
       await using network = await TestNetwork.create();
+      await network.addSite("far", { delayMs: 20, rate: "4mbit" });
       const [near, far] = [
         await network.addHost("m1", "10.9.0.1/24"),
-        await network.addHost("m2", "10.9.0.2/24"),
+        await network.addHost("m2", "10.9.0.2/24", "far"),
       ];
       const first = "m1=http://10.9.0.1:2380";
       near.startMember("10.9.0.1", "--initial-cluster", first, "--snapshot-catchup-entries", keptEntries);
       await near.serves();
       await near.shell(
-        `for n in $(seq ${VALUES}); do head -c ${VALUE_BYTES} /dev/urandom | etcdctl --command-timeout 30s put large/$n; done
+        `for n in $(seq ${values}); do head -c ${STORE_BYTES / values} /dev/urandom | etcdctl --command-timeout 30s put large/$n; done
          etcdctl --command-timeout 30s member add m2 --learner --peer-urls http://10.9.0.2:2380
          for n in $(seq 12); do etcdctl --command-timeout 30s put last $n; done`,
       );
@@ -53,7 +53,9 @@ describeWithNetwork("a slow link", () => {
       expect(overstated).toEqual([]);
       expect(far.log.match(/fetched a snapshot/g) ?? []).toHaveLength(snapshots);
       expect(far.log).not.toContain("could not be fetched");
-      expect(await network.bytesSentTo(far)).toBeLessThan(bytesFactor * VALUES * VALUE_BYTES);
+      // The brokers say this when they drop their route.
+      expect(near.log + far.log).not.toContain("Stale Connection");
+      expect(await network.bytesSentTo(far)).toBeLessThan(1.2 * STORE_BYTES);
     },
     TEST_MS,
   );

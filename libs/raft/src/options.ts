@@ -23,6 +23,8 @@ export interface RaftOptions {
   readonly inflightMessagesMax: number;
   /** The same limit in bytes. One message may exceed it. */
   readonly inflightBytesMax: number;
+  /** The first and smallest window of a learner, or of a voter that lags. It grows with the speed of the link. */
+  readonly pacedBytesMin: number;
   /**
    * Maximum bytes of uncommitted entries in a leader's log, including those of former leaders. Beyond it, proposals
    * are refused as "overloaded". As many bytes of entries that wait to be applied stay in memory.
@@ -49,6 +51,7 @@ export const RAFT_DEFAULTS: Omit<RaftOptions, "memberId" | "silentTicks"> = {
   appendBytesMax: 512 * KIB,
   inflightMessagesMax: 64,
   inflightBytesMax: 8 * MIB,
+  pacedBytesMin: 32 * KIB,
   uncommittedBytesMax: 32 * MIB,
   cacheBytesMax: 32 * MIB,
   pendingReadsMax: 10_000,

@@ -58,7 +58,11 @@ export class LeaderRole implements RoleBehaviour {
     this.#member = member;
     this.#transitions = dependencies.transitions;
     this.#uncommittedBytes = log.bytesBetween(log.commit, log.lastIndex);
-    const limits = { messagesMax: options.inflightMessagesMax, bytesMax: options.inflightBytesMax };
+    const limits = {
+      messagesMax: options.inflightMessagesMax,
+      bytesMax: options.inflightBytesMax,
+      pacedBytesMin: options.pacedBytesMin,
+    };
     const next = (log.lastIndex + 1) as LogIndex;
     this.#tracker = new Tracker(member.id, configuration, limits, next);
     this.#reads = new ReadIndexQueue(options.pendingReadsMax);

@@ -1,3 +1,4 @@
+import { isVoter } from "@quorate/quorum";
 import { entrySize } from "../log/entry-size";
 import type { Peer } from "../tracker/peer";
 import type { Entry, LogIndex, MemberId } from "../types";
@@ -5,6 +6,8 @@ import type { RaftMember } from "../member/member";
 
 /** Sends a peer what it may get now: new entries within its window, a new commit index, or a probe. */
 export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: number): void {
+  // The voters that have made the last commit are a majority. They are not paced, so a wrong estimate doesn't slow writes.
+  peer.isPaced = peer.match < member.log.commit || !isVoter(member.configuration, to);
   for (;;) {
     const hasEntries = peer.ready && peer.next <= member.log.lastIndex;
     if (!hasEntries && !peer.appendDue && !peer.missesCommit(member.log.settledCommit)) return;
@@ -34,8 +37,11 @@ function sendAppend(
     log.request(previous);
     return false;
   }
-  const entries = withEntries ? log.entries(peer.next, log.lastIndex, options.appendBytesMax) : [];
+  const bytesMax = Math.min(options.appendBytesMax, peer.appendBytesMax);
+  let entries = withEntries ? log.entries(peer.next, log.lastIndex, bytesMax) : [];
   if (entries === undefined) return false;
+  // A probe is repeated with each heartbeat until it is answered, so it must be small.
+  if (peer.progress.state === "probe" && sizeOf(entries) > options.pacedBytesMin) entries = [];
   const commit = log.settledCommit;
   member.send(to, {
     kind: "append",

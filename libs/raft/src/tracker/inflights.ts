@@ -1,19 +1,32 @@
 import { Deque, invariant } from "@quorate/base";
 import type { LogIndex } from "../types";
+import { Pace } from "./pace";
 
 export interface InflightLimits {
   readonly messagesMax: number;
   readonly bytesMax: number;
+  readonly pacedBytesMin: number;
+}
+
+interface SentAppend {
+  readonly last: LogIndex;
+  readonly bytes: number;
+  /** Its own bytes, and those that were under way when it left. */
+  readonly queued: number;
+  readonly tick: number;
 }
 
 /** The unanswered appends to a follower, limited by a window. */
 export class Inflights {
   readonly #limits: InflightLimits;
-  readonly #sent = new Deque<{ readonly last: LogIndex; readonly bytes: number }>();
+  readonly #sent = new Deque<SentAppend>();
+  readonly pace: Pace;
   #bytes = 0;
+  #tick = 0;
 
   constructor(limits: InflightLimits) {
     this.#limits = limits;
+    this.pace = new Pace(limits.pacedBytesMin);
   }
 
   get count(): number {
@@ -24,11 +37,25 @@ export class Inflights {
     return this.#sent.size >= this.#limits.messagesMax || this.#bytes >= this.#limits.bytesMax;
   }
 
+  get fillsLink(): boolean {
+    return this.#bytes >= this.pace.bytes;
+  }
+
+  /** True if the link's speed explains why the oldest append has no answer yet. */
+  get mayStillArrive(): boolean {
+    const oldest = this.#sent.peek();
+    return oldest !== undefined && this.#tick - oldest.tick < this.pace.patienceFor(this.#bytes);
+  }
+
+  tick(): void {
+    this.#tick += 1;
+  }
+
   /** @param last The last index in the message. */
   add(last: LogIndex, bytes: number): void {
     invariant(!this.full, "nothing is sent while the window is full");
-    this.#sent.push({ last, bytes });
     this.#bytes += bytes;
+    this.#sent.push({ last, bytes, queued: this.#bytes, tick: this.#tick });
   }
 
   /** The follower has acknowledged everything up to `match`. */
@@ -40,6 +67,7 @@ export class Inflights {
     ) {
       this.#sent.shift();
       this.#bytes -= oldest.bytes;
+      this.pace.answered(oldest.queued, this.#tick - oldest.tick);
     }
   }
 }

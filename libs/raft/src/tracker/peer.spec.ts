@@ -3,7 +3,7 @@ import type { StateView } from "../types";
 import { Peer } from "./peer";
 
 const VIEW = { index: 8 } as StateView;
-const probing = (): Peer => new Peer({ messagesMax: 9, bytesMax: 100 }, at(6), 0);
+const probing = (): Peer => new Peer({ messagesMax: 9, bytesMax: 100, pacedBytesMin: 10 }, at(6), 0);
 
 function replicating(): Peer {
   const peer = probing();

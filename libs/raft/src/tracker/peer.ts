@@ -24,6 +24,9 @@ export type Progress =
       answered: boolean;
     };
 
+/** A paced window has this many appends, so that the link stays busy while an answer is under way. */
+const PACED_APPENDS = 4;
+
 /** Another member, as the leader sees it. Invariant: next > match. `match` only falls when the member restarts. */
 export class Peer {
   readonly #limits: InflightLimits;
@@ -31,6 +34,8 @@ export class Peer {
   #ackedRound = 0;
   #commitSent = 0 as LogIndex;
   #resendDue = false;
+  /** True if it gets only as many bytes as its link carries. See `pace.ts`. */
+  isPaced = false;
 
   /**
    * The newest round when this member was added. Only check-quorum treats it as answered, since the member had no time
@@ -75,7 +80,19 @@ export class Peer {
   get ready(): boolean {
     const progress = this.#progress;
     if (progress.state === "probe") return !progress.paused;
-    return progress.state === "replicate" && !progress.inflights.full;
+    return (
+      progress.state === "replicate" &&
+      !progress.inflights.full &&
+      !(this.isPaced && progress.inflights.fillsLink)
+    );
+  }
+
+  /** The limit that its link sets for one append. */
+  get appendBytesMax(): number {
+    const progress = this.#progress;
+    return this.isPaced && progress.state === "replicate"
+      ? progress.inflights.pace.bytes / PACED_APPENDS
+      : Infinity;
   }
 
   /**
@@ -92,6 +109,10 @@ export class Peer {
     return (
       this.#progress.state === "replicate" && Math.min(commit, this.#progress.next - 1) > this.#commitSent
     );
+  }
+
+  tick(): void {
+    if (this.#progress.state === "replicate") this.#progress.inflights.tick();
   }
 
   answeredRound(round: number): void {
@@ -149,6 +170,8 @@ export class Peer {
     const progress = this.#progress;
     if (progress.state === "snapshot") return;
     if (progress.state === "replicate") {
+      // A small append can overtake a large one on another connection. If entries are really lost, each heartbeat brings a new rejection.
+      if (this.isPaced && progress.inflights.mayStillArrive) return;
       if (previous > progress.match) this.probe(); // else stale: it has that entry by now
       return;
     }

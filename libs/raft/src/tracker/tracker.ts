@@ -53,8 +53,9 @@ export class Tracker {
     this.#addPeers(next, round);
   }
 
-  /** Drops removed members whose time is over. */
+  /** Also drops removed members whose time is over. */
   tick(tick: number): void {
+    for (const peer of this.#peers.values()) peer.tick();
     for (const [member, leaveAt] of this.#leaving) {
       if (tick < leaveAt) continue;
       this.#leaving.delete(member);

@@ -89,6 +89,7 @@ export function drawLimits(prng: Prng): Omit<RaftOptions, "memberId"> & { readon
     electionTimeoutTicks: randomInteger(prng, 3, 8),
     tailMax: randomPick(prng, [1, 3, 1000]),
     appendBytesMax: randomPick(prng, [60, 150, 10_000]),
+    pacedBytesMin: 200,
     inflightMessagesMax: randomPick(prng, [1, 2, 64]),
     uncommittedBytesMax: randomPick(prng, [500, 1_000_000]),
     cacheBytesMax: randomPick(prng, [1, 300, 1_000_000]),
