@@ -32,11 +32,16 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
   private constructor(private readonly plan: MemberCluster) {}
 
   static async start(members: number, flags: readonly string[]): Promise<KeptMembers> {
-    const cluster = new KeptMembers(await MemberCluster.plan({ members, flags: [...HEALING, ...flags] }));
+    return KeptMembers.keep(await MemberCluster.plan({ members, flags: [...HEALING, ...flags] }));
+  }
+
+  /** Starts the founders of any plan. @param placed Returns the command that runs a member's command where it belongs. */
+  static keep(plan: MemberCluster, placed = (_name: string, command: string[]) => command): KeptMembers {
+    const cluster = new KeptMembers(plan);
     for (const name of cluster.members) {
       const kept = new SupervisedProcess({
         launch: () => ({
-          command: cluster.#commandOf(name),
+          command: placed(name, cluster.#commandOf(name)),
           env: process.env,
           output: join(cluster.dataDir, `${name}.log`),
         }),
