@@ -2,6 +2,7 @@ import { readdir } from "node:fs/promises";
 import { asError, promptScheduler, systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
 import type { Identity, Run } from "@quorate/lifecycle";
+import type { MemberId } from "@quorate/raft";
 import { NodeProcess, runLifecycle, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { ProcessExchange, type DirectConnections, type ShortWay, shortWays } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
@@ -169,6 +170,7 @@ export class MemberProcess {
     const fanoutOptions = fanoutOptionsOf(this.options, this.#settings);
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),
+      nearMember: () => (node.isLeaderFar() ? (memberId as MemberId) : undefined),
       ...shared,
       clusterIdentity,
     });

@@ -1,4 +1,4 @@
-import type { ActorRef } from "@quorate/base";
+import { hexId, type ActorRef } from "@quorate/base";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
@@ -391,6 +391,18 @@ export class RaftNode {
   /** Whether the cluster has had a standby, so that a site can fail over. */
   get hasSites(): boolean {
     return this.#sites.hasSites;
+  }
+
+  /** Whether it serves under a leader at another site. */
+  get isLeaderFar(): boolean {
+    const { leader } = this.raftStatus;
+    const site = this.options.placement?.site;
+    return (
+      site !== undefined &&
+      leader !== undefined &&
+      this.isServing &&
+      this.#healer.sites[hexId(leader)] !== site
+    );
   }
 
   get standbys(): SiteOrders["standbys"] {

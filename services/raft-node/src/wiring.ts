@@ -68,6 +68,8 @@ export interface RunningNode extends MeasuredNode {
   ask(request: HealRequest, withinMs: number): Promise<Verdict>;
   /** The members that don't answer this one, by their ids in hexadecimal. */
   unreached(): readonly string[];
+  /** See {@link RaftNode.isLeaderFar}. */
+  isLeaderFar(): boolean;
   /** See {@link RaftNode.probe}. */
   probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
   /** Another cluster of the same name that this member meets. */
@@ -328,6 +330,7 @@ function runningNode(
       run: (verdict) => (threads.stalled === undefined ? disk.check(verdict) : verdict(threads.stalled)),
     },
     threadCheck: instantCheck("threads", () => threads.stuck),
+    isLeaderFar: () => node.isLeaderFar,
     isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),

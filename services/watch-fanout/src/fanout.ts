@@ -45,7 +45,7 @@ import {
 } from "@quorate/protocol";
 import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
-import { FeedFollower } from "./feed/feed-follower";
+import { FeedFollower, type FeedFollowerDependencies } from "./feed/feed-follower";
 import { HistoryReader } from "./feed/history-reader";
 import { JsonRequests } from "./json/json-requests";
 import type { JsonHeartbeat } from "./json/json-watches";
@@ -70,7 +70,7 @@ export interface FanoutOptions {
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
-export interface FanoutDependencies {
+export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "nearMember"> {
   /** The connection to subscribers. */
   readonly transport: Transport;
   /** A separate connection to the nodes, so that slow subscribers do not delay the feed. */
@@ -187,6 +187,7 @@ export class Fanout {
       clock,
       logger,
       fanout: this.#mailbox,
+      nearMember: dependencies.nearMember,
       note: () =>
         dependencies.describe && {
           sender: options.source.toString(16),

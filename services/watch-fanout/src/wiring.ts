@@ -22,10 +22,10 @@ import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import type { SourceId } from "@quorate/watch";
 import { Subjects } from "@quorate/wire";
-import { Fanout } from "./fanout";
+import { Fanout, type FanoutDependencies } from "./fanout";
 import type { FanoutProcessOptions } from "./options";
 
-export interface FanoutEnvironment {
+export interface FanoutEnvironment extends Pick<FanoutDependencies, "nearMember"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Carries some of the messages without the broker. */
@@ -104,6 +104,7 @@ export async function startFanout(
     {
       transport,
       feedTransport,
+      nearMember: environment.nearMember,
       subjects,
       clock: systemClock,
       scheduler: systemScheduler,

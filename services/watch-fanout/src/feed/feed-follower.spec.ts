@@ -18,7 +18,7 @@ import type { MemberId } from "./node-directory";
 const [LEADER, OTHER] = [1n, 2n] as MemberId[] as [MemberId, MemberId];
 
 /** @param senders The order in which the notices of the nodes arrive. */
-function start(senders: readonly MemberId[]) {
+function start(senders: readonly MemberId[], nearMember?: () => MemberId | undefined) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("test"));
@@ -34,6 +34,7 @@ function start(senders: readonly MemberId[]) {
     subjects,
     clock: time,
     logger: SILENT_LOGGER,
+    nearMember,
     fanout: {
       tell: (message) => {
         if (message.kind === "position") cutOff.push(message.isCutOff === true);
@@ -148,5 +149,13 @@ describe("FeedFollower", () => {
     const { leader, followedWithin } = afterSilence();
     Object.assign(leader, { isSilent: false, names: OTHER });
     expect(followedWithin(30)).toEqual([OTHER]);
+  });
+});
+
+describe("a fan-out in a member", () => {
+  it("follows that member only while the leader is at another site", () => {
+    let near: MemberId | undefined;
+    const { followedWithin } = start([LEADER, OTHER], () => near);
+    for (near of [OTHER, undefined, OTHER]) expect(followedWithin(5).at(-1)).toBe(near ?? LEADER);
   });
 });

@@ -49,6 +49,8 @@ export interface FeedFollowerDependencies {
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
   readonly note?: () => FeedRequest["note"];
+  /** Returns the member of this process while the leader is at another site. From the leader, each event would cross that link a second time. */
+  readonly nearMember?: (() => MemberId | undefined) | undefined;
 }
 
 /**
@@ -148,9 +150,13 @@ export class FeedFollower {
    * leader tells its followers what is committed.
    */
   #leaderChanged(): void {
-    const { leader } = this.#directory;
-    if (this.#closed || leader === undefined || leader === this.#followed) return;
-    if (this.#followed === undefined || this.#hasNotFailed(leader)) this.#follow();
+    const preferred = this.#preferred;
+    if (this.#closed || preferred === undefined || preferred === this.#followed) return;
+    if (this.#followed === undefined || this.#hasNotFailed(preferred)) this.#follow();
+  }
+
+  get #preferred(): MemberId | undefined {
+    return this.dependencies.nearMember?.() ?? this.#directory.leader;
   }
 
   /** Stops following the current node, and follows another one if there is one. */
@@ -167,11 +173,14 @@ export class FeedFollower {
     this.#renew();
   }
 
-  /** Chooses the leader, or the next node in turn. Nodes that failed lately are used only if all have. */
+  /** Chooses the near member, the leader, or the next node in turn. Nodes that failed lately are used only if all have. */
   #choose(): MemberId | undefined {
     const { members, leader } = this.#directory;
     // Its own notice may come after that of a follower which names it.
-    if (leader !== undefined && this.#hasNotFailed(leader)) return leader;
+    const best = [this.#preferred, leader].find(
+      (member) => member !== undefined && this.#hasNotFailed(member),
+    );
+    if (best !== undefined) return best;
     const healthy = members.filter((member) => this.#hasNotFailed(member));
     const candidates = healthy.length > 0 ? healthy : members;
     this.#turn += 1;
@@ -250,7 +259,7 @@ export class FeedFollower {
     if (position.leader === undefined) this.#leaderless += 1;
     const { leader } = this.#directory;
     // The node may be cut off from the others. Then the leader has newer events.
-    if (position.leader !== undefined || this.#leaderless < 2) return this.#tryLeader();
+    if (position.leader !== undefined || this.#leaderless < 2) return this.#tryPreferred();
     this.#directory.ask();
     if (leader !== undefined && leader !== followed) this.#changeNode(followed);
   }
@@ -265,18 +274,19 @@ export class FeedFollower {
   }
 
   /**
-   * Goes back to a leader that has failed earlier: its feed is the first, and metrics look for this fan-out's note there. The leader
-   * must answer first, or one that can't be reached would interrupt the feed again and again.
+   * Goes to the near member, or back to a leader that has failed earlier. That node must answer first, or one that can't be reached would
+   * interrupt the feed again and again.
    */
-  #tryLeader(): void {
+  #tryPreferred(): void {
     const { transport, subjects, clock } = this.dependencies;
-    const { leader } = this.#directory;
-    if (leader === undefined || leader === this.#followed || !this.#hasNotFailed(leader)) return;
-    this.#failedAt.set(leader, clock.now()); // until it answers
+    const preferred = this.#preferred;
+    if (preferred === undefined || preferred === this.#followed || !this.#hasNotFailed(preferred)) return;
+    this.#failedAt.set(preferred, clock.now()); // until it answers
     const request = encodeFeedRequest({ events: false, ownSubject: "" });
-    transport.request(subjects.node(leader, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
-      if (positionIn(result)?.leader !== leader) return;
-      this.#failedAt.delete(leader);
+    transport.request(subjects.node(preferred, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
+      const leader = positionIn(result)?.leader;
+      if (leader === undefined || leader !== this.#directory.leader) return;
+      this.#failedAt.delete(preferred);
       this.#leaderChanged();
     });
   }
