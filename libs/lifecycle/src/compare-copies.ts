@@ -1,4 +1,4 @@
-import { ancestorIn, isSameCluster, type Ancestor, type Lineage, type LogEnd } from "./lineage";
+import { ancestorIn, isSameCluster, type Ancestor, type Lineage, type LogEnd, type Fork } from "./lineage";
 import { endOf, partingOf, type RecentChanges } from "./recent-changes";
 
 /** The data of a member, or a backup. */
@@ -27,12 +27,29 @@ export type Relation = "ahead" | "behind" | "equal" | "diverged" | "unrelated";
 /** Returns how `one` relates to `other`. */
 export function compareCopies(one: Copy, other: Copy): Relation {
   if (isSameCluster(one.lineage, other.lineage)) return compareLogs(one, other);
-  const replaced = ancestorIn(other.lineage, one.lineage);
+  const replaced = ancestorOfCopy(other, one.lineage);
   if (replaced !== undefined) return passesFork(one, replaced) ? "diverged" : "behind";
-  const replacing = ancestorIn(one.lineage, other.lineage);
+  const replacing = ancestorOfCopy(one, other.lineage);
   if (replacing !== undefined) return passesFork(other, replacing) ? "diverged" : "ahead";
   const areSiblings = one.lineage.ancestors.some((ancestor) => ancestorIn(other.lineage, ancestor));
   return areSiblings ? "diverged" : "unrelated";
+}
+
+/** Like `ancestorIn`, with the fork as far as this copy has it. */
+export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineage): Ancestor | undefined {
+  return ancestorIn(
+    { ancestors: ancestorsHeld(lineage, { ...last, revision: committed?.revision ?? 0 }) },
+    other,
+  );
+}
+
+/** A member follows a failover before it has the whole log of the source. Until then, its own `end` is where it leaves the former cluster. */
+export function ancestorsHeld({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
+  // The terms count on through failovers, but begin anew at a recovery.
+  const isInLog = (at: number): boolean => ancestors.slice(0, at + 1).every(({ isFailover }) => isFailover);
+  return ancestors.map((one, at) =>
+    isInLog(at) && one.fork && compareLogEnds(end, one.fork) < 0 ? { ...one, fork: end } : one,
+  );
 }
 
 /** Orders logs as Raft's elections do. The term comes first, because a deposed leader may have many entries that never counted. */

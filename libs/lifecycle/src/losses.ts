@@ -6,7 +6,7 @@
  * names revisions only as far as they are proven, and says so where they can't be known.
  */
 import { hexId } from "@quorate/base";
-import { compareCopies, type Relation } from "./compare-copies";
+import { compareCopies, ancestorOfCopy, type Relation } from "./compare-copies";
 import { ancestorIn, isSameCluster } from "./lineage";
 import { partingOf } from "./recent-changes";
 import { fullestFirst, majorityAmong, mayPrecedeRestore, type FoundData, type Survey } from "./recovery";
@@ -32,7 +32,7 @@ export function lossOf(other: FoundData, chosen: FoundData): Loss | undefined {
   if (ancestorIn(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
   if (relation === "behind") return undefined;
   // The recovered cluster has also kept the entries that its source didn't know to be committed, so it may have more than the fork says.
-  const fork = ancestorIn(chosen.lineage, other.lineage)?.fork;
+  const fork = ancestorOfCopy(chosen, other.lineage)?.fork;
   const isSound = other.hasOwnWrites !== true;
   return {
     kind: "acknowledged",

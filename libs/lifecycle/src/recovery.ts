@@ -1,5 +1,5 @@
 import { type MemberRole, hasVote, includesMajority, type VoterSets } from "@quorate/quorum";
-import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
+import { compareCopies, compareLogEnds, ancestorsHeld, type Copy } from "./compare-copies";
 import {
   ancestorIn,
   ANCESTORS_MAX,
@@ -160,12 +160,13 @@ export function ancestorsOf(
   others: readonly Lineage[],
   replacedAt: number,
 ): Ancestor[] {
+  const earlier = ancestorsHeld(source, fork);
   const named = ({ clusterId, mark }: Lineage): Ancestor =>
-    source.ancestors.find((one) => standsFor(one, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
+    earlier.find((one) => standsFor(one, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
   const all = [
     { clusterId: source.clusterId, mark: source.mark, fork, replacedAt },
     ...others.map(named),
-    ...source.ancestors,
+    ...earlier,
   ];
   // A backup of an earlier cluster lacks what that cluster's successors have added, so their forks don't count.
   const forkless = others.flatMap(({ ancestors }) =>

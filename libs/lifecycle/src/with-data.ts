@@ -136,9 +136,10 @@ function force(facts: Facts, identity: Identity): Step {
     const forcedFrom = keepsName ? { clusterId, voters: heard.voters! } : undefined;
     const drawnId = keepsName ? drawn.clusterId.separated : drawn.clusterId.renamed;
     const forced = { clusterId: drawnId, token: flags.givenCluster };
-    // A forced cluster doesn't list the members from before a failover, so they can't follow it with their data.
-    const ancestors = lineageOf(record, identity.clusterId).ancestors.map(
-      ({ isFailover: _ended, ...one }) => one,
+    // A forced cluster doesn't list the members from before a failover, so they can't follow it with their data. Its own
+    // data may also end before that fork.
+    const ancestors = lineageOf(record, identity.clusterId).ancestors.map(({ isFailover, ...one }) =>
+      isFailover === true ? { ...one, fork: undefined } : one,
     );
     const lineage = { clusterId: drawnId, ancestors };
     return {
@@ -259,7 +260,8 @@ function giveWayTo(
   // The successor's log doesn't matter, only where it has left this cluster.
   const hasMore =
     copy === "unreadable" ||
-    compareCopies({ lineage, ...copy }, { lineage: successor, last: { term: 0, index: 0 } }) === "diverged";
+    compareCopies({ lineage, ...copy }, { lineage: successor, last: { term: Infinity, index: 0 } }) ===
+      "diverged";
   if (!hasMore && mayKeepData(facts, lineage, successor, copy))
     return { kind: "write", record: { ...record, succession: { lineage: successor, isSource: false } } };
   if (hasMore && !isFailover && record.retirement === undefined && hasServedSince(replaced, copy))

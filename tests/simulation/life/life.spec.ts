@@ -26,6 +26,13 @@ describe("members whose operator has accidents, and then follows the advice", ()
     await expect(runLife(seed)).resolves.toBeUndefined();
   });
 
+  it.each([[1285, "a standby has followed a failover, and lacks the end of the source's log"]])(
+    "pass the rare seed %i with sites, in which %s",
+    async (seed) => {
+      await expect(runLife(seed, undefined, true)).resolves.toBeUndefined();
+    },
+  );
+
   it("do the same in each run of a seed", async () => {
     const traces: string[][] = [[], []];
     for (const trace of traces) await runLife(7, (line) => trace.push(line));
