@@ -5,6 +5,7 @@ import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { median } from "./figures";
 import { SitesCluster, type SiteMember, type Store } from "./sites-cluster";
+import { failover, lagAndSwitch } from "./sites-standby";
 import { textTable } from "./text-table";
 
 /** By their titles. Less is better. */
@@ -22,6 +23,8 @@ const SHORT_LOG = { quorate: ["--snapshot-catchup-entries", "100"], etcd: ["--sn
 const SCENES: Readonly<Record<string, Scene>> = {
   calls: { stores: BOTH, play: calls },
   watched: { stores: BOTH, play: watched },
+  standby: { stores: ["quorate"], play: lagAndSwitch },
+  failover: { stores: ["quorate"], play: failover },
   "add-by-log": { stores: BOTH, play: (cluster) => addMember(cluster, 1000, []) },
   // etcd always keeps 5,000 entries.
   "add-by-snapshot": {
