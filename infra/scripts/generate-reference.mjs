@@ -288,7 +288,14 @@ function nodeMetrics() {
   registerNodeMetrics(
     registry,
     { memberId: self },
-    { meters, counts, roundTrips, waits: waitHistograms(), disk: { last: { freeBytes: 1, sizeBytes: 1 } } },
+    {
+      meters,
+      counts,
+      standbys: () => ({ 2: { name: "m2" } }),
+      roundTrips,
+      waits: waitHistograms(),
+      disk: { last: { freeBytes: 1, sizeBytes: 1 } },
+    },
   );
   clock.advance(1);
   roundTrips[Symbol.dispose]();

@@ -142,6 +142,43 @@ describe("a standby site", () => {
   );
 
   it(
+    "is one cluster again when the source of an abandoned failover returns",
+    async () => {
+      await using cluster = await SecuredMembers.plan({ members: 1, spare: 2 });
+      const { members, operator } = cluster;
+      await twoSites(cluster, ["m2", "m3"]);
+      await cluster.kill("m1");
+      const plan = await operator.until(
+        "the standbys to miss their leader",
+        async () =>
+          /"source":"(m\d)"/.exec(
+            (await operator.quorate("m2", "site", "failover", "--dry-run", "--write-out=json")).stdout,
+          ) ?? undefined,
+        500,
+      );
+      const [source, other] = plan[1] === "m2" ? (["m2", "m3"] as const) : (["m3", "m2"] as const);
+      const first = operator.quorate(source, "site", "failover", "--yes");
+      await cluster.untilLogged(source, "starts again");
+      members.signal(other, "SIGSTOP");
+      const lost = await operator.write(source);
+      operator.giveUp([lost]);
+      await cluster.kill(source);
+      members.signal(other, "SIGCONT");
+      await first;
+      await operator.until(
+        "the first order to expire",
+        async () => (await operator.quorate(other, "site", "failover", "--yes")).exitCode === 0,
+        2000,
+      );
+      expect((await operator.write(other)).revision).toBeGreaterThan(lost.revision);
+      members.start(source);
+      await operator.untilWhole(["m2", "m3"], ["m1"]);
+      await cluster.untilLogged(source, `keeps the last revisions up to ${lost.revision},`);
+    },
+    TEST_MS,
+  );
+
+  it(
     "fails over with services apart, whose flags keep the first cluster id",
     async () => {
       await using site = await ApartSite.start();

@@ -8,6 +8,23 @@ const LIVES = {
 /** Planted bugs in a member's life. */
 export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
+    name: "fuller-standby-follows",
+    breaks: "a standby with writes beyond the failover keeps and reports them",
+    file: "libs/lifecycle/src/with-data.ts",
+    find: "!hasMore && mayKeepData(",
+    replace: "mayKeepData(",
+    ...LIVES,
+  },
+  {
+    name: "old-site-serves-on",
+    breaks: "a site with a leader stops when it hears of a failover",
+    file: "libs/lifecycle/src/review.ts",
+    find: "successor?.replaced.isFailover === true",
+    replace: "successor?.replaced.isFailover === true && !own.hasLeader",
+    ...LIVES,
+  },
+
+  {
     name: "history-ignores-cluster-id",
     breaks: "no member acts on a message of another cluster",
     file: "libs/lifecycle/src/lineage.ts",

@@ -1,6 +1,7 @@
 import { numberText } from "./amounts";
 import type { MemberOverview } from "./overview";
 import { reserveOf } from "./reserve";
+import { isShownAsVoter } from "./shown-role";
 
 /** The members that `--site` puts in one place. */
 export interface SiteOverview {
@@ -9,7 +10,7 @@ export interface SiteOverview {
   readonly members: readonly string[];
   /** Whether the members that are up now would go on without this site. */
   readonly isLossSurvived: boolean;
-  /** Set if it has standbys. `lag` is that of the fullest one, with which a failover would go on. */
+  /** Set if it has standbys and no voter. `lag` is that of the fullest one, with which a failover would go on. */
   readonly standby?: Pick<MemberOverview, "lag"> | undefined;
   /** The longest round trip from a member here to a member of each other site, as far as it is measured. */
   readonly roundTrips: readonly { readonly site: string; readonly ms: number }[];
@@ -30,7 +31,7 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
       name,
       members: at(name).map((member) => member.name),
       isLossSurvived: reserveOf(left).spare >= 0,
-      ...(standby && { standby: { lag: standby.lag } }),
+      ...(standby && !at(name).some(isShownAsVoter) && { standby: { lag: standby.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = at(name).flatMap(({ state }) =>
           at(site).flatMap(({ id }) => state?.machine?.roundTripsMs?.[id] ?? []),

@@ -122,6 +122,14 @@ export function begin(
     record.lineage?.clusterId === clusterId &&
     record.directoryId !== undefined;
   if (isStored && record.admission?.isGranted === admission?.isGranted) {
+    // A member that has found its cluster through a call didn't know the ancestors then. Its broker must tell them to a returning site.
+    const { ancestors } = lineageOf(record, clusterId);
+    if (
+      flags.hasOwnBroker &&
+      network?.ancestors.length === 0 &&
+      ancestors.some(({ isFailover }) => isFailover)
+    )
+      return { kind: "connect", network: { ...network, ancestors } };
     const warnings = flags.forceNewCluster
       ? ["--force-new-cluster has no effect: this member joins a cluster"]
       : [];

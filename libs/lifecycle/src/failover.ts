@@ -34,7 +34,7 @@ export const FAILOVER_ORDER_MS = 60_000;
 export function beginFailover(
   { folder, heard: { copy } }: Facts,
   identity: Identity,
-  { clusterId, orderedAt }: FailoverOrder,
+  { clusterId, orderedAt, abandoned = [] }: FailoverOrder,
 ): Step {
   if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
   const record = { ...folder.record, failoverOrder: undefined };
@@ -50,7 +50,11 @@ export function beginFailover(
     return dropped(`it was ordered more than ${FAILOVER_ORDER_MS / 1000} s ago`);
   const { ancestors: earlier, ...own } = lineageOf(record, identity.clusterId);
   const fork = { ...copy.last, revision: copy.committedRevision ?? 0 };
-  const ancestors = withinLimit([{ ...own, fork, replacedAt, isFailover: true }, ...earlier]);
+  const replaced = [{ ...own, fork }, ...abandoned.map((id) => ({ clusterId: id }))];
+  const ancestors = withinLimit([
+    ...replaced.map((one) => ({ ...one, replacedAt, isFailover: true })),
+    ...earlier,
+  ]);
   return {
     kind: "write",
     record: { ...record, succession: { lineage: { clusterId, ancestors }, isSource: true } },

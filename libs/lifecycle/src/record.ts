@@ -49,6 +49,8 @@ export interface FailoverOrder {
   readonly clusterId: bigint;
   /** In milliseconds since 1970. */
   readonly orderedAt: number;
+  /** The clusters of earlier orders whose source fell silent. If one of them has begun and returns, it must give way. The newest comes first. */
+  readonly abandoned?: readonly bigint[] | undefined;
 }
 
 export interface Succession {

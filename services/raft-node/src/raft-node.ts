@@ -87,7 +87,7 @@ export interface RaftNodeDependencies
       | "repaired"
       | "membershipApplied"
     >,
-    Pick<SiteOrdersDependencies, "failOver">,
+    Pick<SiteOrdersDependencies, "failover">,
     Pick<NodeServerDependencies, "machine" | "waits"> {
   /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
   readonly feedTransport: Transport;

@@ -1,6 +1,12 @@
 import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
-import { keptRevisionsText, remedyText, type OtherCluster, type Verdict } from "@quorate/lifecycle";
+import {
+  keptRevisionsText,
+  remedyText,
+  type OtherCluster,
+  type Verdict,
+  type FailoverOrder,
+} from "@quorate/lifecycle";
 import { changeRecord, readRecord, setAsideIn, LOG_DIRECTORY, drawClusterId } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
@@ -201,7 +207,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     waits,
     metrics: () => metrics.text(),
     surroundings: () => life.surroundings,
-    failOver: () => orderFailover(environment),
+    failover: { drawId: () => drawClusterId(true), begin: (order) => orderFailover(order, environment) },
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
@@ -247,11 +253,12 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   });
 }
 
-async function orderFailover({ host, restart }: NodeEnvironment): Promise<bigint> {
-  const clusterId = drawClusterId(true);
-  await host.write({ ...host.record(), failoverOrder: { clusterId, orderedAt: Date.now() } });
+async function orderFailover(
+  order: Omit<FailoverOrder, "orderedAt">,
+  { host, restart }: NodeEnvironment,
+): Promise<void> {
+  await host.write({ ...host.record(), failoverOrder: { ...order, orderedAt: Date.now() } });
   systemClock.setTimer(FAILOVER_ANSWER_MS, restart);
-  return clusterId;
 }
 
 /** Returns the status of a member that doesn't run yet. */
@@ -368,7 +375,7 @@ function createNode(
   connections: Connections &
     Pick<
       RaftNodeDependencies,
-      "metrics" | "machine" | "surroundings" | "waits" | "liveBytes" | "historyAges" | "timeline" | "failOver"
+      "metrics" | "machine" | "surroundings" | "waits" | "liveBytes" | "historyAges" | "timeline" | "failover"
     >,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {

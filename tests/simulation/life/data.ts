@@ -5,6 +5,7 @@ import {
   type Folder,
   type LogEnd,
   type MemberRecord,
+  type Lineage,
 } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
@@ -38,10 +39,11 @@ export interface Data {
 export interface Origin {
   readonly name: string;
   /** The histories that the operator has replaced by this one with `quorate recover`. The first one is its source. */
-  readonly replaces: readonly Origin[];
+  replaces: readonly Origin[];
   /** Set once a member has run in it. */
   identity?: ClusterIdentity;
-  isFailover?: boolean;
+  /** Set if a failover has made it. */
+  failover?: Lineage;
   acknowledged: bigint;
   /** The members that have voted or acknowledged an entry. */
   readonly voters: Set<MemberId>;

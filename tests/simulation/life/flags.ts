@@ -7,8 +7,8 @@ export const FLAGS_CLUSTER_ID = 2n;
 
 /** Returns the flags in which a raft-node differs from `quorate member`. */
 export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineage?: Lineage): Partial<Flags> {
-  // A failover keeps the name.
-  const firstId = lineage?.ancestors.at(-1)?.clusterId ?? clusterId;
+  // A failover keeps the name, and draws an odd id.
+  const firstId = lineage?.ancestors.find((one) => one.clusterId % 2n === 0n)?.clusterId ?? clusterId;
   const cluster = firstId === FLAGS_CLUSTER_ID ? CLUSTER : `c${firstId}`;
   return {
     ...{ cluster, givenIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },

@@ -26,12 +26,12 @@ describe("members whose operator has accidents, and then follows the advice", ()
     await expect(runLife(seed)).resolves.toBeUndefined();
   });
 
-  it.each([[1285, "a standby has followed a failover, and lacks the end of the source's log"]])(
-    "pass the rare seed %i with sites, in which %s",
-    async (seed) => {
-      await expect(runLife(seed, undefined, true)).resolves.toBeUndefined();
-    },
-  );
+  it.each([
+    [1285, "a standby has followed a failover, and lacks the end of the source's log"],
+    [10398, "a member has joined after a failover because the cluster called it"],
+  ])("pass the rare seed %i with sites, in which %s", async (seed) => {
+    await expect(runLife(seed, undefined, true)).resolves.toBeUndefined();
+  });
 
   it("do the same in each run of a seed", async () => {
     const traces: string[][] = [[], []];

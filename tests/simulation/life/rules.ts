@@ -93,7 +93,7 @@ export function checkGivingWay({ disk: { data, fence }, name, world }: Place): v
   const isOnlyOne = world.recoveries.filter((one) => one.origin.replaces.includes(origin)).length === 1;
   check(
     !isOnlyOne ||
-      last!.origin.isFailover === true ||
+      last!.origin.failover !== undefined ||
       (appliedOf(data!).writes & origin.acknowledged) < last!.lastWrite,
     () => `${name} gives way with writes that were acknowledged after the recovery`,
   );

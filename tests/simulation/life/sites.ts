@@ -14,6 +14,9 @@ const SITES = ["a", "b", "a", "b", "c"];
 
 /** What an operator does with sites, and what happens to them. It mixes with the other accidents. */
 export class SiteOperator {
+  /** The newest comes first. */
+  readonly #orders: { readonly clusterId: bigint; readonly agreeing: readonly Node[] }[] = [];
+
   constructor(
     private readonly world: World,
     private readonly tick: () => Promise<void>,
@@ -76,7 +79,7 @@ export class SiteOperator {
     if (plan !== undefined && "change" in plan) leader!.propose(plan.change);
   }
 
-  /** The members don't remember here whom they have agreed to. So a second failover may make a second cluster, which is the worse case. */
+  /** Here an order counts as abandoned at once, so second failovers are frequent. */
   #failOver(site: string, asked: Node | undefined): void {
     const { world } = this;
     if (asked === undefined || asked.awaitsFailover) return;
@@ -84,9 +87,14 @@ export class SiteOperator {
     if ("refusal" in plan) return world.note(plan.refusal);
     const source = [asked, ...asked.peers()].find(({ id }) => id === plan.sourceId)!.machine as Machine;
     world.note(`${source.name} gets the order to fail over`);
+    const [clusterId, agreeing] = [2n * world.nextId() + 1n, [asked, ...asked.peers()]];
+    const abandoned = this.#orders
+      .filter((order) => order.agreeing.some((node) => agreeing.includes(node)))
+      .map((order) => order.clusterId);
+    this.#orders.unshift({ clusterId, agreeing });
     source.disk.record = {
       ...source.disk.record,
-      failoverOrder: { clusterId: 2n * world.nextId() + 1n, orderedAt: world.now },
+      failoverOrder: { clusterId, abandoned, orderedAt: world.now },
     };
     source.restart();
     if (randomChance(world.prng, 0.3)) source.host!.changesLeft = randomInteger(world.prng, 1, 6);

@@ -1,4 +1,4 @@
-import type { Succession } from "@quorate/lifecycle";
+import { ancestorIn, type Succession } from "@quorate/lifecycle";
 import { appliedOf, changed, includes, lastOf } from "./data";
 import type { Place } from "./node";
 import { check } from "./violation";
@@ -15,9 +15,18 @@ export function continueData({ disk, world, name }: Place, { lineage, isSource }
   if (origin === undefined) {
     origin = Object.assign(world.newOrigin("failed-over", [former, ...former.replaces]), {
       identity: lineage,
-      isFailover: true,
+      failover: lineage,
     });
     origin.isSound &&= former.isSound;
+    // A failover also replaces the clusters of abandoned orders, which may begin before or after it.
+    for (const one of world.origins) {
+      const abandoned = world.origins.filter(
+        (other) =>
+          other.failover &&
+          [one, ...one.replaces].some(({ failover }) => failover && ancestorIn(failover, other.failover!)),
+      );
+      one.replaces = [...new Set([...one.replaces, ...abandoned])];
+    }
     world.recoveries.push({ origin, writes: last.writes, lastWrite: world.nextWrite() });
   } else if (isSource) origin.isSound = false;
   disk.data = { ...data, clusterId, origin };

@@ -42,7 +42,9 @@ export const RECORD = z.object({
   formerPeers: URLS.optional(),
   marksRestores: z.boolean().optional(),
   restoredAt: COUNT,
-  failoverOrder: z.object({ clusterId: ID, orderedAt: z.number() }).optional(),
+  failoverOrder: z
+    .object({ clusterId: ID, orderedAt: z.number(), abandoned: z.array(ID).optional() })
+    .optional(),
   successor: LINEAGE.optional(),
   succession: z.object({ lineage: LINEAGE, isSource: z.boolean() }).optional(),
   vacated: z.array(z.object({ memberId: ID, url: z.string() })).optional(),

@@ -27,6 +27,7 @@ function running(...numbers: number[]) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const sources: number[] = [];
+  const begun: object[] = [];
   const members = new Map(
     numbers.map((index) => {
       const view = {
@@ -44,7 +45,10 @@ function running(...numbers: number[]) {
           clock: time,
           membership: MEMBERSHIP,
           isWorking: () => true,
-          failOver: () => Promise.resolve(BigInt(100 + sources.push(index))),
+          failover: {
+            drawId: () => BigInt(100 + index),
+            begin: (order) => Promise.resolve(void [sources.push(index), begun.push(order)]),
+          },
         },
       );
       orders.open();
@@ -60,7 +64,7 @@ function running(...numbers: number[]) {
     const answer = decodeNodeAnswer(await taken) as unknown as { results: [{ bytes: Uint8Array }] };
     return decodeSiteResult(answer.results[0].bytes);
   };
-  return { time, members, sources, failOver };
+  return { time, members, sources, begun, failOver };
 }
 
 const refusal = (text: string) => ({ refusal: expect.stringContaining(text) });
@@ -68,7 +72,7 @@ const refusal = (text: string) => ({ refusal: expect.stringContaining(text) });
 describe("an order to fail over", () => {
   it("goes once to the fullest member, also if two operators give it", async () => {
     const { sources, failOver } = running(2, 3);
-    const plan = { site: "b", voters: ["m2", "m3"], clusterId: 101n };
+    const plan = { site: "b", voters: ["m2", "m3"], clusterId: 103n };
     expect(await Promise.all([failOver(2), failOver(3)])).toMatchObject([plan, plan]);
     expect(sources).toEqual([3]);
   });
@@ -79,14 +83,18 @@ describe("an order to fail over", () => {
     expect(sources.length).toBeLessThan(2);
   });
 
-  it("chooses no other source until the order of a silent one has expired", async () => {
-    const { time, members, sources, failOver } = running(2, 3);
+  it("chooses no other source until the order of a silent one has expired, and then replaces its cluster too", async () => {
+    const { time, members, sources, begun, failOver } = running(2, 3);
     await failOver(2);
     members.get(3)!.close();
     expect(await failOver(2)).toEqual(refusal("a failover to m3 may have begun"));
     time.advance(60_000);
     await failOver(2);
     expect(sources).toEqual([3, 2]);
+    expect(begun).toEqual([
+      { clusterId: 103n, abandoned: [] },
+      { clusterId: 102n, abandoned: [103n] },
+    ]);
   });
 
   it("takes no other source than the one that the operator has confirmed", async () => {

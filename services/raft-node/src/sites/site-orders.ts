@@ -1,6 +1,6 @@
 import { hexId, messageOf, utf8, type ActorRef, type Clock, type Instant } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
-import { FAILOVER_ORDER_MS, isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity, type FailoverOrder } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { SINCE, standbysOf, type AppliedPosition, type Membership } from "@quorate/state-machine";
 import { ID, jsonWithIds } from "@quorate/storage";
@@ -17,7 +17,8 @@ import * as z from "zod";
 import { answerWith, refusal } from "../messages/node-answers";
 import { parsedJson } from "../messages/parsed-json";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
-import { judgeFailover, judgeSwitch, type SiteReport, type SiteSurvey } from "./site-rules";
+import { FailoverAgreements } from "./failover-agreements";
+import { judgeFailover, judgeSwitch, type SiteReport } from "./site-rules";
 import { StandbyLag } from "./standby-lag";
 
 export interface SiteOrdersDependencies {
@@ -30,8 +31,12 @@ export interface SiteOrdersDependencies {
   readonly membership: Membership;
   /** It serves, and can apply entries. */
   readonly isWorking: () => boolean;
-  /** Stores the order of a failover, and lets this member start again soon. @returns The new cluster id. Default: it can't fail over. */
-  readonly failOver?: (() => Promise<bigint>) | undefined;
+  /** Default: this member can't be the source of one. */
+  readonly failover?: {
+    drawId(): bigint;
+    /** Stores the order, and lets this member start again soon. */
+    begin(order: Omit<FailoverOrder, "orderedAt">): Promise<void>;
+  };
 }
 
 const MEMBER = ID.transform((id) => id as MemberId);
@@ -40,10 +45,10 @@ const MEMBER = ID.transform((id) => id as MemberId);
 const QUESTION = z.object({
   kind: z.literal("site"),
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
-  /** Asks the receiver to agree to this source of a failover. */
-  source: MEMBER.optional(),
+  /** Asks the receiver to agree. */
+  proposed: z.object({ source: MEMBER, clusterId: ID }).optional(),
   /** All have agreed, and the receiver is the source. */
-  begins: z.boolean().optional(),
+  begin: z.object({ abandoned: z.array(ID) }).optional(),
 });
 
 const ANSWER = z.object({
@@ -55,6 +60,9 @@ const ANSWER = z.object({
   hasLeader: z.boolean(),
   leaderlessMs: z.number().optional(),
   source: MEMBER.optional(),
+  /** See {@link FailoverAgreements}. */
+  offer: ID.optional(),
+  abandoned: z.array(ID).optional(),
   /** The new cluster id, from a source that has begun. */
   begun: ID.optional(),
   failure: z.string().optional(),
@@ -76,8 +84,7 @@ export class SiteOrders {
   #membership: Membership;
   #subscription: Subscription | undefined;
   #ledAt: Instant | undefined;
-  /** A source is silent while it starts again. Without this, a second command would choose another source, and make a second cluster. */
-  #agreed: { readonly source: MemberId; readonly until: Instant } | undefined;
+  readonly #agreements = new FailoverAgreements(() => this.dependencies.failover?.drawId() ?? 0n);
   #beginning: Promise<bigint> | undefined;
 
   constructor(
@@ -165,14 +172,16 @@ export class SiteOrders {
     const survey = await this.#survey();
     const plan = judgeFailover(order, survey);
     if ("refusal" in plan || order.dryRun) return plan;
-    const source = plan.sourceId;
-    const answers = await Promise.all(survey.reports.map(({ id }) => this.#ask(id, { source })));
+    const { id: source, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
+    const proposed = { source, clusterId };
+    const answers = await Promise.all(survey.reports.map(({ id }) => this.#ask(id, { proposed })));
     if (answers.some((answer) => answer?.source !== source))
       return {
         refusal:
           "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
       };
-    const answer = await this.#ask(source, { source, begins: true }, BEGIN_MS);
+    const abandoned = [...new Set(answers.flatMap((answer) => answer!.abandoned ?? []))];
+    const answer = await this.#ask(source, { proposed, begin: { abandoned } }, BEGIN_MS);
     if (answer?.begun !== undefined) return { ...plan, clusterId: answer.begun };
     return {
       refusal:
@@ -182,14 +191,14 @@ export class SiteOrders {
     };
   }
 
-  async #survey(): Promise<SiteSurvey> {
+  async #survey(): Promise<{ readonly membership: Membership; readonly reports: readonly Answer[] }> {
     const answers = await Promise.all(this.#membership.members.map(({ id }) => this.#ask(id, {})));
     return { membership: this.#membership, reports: answers.filter((answer) => answer !== undefined) };
   }
 
   async #ask(
     member: MemberId,
-    asked: Pick<Question, "source" | "begins">,
+    asked: Pick<Question, "proposed" | "begin">,
     withinMs = ANSWER_MS,
   ): Promise<Answer | undefined> {
     const { transport, subjects, view } = this.dependencies;
@@ -213,14 +222,18 @@ export class SiteOrders {
     );
   }
 
-  async #answer({ source, begins }: Question): Promise<Answer> {
-    const { clock, failOver } = this.dependencies;
-    const report = this.#report();
-    if (source === undefined || report.hasLeader || (report.source ?? source) !== source) return report;
-    this.#agreed = { source, until: clock.now() + FAILOVER_ORDER_MS + BEGIN_MS };
-    if (begins !== true) return { ...report, source };
+  async #answer({ proposed, begin }: Question): Promise<Answer> {
+    const { clock, failover } = this.dependencies;
+    const [report, now, agreements] = [this.#report(), clock.now(), this.#agreements];
+    if (proposed === undefined) return { ...report, offer: agreements.offer(now) };
+    const { source, clusterId } = proposed;
+    if (report.hasLeader || !agreements.agree(proposed, now)) return { ...report, source: undefined };
+    if (begin === undefined) return { ...report, source, abandoned: agreements.abandoned(now) };
+    if (!agreements.isOffered(clusterId, now))
+      return { ...report, failure: "the order is out of date. Try again" };
     try {
-      return { ...report, begun: await (this.#beginning ??= failOver?.()) };
+      this.#beginning ??= failover?.begin({ ...begin, clusterId }).then(() => clusterId);
+      return { ...report, begun: await this.#beginning };
     } catch (error) {
       this.#beginning = undefined;
       return { ...report, failure: messageOf(error) };
@@ -241,7 +254,7 @@ export class SiteOrders {
       isSound: isWorking() && !isAlarmed,
       hasLeader: leader !== undefined,
       leaderlessMs: this.#ledAt === undefined ? undefined : now - this.#ledAt,
-      source: this.#agreed !== undefined && now < this.#agreed.until ? this.#agreed.source : undefined,
+      source: this.#agreements.source(now),
     };
   }
 }

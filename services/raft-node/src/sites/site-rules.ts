@@ -97,7 +97,10 @@ export function judgeFailover(
     .filter(({ id, isSound }) => isSound && listed.some((one) => one.id === id))
     .sort((a, b) => compareLogEnds(b.last, a.last) || (a.id < b.id ? -1 : 1));
   const [source] = fit;
-  if (source === undefined) return { refusal: `no member of site ${site} runs with whole data. Start one` };
+  if (source === undefined)
+    return {
+      refusal: `no member of site ${site} runs with whole data. Start one, or name the site that shall take over`,
+    };
   const sourceName = nameIn(membership, source.id);
   if ((order.source ?? sourceName) !== sourceName)
     return {
@@ -144,7 +147,12 @@ function onlySite({ membership, reports }: SiteSurvey): string | SiteRefusal {
 
 function signOfLife({ membership, reports }: SiteSurvey): string | undefined {
   const led = reports.find(({ hasLeader }) => hasLeader);
-  if (led !== undefined) return `${nameIn(membership, led.id)} has a leader`;
+  if (led !== undefined) {
+    const sites = sitesAmong(
+      membership.members.filter(({ id }) => membership.configuration.incoming.includes(id)),
+    );
+    return `${nameIn(membership, led.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
+  }
   const runs = (member: MemberId): boolean => reports.some(({ id, isSound }) => id === member && isSound);
   return isQuorum(membership.configuration, runs) ? "a majority of the voters runs" : undefined;
 }

@@ -226,15 +226,22 @@ export class FeedFollower {
     this.#later();
     this.#asked += 1;
     const asked = this.#asked;
+    const note = this.dependencies.note?.();
     const request = encodeFeedRequest({
       events: this.#wantsEvents,
       withoutPrev: !this.#wantsPrevious,
       ownSubject: this.#inbox?.subject ?? "",
-      note: this.dependencies.note?.(),
+      note,
     });
     transport.request(subjects.node(followed, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
       if (!this.#closed && followed === this.#followed) this.#answered(followed, result, asked);
     });
+    // Metrics count the watchers in the notes at the leader.
+    const { leader } = this.#directory;
+    if (this.#wantsEvents && leader !== undefined && followed === this.dependencies.nearMember?.()) {
+      const onlyNote = encodeFeedRequest({ events: false, ownSubject: "", note });
+      transport.request(subjects.node(leader, "feed"), onlyNote, { timeoutMs: ANSWER_MS }, () => undefined);
+    }
   }
 
   #answered(followed: MemberId, result: RequestResult, asked: number): void {

@@ -121,6 +121,11 @@ async function recover(flags: RecoverFlags): Promise<void> {
     "The other members set their data aside and join it. Nothing is deleted.",
     ...lossLines(chosen, found),
   );
+  if (found.members.some(({ isStandby }) => isStandby))
+    say(
+      "Warning: this cluster has standbys, so prefer `quorate site failover`. After a recovery, all members without --standby become " +
+        "voters, at whatever site. `quorate site switch` corrects that.",
+    );
   if (isCautious(readMemberRecord(folder)))
     say(
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +

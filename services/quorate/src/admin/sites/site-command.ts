@@ -74,6 +74,10 @@ async function finish(move: SiteMove, flags: SiteFlags): Promise<void> {
 }
 
 async function awaitVotes(move: SiteMove, flags: SiteFlags): Promise<void> {
+  say(
+    flags,
+    `Waiting for ${move.source || `site ${move.site}`} to serve. The change goes on if you stop this command.`,
+  );
   const deadline = systemClock.now() + FINISH_MS;
   let hasServed = false;
   let obstacle = "";
@@ -91,7 +95,9 @@ async function awaitVotes(move: SiteMove, flags: SiteFlags): Promise<void> {
   }
   throw new CommandError(
     `The change has begun, but has not finished within ${FINISH_MS / 1000} s (${obstacle}). \`quorate doctor\` and the logs of the members say why. ` +
-      "If a site was lost in the middle of a switch, run `quorate site failover` at the other one.",
+      (move.source === ""
+        ? "If a site was lost in the middle of the switch, run `quorate site failover` at the other one."
+        : `If ${move.source} has stopped, start it. If it is lost, run this command again.`),
   );
 }
 
