@@ -21,12 +21,12 @@ export async function lagAndSwitch(cluster: SitesCluster): Promise<Record<string
   const lags = await timesDuring(traffic.run(30), async () => {
     const { header } = await leader.client.put({ key: KEY });
     const from = performance.now();
-    for (const { client } of standbys)
-      await eventually(
-        "the write",
-        { ...WAIT, everyMs: 5 },
-        async () => Number((await client.status()).header!.revision) >= Number(header!.revision),
-      );
+    const hasWrite = async ({ client }: SiteMember): Promise<boolean> =>
+      Number((await client.range({ key: KEY, serializable: true })).header!.revision) >=
+      Number(header!.revision);
+    await Promise.all(
+      standbys.map((standby) => eventually("the write", { ...WAIT, everyMs: 5 }, () => hasWrite(standby))),
+    );
     return performance.now() - from;
   });
   const figures: Record<string, number> = { "lag, median ms": median(lags), "lag, longest ms": maxOf(lags) };

@@ -147,7 +147,7 @@ export type Question =
       /** A slow broker at one of these URLs must not pass for an absent one. */
       readonly waitsFor?: readonly string[];
     }
-  | { readonly about: "callers" | "notices" | "members" | "reports" | "voters" }
+  | { readonly about: "callers" | "notices" | "members" | "reports" | "voters" | "log" }
   | { readonly about: "founders"; readonly self: bigint }
   /** A trial changes nothing. It is granted if the member would be admitted now. */
   | { readonly about: "trial" | "verdict"; readonly leader: Notice; readonly application: Application }
@@ -185,6 +185,8 @@ export interface Answers {
   readonly trial: Verdict;
   readonly verdict: Verdict & { readonly askedId: bigint };
   readonly copy: MeasuredCopy | "unreadable";
+  /** The end of this member's log, which costs much less than `copy`, and the time in milliseconds since 1970. */
+  readonly log: { readonly last: LogEnd; readonly readAt: number } | "unreadable";
   /** The voters as this member's own data list them. None if the data can't be read. */
   readonly voters: readonly Voter[];
   /** `hindrance` says why the damaged part must not be set aside and fetched again now. */
@@ -277,10 +279,6 @@ export interface MeasuredCopy extends Pick<Copy, "last"> {
   readonly fromRevision: number | undefined;
   /** The last time at which it saw an election or a write, in milliseconds since 1970. */
   readonly ledAt?: number | undefined;
-  /** The revision at `committed`. */
-  readonly committedRevision?: number | undefined;
-  /** The time of the measurement, in the same unit. */
-  readonly measuredAt?: number | undefined;
   /** Whether the member is a learner, both at `committed` and at the end of its log. */
   readonly isLearner?: boolean | undefined;
 }

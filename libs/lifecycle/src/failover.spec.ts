@@ -1,6 +1,16 @@
-import { copyUpTo, greeting, IDENTITY, LINEAGE, next, RAFT_NODE, RUN } from "../testing/starting-member";
+import {
+  copyUpTo,
+  greeting,
+  IDENTITY,
+  LINEAGE,
+  next,
+  RAFT_NODE,
+  RUN,
+  FLAGS,
+} from "../testing/starting-member";
 import { afterSuccession, awaitedFailover } from "./failover";
 import type { Ancestor } from "./lineage";
+import { review } from "./review";
 
 const REPLACED: Ancestor = {
   clusterId: 8n,
@@ -12,27 +22,44 @@ const REPLACED: Ancestor = {
 const SUCCESSOR = { clusterId: 0x19n, ancestors: [REPLACED] };
 
 describe("the source of a failover", () => {
-  const record = { ...RUN, failoverOrder: { clusterId: 0x19n, orderedAt: 4000 } };
-  const copyAt = (measuredAt: number) => ({ copy: { ...copyUpTo(10), committedRevision: 6, measuredAt } });
+  const record = {
+    ...RUN,
+    failoverOrder: { clusterId: 0x19n, orderedAt: 4000, held: { term: 2, index: 9, revision: 6 } },
+  };
+  const logAt = (readAt: number, index = 10) => ({ log: { last: { term: 2, index }, readAt } });
 
   it("forks at the end of its log", () => {
-    expect(next({}, { record }, copyAt(5000))).toEqual({
+    expect(next({}, { record }, logAt(5000))).toEqual({
       kind: "write",
       record: { ...RUN, succession: { lineage: SUCCESSOR, isSource: true } },
     });
   });
 
-  it("drops an order that has waited on a stopped machine", () => {
-    expect(next({}, { record }, copyAt(65_000))).toEqual({
+  it.each([
+    ["it has waited on a stopped machine", logAt(65_000)],
+    ["the log has lost entries since", logAt(5000, 8)],
+  ])("drops its order if %s", (_, heard) => {
+    expect(next({}, { record }, heard)).toEqual({
       kind: "write",
       record: RUN,
       note: expect.stringContaining("dropped"),
     });
   });
 
+  it("runs although the former voters, whom its state still lists, answer from the former cluster", () => {
+    const own = { ...SUCCESSOR, revision: 6, lastIndex: 12, appliedIndex: 10, hasLeader: false };
+    const founders = [2n, 3n, 4n].map((id) => ({
+      id,
+      name: `m${id}`,
+      answer: { kind: "begun", agreement: undefined, copy: { ...own, ...LINEAGE } } as const,
+    }));
+    const facts = { flags: FLAGS, record: RUN, cluster: "c", memberId: 1n, members: [], metMs: 0 };
+    expect(review({ ...facts, lineage: SUCCESSOR, own, heard: { founders } }).step).toBeUndefined();
+  });
+
   it("keeps the first cluster among its ancestors", () => {
     const lineage = { ...LINEAGE, ancestors: [4n, 3n, 2n, 1n].map((clusterId) => ({ clusterId })) };
-    expect(next({}, { record: { ...record, lineage } }, copyAt(5000))).toMatchObject({
+    expect(next({}, { record: { ...record, lineage } }, logAt(5000))).toMatchObject({
       record: {
         succession: { lineage: { ancestors: [8n, 4n, 3n, 1n].map((clusterId) => ({ clusterId })) } },
       },

@@ -15,6 +15,7 @@
  * Changing the data of all standbys together would need an agreement that survives a crash of each. Here nobody but the source decides
  * anything, and a member that was down follows whenever it returns.
  */
+import { compareLogEnds } from "./compare-copies";
 import type { Answers, Facts, Notice } from "./facts";
 import {
   ancestorIn,
@@ -32,24 +33,25 @@ export const FAILOVER_ORDER_MS = 60_000;
 
 /** Turns an order into a succession, which every later start finishes. */
 export function beginFailover(
-  { folder, heard: { copy } }: Facts,
+  { folder, heard: { log } }: Facts,
   identity: Identity,
-  { clusterId, orderedAt, abandoned = [] }: FailoverOrder,
+  { clusterId, orderedAt, held, abandoned = [] }: FailoverOrder,
 ): Step {
-  if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
+  if (log === undefined) return ask({ about: "log" });
   const record = { ...folder.record, failoverOrder: undefined };
   const dropped = (why: string): Step => ({
     kind: "write",
     record,
     note: `the failover is dropped, and this member goes on as it was: ${why}`,
   });
-  if (copy === "unreadable" || record.retirement?.clusterId === identity.clusterId)
+  const isUnfit = folder.fence !== undefined || record.retirement?.clusterId === identity.clusterId;
+  if (isUnfit || log === "unreadable" || compareLogEnds(log.last, held) < 0)
     return dropped("its data can't be used");
-  const { measuredAt: replacedAt = Infinity } = copy;
+  const replacedAt = log.readAt;
   if (Math.abs(replacedAt - orderedAt) > FAILOVER_ORDER_MS)
     return dropped(`it was ordered more than ${FAILOVER_ORDER_MS / 1000} s ago`);
   const { ancestors: earlier, ...own } = lineageOf(record, identity.clusterId);
-  const fork = { ...copy.last, revision: copy.committedRevision ?? 0 };
+  const fork = { ...log.last, revision: held.revision };
   const replaced = [{ ...own, fork }, ...abandoned.map((id) => ({ clusterId: id }))];
   const ancestors = withinLimit([
     ...replaced.map((one) => ({ ...one, replacedAt, isFailover: true })),
@@ -94,6 +96,14 @@ export function afterSuccession(record: MemberRecord, lineage: Lineage): MemberR
     successor: undefined,
     identity: identity && { ...identity, clusterId, forced },
   };
+}
+
+/** Whether a member has still to apply the entry of its cluster's failover. @param applied The cluster that its state names. */
+export function precedesFailover(
+  { clusterId, ancestors }: Lineage,
+  applied: Pick<Lineage, "clusterId">,
+): boolean {
+  return ancestors[0]?.isFailover === true && applied.clusterId !== clusterId;
 }
 
 /** Returns where a log that ends at `last` must get to before its member takes part, if it lacks the entry of the failover. */

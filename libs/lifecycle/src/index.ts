@@ -9,7 +9,7 @@ export {
   type FounderAnswer,
 } from "./decide-founding";
 export type * from "./facts";
-export { afterSuccession, awaitedFailover, FAILOVER_ORDER_MS } from "./failover";
+export { afterSuccession, awaitedFailover, FAILOVER_ORDER_MS, precedesFailover } from "./failover";
 export * from "./lineage";
 export * from "./judge-folder";
 export { leaderAmong } from "./leaders";

@@ -1,4 +1,4 @@
-import type { Lineage } from "./lineage";
+import type { Lineage, Fork } from "./lineage";
 import type { KeptWrites } from "./remedy";
 
 /** What a data directory says about its member. */
@@ -49,6 +49,8 @@ export interface FailoverOrder {
   readonly clusterId: bigint;
   /** In milliseconds since 1970. */
   readonly orderedAt: number;
+  /** The end of its log at that time, and the revision that it had applied. */
+  readonly held: Fork;
   /** The clusters of earlier orders whose source fell silent. If one of them has begun and returns, it must give way. The newest comes first. */
   readonly abandoned?: readonly bigint[] | undefined;
 }

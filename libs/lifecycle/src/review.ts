@@ -248,6 +248,8 @@ function isOfAnother(
 ): boolean {
   // A founder that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
   const clusterIdentity = copy ?? (theirs?.clusterId === agreement?.clusterId ? undefined : theirs);
+  // A state from before a failover still lists the former voters, and it is they who must give way.
+  if (hasFailedOverFrom(lineage, clusterIdentity)) return false;
   if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
   // Earlier builds have no marks.
   const [then, now] = [agreement, theirs].map((founding) => founding?.directories.get(id));

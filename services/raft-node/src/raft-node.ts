@@ -1,4 +1,5 @@
 import { hexId, type ActorRef } from "@quorate/base";
+import { precedesFailover } from "@quorate/lifecycle";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
@@ -654,6 +655,9 @@ export class RaftNode {
         if (this.#hasCluster || this.#precedesFailover(membership)) return;
         this.#hasCluster = true;
         this.#serve();
+        // The source of a failover is the only voter now, and need not wait for an election timeout.
+        if (this.#precedesFailover(this.dependencies.membership))
+          this.#consensus.tell({ kind: "campaign", term: this.raftStatus.term });
       },
     });
   }
@@ -705,11 +709,9 @@ export class RaftNode {
   }
 
   /** Such a state still has the old revisions. A watcher that began on it would pass the jump, and never learn of the lost writes. */
-  #precedesFailover({ clusterId }: Membership): boolean {
-    return (
-      this.options.lineage?.ancestors[0]?.isFailover === true &&
-      clusterId !== this.dependencies.start.identity.clusterId
-    );
+  #precedesFailover(membership: Membership): boolean {
+    const { clusterId } = this.dependencies.start.identity;
+    return precedesFailover({ ancestors: [], ...this.options.lineage, clusterId }, membership);
   }
 
   /** Answers clients, unless this member stops or its log is incomplete. Status requests are answered in repair mode too. */

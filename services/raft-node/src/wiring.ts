@@ -3,6 +3,7 @@ import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/b
 import {
   keptRevisionsText,
   remedyText,
+  precedesFailover,
   type OtherCluster,
   type Verdict,
   type FailoverOrder,
@@ -169,7 +170,8 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
       },
     ),
   );
-  if (!isNew) await life.checkVoters();
+  // A state from before a failover lists the lost voters, and asking them would only prolong the outage.
+  if (!isNew && !precedesFailover(lineage, data.membership)) await life.checkVoters();
   await data.begin();
 
   const roundTrips = stack.use(

@@ -92,9 +92,10 @@ export class SiteOperator {
       .filter((order) => order.agreeing.some((node) => agreeing.includes(node)))
       .map((order) => order.clusterId);
     this.#orders.unshift({ clusterId, agreeing });
+    const held = { ...endOf(source.disk.data!), revision: appliedOf(source.disk.data!).revision };
     source.disk.record = {
       ...source.disk.record,
-      failoverOrder: { clusterId, abandoned, orderedAt: world.now },
+      failoverOrder: { clusterId, held, abandoned, orderedAt: world.now },
     };
     source.restart();
     if (randomChance(world.prng, 0.3)) source.host!.changesLeft = randomInteger(world.prng, 1, 6);

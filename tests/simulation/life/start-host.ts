@@ -268,6 +268,8 @@ export class StartHost implements LifecycleHost {
       }
       case "copy":
         return { copy: this.#measure(question.fromIndex) };
+      case "log":
+        return { log: { last: endOf(machine.disk.data!), readAt: machine.world.now } };
       case "voters": {
         const { members, configuration } = appliedOf(machine.disk.data!).membership;
         const voters = members.filter(({ id }) => configuration.incoming.includes(id));
@@ -288,8 +290,6 @@ export class StartHost implements LifecycleHost {
       revision: lastOf(data).revision,
       fromRevision: isInLog ? (data.log[fromIndex - 2]?.revision ?? 0) + 1 : undefined,
       ledAt: data.ledAt,
-      committedRevision: appliedOf(data).revision,
-      measuredAt: this.machine.world.now,
       isLearner: [appliedOf(data), lastOf(data)].every(({ membership }) =>
         isLearner(membership, data.memberId),
       ),

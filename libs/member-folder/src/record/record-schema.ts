@@ -43,7 +43,7 @@ export const RECORD = z.object({
   marksRestores: z.boolean().optional(),
   restoredAt: COUNT,
   failoverOrder: z
-    .object({ clusterId: ID, orderedAt: z.number(), abandoned: z.array(ID).optional() })
+    .object({ clusterId: ID, orderedAt: z.number(), held: FORK, abandoned: z.array(ID).optional() })
     .optional(),
   successor: LINEAGE.optional(),
   succession: z.object({ lineage: LINEAGE, isSource: z.boolean() }).optional(),

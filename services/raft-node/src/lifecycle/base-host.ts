@@ -26,7 +26,7 @@ import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../hea
 import type { Applicant } from "../healing/heal-messages";
 import { continueLog } from "../startup/force-new-cluster/force-new-cluster";
 import { Founders } from "./founders";
-import { measureCopy, storedVoters } from "./measure-copy";
+import { measureCopy, storedVoters, readLogEnd } from "./measure-copy";
 
 /** The options of a raft-node that its start needs. */
 export interface HostOptions extends Pick<Applicant, "name" | "peerUrls" | "clientUrls" | "onlyAdds"> {
@@ -79,6 +79,8 @@ export abstract class BaseHost implements AsyncDisposable {
       }
       case "copy":
         return { copy: await measureCopy(dataDir, question.fromIndex) };
+      case "log":
+        return { log: await readLogEnd(dataDir) };
       case "voters":
         return { voters: await storedVoters(dataDir) };
       case "room":

@@ -1,8 +1,10 @@
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
-import type { MeasuredCopy, Voter } from "@quorate/lifecycle";
-import { SCRATCH } from "@quorate/member-folder";
+import type { MeasuredCopy, Voter, Answers } from "@quorate/lifecycle";
+import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
+import { RocksLogStorage } from "@quorate/storage-rocksdb";
+import { endOf } from "../log/log-end";
 import { openMemberCopy } from "../startup/restore/member-copy";
 import { storedIdentityOf } from "../startup/stored-identity";
 import { readTimeline } from "../timeline/timeline-file";
@@ -18,16 +20,17 @@ export async function measureCopy(
     const committed = { term: copy.committed.term, index: copy.committed.index };
     const { last, position, fromRevision, identity, isLearner } = copy;
     const ledAt = lastLeadership(readTimeline({ ...identity, dataDir: path }, position.revision));
-    return {
-      last,
-      committed,
-      revision: position.revision,
-      fromRevision,
-      ledAt,
-      isLearner,
-      committedRevision: copy.committed.revision,
-      measuredAt: Date.now(),
-    };
+    return { last, committed, revision: position.revision, fromRevision, ledAt, isLearner };
+  } catch {
+    return "unreadable";
+  }
+}
+
+export async function readLogEnd(path: string): Promise<Answers["log"]> {
+  try {
+    await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
+    const { term, index } = endOf(log.start).at;
+    return { last: { term, index }, readAt: Date.now() };
   } catch {
     return "unreadable";
   }

@@ -91,7 +91,7 @@ describe("an order to fail over", () => {
     time.advance(60_000);
     await failOver(2);
     expect(sources).toEqual([3, 2]);
-    expect(begun).toEqual([
+    expect(begun).toMatchObject([
       { clusterId: 103n, abandoned: [] },
       { clusterId: 102n, abandoned: [103n] },
     ]);

@@ -232,7 +232,8 @@ export class SiteOrders {
     if (!agreements.isOffered(clusterId, now))
       return { ...report, failure: "the order is out of date. Try again" };
     try {
-      this.#beginning ??= failover?.begin({ ...begin, clusterId }).then(() => clusterId);
+      const held = { term: report.last.term, index: report.last.index, revision: report.revision };
+      this.#beginning ??= failover?.begin({ ...begin, clusterId, held }).then(() => clusterId);
       return { ...report, begun: await this.#beginning };
     } catch (error) {
       this.#beginning = undefined;
