@@ -35,6 +35,9 @@ import type { RaftMember } from "../member/member";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 
+/** After so many ticks without a commit, the majority may need a voter that lags. */
+const STALLED_TICKS = 3;
+
 /** The behaviour of a member during one term in which it leads. */
 export class LeaderRole implements RoleBehaviour {
   readonly role = "leader";
@@ -46,6 +49,8 @@ export class LeaderRole implements RoleBehaviour {
   readonly #snapshots: OutgoingSnapshots;
   #tick = 0;
   #ticksSinceHeartbeat = 0;
+  /** While entries wait for a majority. */
+  #ticksWithoutCommit = 0;
   #heartbeatDue = false;
   #established = false;
   /** Bytes of uncommitted entries in the log, including those of former leaders. */
@@ -105,6 +110,7 @@ export class LeaderRole implements RoleBehaviour {
   tick(): void {
     this.#tick += 1;
     this.#tracker.tick(this.#tick);
+    if (this.#member.log.commit < this.#member.log.lastIndex) this.#ticksWithoutCommit += 1;
     if (!this.#rounds.sentSince(this.#tracker.quorumActiveRound(), this.#oldestTickThatCounts)) {
       return this.#transitions.follow(this.#member.term, undefined); // check-quorum (thesis §6.2)
     }
@@ -335,7 +341,8 @@ export class LeaderRole implements RoleBehaviour {
       // is.
       const isGone = hint.index < log.compacted.index;
       const couldMatch = isGone ? hint.index : log.lastWithTermAtMost(hint.index, hint.term).index;
-      peer.rejected(outcome.previous, couldMatch);
+      const isNeeded = this.#ticksWithoutCommit >= STALLED_TICKS && isVoter(this.#member.configuration, from);
+      peer.rejected(outcome.previous, couldMatch, isNeeded || this.#member.transfer.to === from);
     }
     this.#roundAnswered(from, message.round);
   }
@@ -358,6 +365,7 @@ export class LeaderRole implements RoleBehaviour {
     if (match <= log.commit || log.termAt(match) !== term) return;
     this.#uncommittedBytes -= log.bytesBetween(log.commit, match);
     log.commitTo(match);
+    this.#ticksWithoutCommit = 0;
     this.#established = true;
   }
 

@@ -79,3 +79,16 @@ describe("a peer", () => {
     expect(peer.progress).toEqual(probing().progress);
   });
 });
+
+describe("a paced peer that rejects an append while a large one is under way", () => {
+  it.each([
+    [false, "replicate"],
+    [true, "probe"],
+  ])("gets the entries again only if writes wait for it (%s)", (isAwaited, state) => {
+    const peer = replicating();
+    peer.isPaced = true;
+    peer.appended(1, 50, at(0));
+    peer.rejected(at(peer.next - 1), peer.match, isAwaited);
+    expect(peer.progress.state).toBe(state);
+  });
+});

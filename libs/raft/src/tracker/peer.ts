@@ -165,13 +165,14 @@ export class Peer {
    * The member has no entry that matches the one at `previous`.
    *
    * @param couldMatch The last index at which the two logs could match.
+   * @param isAwaited Writes may be waiting for this member, so a second copy does less harm than patience.
    */
-  rejected(previous: LogIndex, couldMatch: LogIndex): void {
+  rejected(previous: LogIndex, couldMatch: LogIndex, isAwaited = false): void {
     const progress = this.#progress;
     if (progress.state === "snapshot") return;
     if (progress.state === "replicate") {
       // A small append can overtake a large one on another connection. If entries are really lost, each heartbeat brings a new rejection.
-      if (this.isPaced && progress.inflights.mayStillArrive) return;
+      if (this.isPaced && !isAwaited && progress.inflights.mayStillArrive) return;
       if (previous > progress.match) this.probe(); // else stale: it has that entry by now
       return;
     }
