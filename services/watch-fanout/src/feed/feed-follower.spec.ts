@@ -28,6 +28,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
   const other: { names: () => MemberId | undefined } = { names: () => LEADER };
   const cutOff: boolean[] = [];
   const events: Uint8Array[] = [];
+  const revisions = new Map<MemberId, number>();
   let feedSubject = "";
   const follower = new FeedFollower({
     transport: network.connect("fanout"),
@@ -46,7 +47,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
     nodes.subscribe(subjects.node(memberId, "feed"), ({ payload, reply }) => {
       feedSubject = decodeFeedRequest(payload).ownSubject!;
       if (memberId === LEADER && leader.isSilent) return;
-      const revision = 1 as Revision;
+      const revision = (revisions.get(memberId) ?? 1) as Revision;
       const position = {
         ...{ clusterId: 1n, memberId, term, revision, compactRevision: revision },
         ...{
@@ -84,7 +85,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
     nodes.publish(feedSubject, encodeFeedBatch(span, [{ event: { kind: "put", kv } } as never]));
     time.advance(10);
   };
-  return { leader, other, cutOff, time, followedWithin, feed, events };
+  return { follower, revisions, leader, other, cutOff, time, followedWithin, feed, events };
 }
 
 /** A fan-out that has left the leader, because that was silent. */
@@ -153,6 +154,15 @@ describe("FeedFollower", () => {
 });
 
 describe("a fan-out in a member", () => {
+  it("follows the leader while that member stands still", () => {
+    const { follower, revisions, followedWithin } = start([LEADER, OTHER], () => OTHER);
+    follower.want(true, false);
+    revisions.set(LEADER, 9);
+    expect(followedWithin(30)).toEqual([OTHER, LEADER]);
+    revisions.set(OTHER, 9);
+    expect(followedWithin(30).slice(-2)).toEqual([LEADER, OTHER]);
+  });
+
   it("follows that member only while the leader is at another site", () => {
     let near: MemberId | undefined;
     const { followedWithin } = start([LEADER, OTHER], () => near);

@@ -34,6 +34,8 @@ const LOST_AFTER_MS = 5000;
 const CUT_OFF_MS = 3000;
 /** A node must name a leader for this long until its times without one are forgotten. One that flaps names a leader now and then. */
 const STEADY_MS = 3000;
+/** The near member is stuck if it applies nothing while the leader is ahead in so many answers. */
+const STUCK_ANSWERS = 5;
 
 export type FeedMessage =
   | { readonly kind: "feed"; readonly batch: FeedBatchMessage; readonly trace?: TraceContext | undefined }
@@ -87,6 +89,8 @@ export class FeedFollower {
   #heardAt: number;
   /** The time of the last answer with a position. */
   #positionAt: number | undefined;
+  /** The revision of the near member, and how often the leader has named a later one since. */
+  #near = { revision: 0, timesBehind: 0 };
   #closed = false;
 
   constructor(private readonly dependencies: FeedFollowerDependencies) {
@@ -236,12 +240,34 @@ export class FeedFollower {
     transport.request(subjects.node(followed, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
       if (!this.#closed && followed === this.#followed) this.#answered(followed, result, asked);
     });
-    // Metrics count the watchers in the notes at the leader.
+    if (this.#wantsEvents && followed === this.dependencies.nearMember?.())
+      this.#compareWithLeader(followed, note);
+  }
+
+  /**
+   * Leaves the near member if it stands still while the leader goes on, as while it fetches a snapshot. The request also takes the note to
+   * the leader, where metrics look for it.
+   */
+  #compareWithLeader(near: MemberId, note: FeedRequest["note"]): void {
+    const { transport, subjects } = this.dependencies;
     const { leader } = this.#directory;
-    if (this.#wantsEvents && leader !== undefined && followed === this.dependencies.nearMember?.()) {
-      const onlyNote = encodeFeedRequest({ events: false, ownSubject: "", note });
-      transport.request(subjects.node(leader, "feed"), onlyNote, { timeoutMs: ANSWER_MS }, () => undefined);
-    }
+    if (leader === undefined) return;
+    const request = encodeFeedRequest({ events: false, ownSubject: "", note });
+    transport.request(subjects.node(leader, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
+      if (
+        this.#closed ||
+        near !== this.#followed ||
+        (positionIn(result)?.revision ?? 0) <= this.#near.revision
+      )
+        return;
+      this.#near.timesBehind += 1;
+      if (this.#near.timesBehind >= STUCK_ANSWERS) this.#changeNode(near);
+    });
+  }
+
+  #noteProgress({ memberId, revision }: FeedPosition): void {
+    if (memberId === this.dependencies.nearMember?.() && revision !== this.#near.revision)
+      this.#near = { revision, timesBehind: 0 };
   }
 
   #answered(followed: MemberId, result: RequestResult, asked: number): void {
@@ -259,6 +285,7 @@ export class FeedFollower {
     this.#missed = 0;
     this.#failedAt.delete(followed);
     this.#noteLeader(position);
+    this.#noteProgress(position);
     this.#heardAt = this.#positionAt = this.dependencies.clock.now();
     if (position.atOwnSubject) this.#endShared();
     else if (this.#feed === undefined) return this.#share(followed);
@@ -291,8 +318,10 @@ export class FeedFollower {
     this.#failedAt.set(preferred, clock.now()); // until it answers
     const request = encodeFeedRequest({ events: false, ownSubject: "" });
     transport.request(subjects.node(preferred, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
-      const leader = positionIn(result)?.leader;
-      if (leader === undefined || leader !== this.#directory.leader) return;
+      const position = positionIn(result);
+      if (position?.leader === undefined || position.leader !== this.#directory.leader) return;
+      this.#noteProgress(position);
+      if (position.leader !== preferred && this.#near.timesBehind >= STUCK_ANSWERS) return;
       this.#failedAt.delete(preferred);
       this.#leaderChanged();
     });
