@@ -26,7 +26,9 @@ describe("the source of a failover", () => {
     ...RUN,
     failoverOrder: { clusterId: 0x19n, orderedAt: 4000, held: { term: 2, index: 9, revision: 6 } },
   };
-  const logAt = (readAt: number, index = 10) => ({ log: { last: { term: 2, index }, readAt } });
+  const logAt = (readAt: number, index = 10) => ({
+    log: { clusterId: 8n, last: { term: 2, index }, readAt },
+  });
 
   it("forks at the end of its log", () => {
     expect(next({}, { record }, logAt(5000))).toEqual({
@@ -57,8 +59,11 @@ describe("the source of a failover", () => {
     expect(review({ ...facts, lineage: SUCCESSOR, own, heard: { founders } }).step).toBeUndefined();
   });
 
-  it("keeps the first cluster among its ancestors", () => {
-    const lineage = { ...LINEAGE, ancestors: [4n, 3n, 2n, 1n].map((clusterId) => ({ clusterId })) };
+  it("keeps the first cluster among its ancestors, and not an abandoned one", () => {
+    const lineage = {
+      ...LINEAGE,
+      ancestors: [...[4n, 3n, 1n].map((clusterId) => ({ ...REPLACED, clusterId })), { clusterId: 2n }],
+    };
     expect(next({}, { record: { ...record, lineage } }, logAt(5000))).toMatchObject({
       record: {
         succession: { lineage: { ancestors: [8n, 4n, 3n, 1n].map((clusterId) => ({ clusterId })) } },

@@ -47,6 +47,7 @@ export function beginFailover(
   const isUnfit = folder.fence !== undefined || record.retirement?.clusterId === identity.clusterId;
   if (isUnfit || log === "unreadable" || compareLogEnds(log.last, held) < 0)
     return dropped("its data can't be used");
+  if (log.clusterId !== identity.clusterId) return dropped("its flags name another cluster now");
   const replacedAt = log.readAt;
   if (Math.abs(replacedAt - orderedAt) > FAILOVER_ORDER_MS)
     return dropped(`it was ordered more than ${FAILOVER_ORDER_MS / 1000} s ago`);
@@ -63,11 +64,10 @@ export function beginFailover(
   };
 }
 
-/** The oldest ancestor stays, because the flags of raft-nodes name it. */
+/** The first cluster stays, because the flags of raft-nodes name it. Unlike an abandoned one, it has a fork. */
 function withinLimit(ancestors: readonly Ancestor[]): readonly Ancestor[] {
-  return ancestors.length <= ANCESTORS_MAX
-    ? ancestors
-    : [...ancestors.slice(0, ANCESTORS_MAX - 1), ancestors.at(-1)!];
+  const first = ancestors.findLastIndex(({ fork }) => fork !== undefined);
+  return ancestors.filter((_, at) => at < ANCESTORS_MAX - 1 || at === Math.max(first, ANCESTORS_MAX - 1));
 }
 
 /** Whether a member may follow with the data that it has, if these don't pass the fork. */

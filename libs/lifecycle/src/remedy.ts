@@ -80,8 +80,8 @@ export function remedyText(remedy: Remedy): string {
       );
     case "restore-majority":
       return (
-        "If this is a standby and the main site is lost, run `quorate site failover`. " +
-        "Ask the other members first: they may be a majority behind a broken network. If they are, and the network is sound, move " +
+        "Ask the other members first: they may be a majority behind a broken network. If their site is lost and this is a standby, " +
+        "run `quorate site failover`. If they are a majority, and the network is sound, move " +
         "this data directory away, and add this member anew. If they don't run, start each one that has its " +
         "data. If a majority is lost for good, run `quorate recover` on a member that is left. A raft-node, or a member with " +
         "--nats-url, needs --force-new-cluster; newer writes may be missing in the copy that you choose."

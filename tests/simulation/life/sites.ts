@@ -85,7 +85,8 @@ export class SiteOperator {
     if (asked === undefined || asked.awaitsFailover) return;
     const plan = judgeFailover({ site, dryRun: false }, surveyAt(asked));
     if ("refusal" in plan) return world.note(plan.refusal);
-    const source = [asked, ...asked.peers()].find(({ id }) => id === plan.sourceId)!.machine as Machine;
+    const chosen = [asked, ...asked.peers()].find(({ id }) => id === plan.sourceId)!;
+    const source = world.machines.find(({ node }) => node === chosen)!;
     world.note(`${source.name} gets the order to fail over`);
     const [clusterId, agreeing] = [2n * world.nextId() + 1n, [asked, ...asked.peers()]];
     const abandoned = this.#orders

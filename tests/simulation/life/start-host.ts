@@ -269,7 +269,13 @@ export class StartHost implements LifecycleHost {
       case "copy":
         return { copy: this.#measure(question.fromIndex) };
       case "log":
-        return { log: { last: endOf(machine.disk.data!), readAt: machine.world.now } };
+        return {
+          log: {
+            clusterId: machine.disk.data!.clusterId,
+            last: endOf(machine.disk.data!),
+            readAt: machine.world.now,
+          },
+        };
       case "voters": {
         const { members, configuration } = appliedOf(machine.disk.data!).membership;
         const voters = members.filter(({ id }) => configuration.incoming.includes(id));

@@ -30,7 +30,7 @@ export async function readLogEnd(path: string): Promise<Answers["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
     const { term, index } = endOf(log.start).at;
-    return { last: { term, index }, readAt: Date.now() };
+    return { clusterId: log.start.identity.clusterId, last: { term, index }, readAt: Date.now() };
   } catch {
     return "unreadable";
   }

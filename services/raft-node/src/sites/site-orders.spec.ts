@@ -89,6 +89,9 @@ describe("an order to fail over", () => {
     members.get(3)!.close();
     expect(await failOver(2)).toEqual(refusal("a failover to m3 may have begun"));
     time.advance(60_000);
+    expect(await failOver(2, "b", true)).toMatchObject({
+      notes: expect.arrayContaining([expect.stringContaining("an earlier failover")]),
+    });
     await failOver(2);
     expect(sources).toEqual([3, 2]);
     expect(begun).toMatchObject([

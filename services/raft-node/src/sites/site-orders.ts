@@ -62,7 +62,7 @@ const ANSWER = z.object({
   source: MEMBER.optional(),
   /** See {@link FailoverAgreements}. */
   offer: ID.optional(),
-  abandoned: z.array(ID).optional(),
+  abandoned: z.array(ID).readonly().optional(),
   /** The new cluster id, from a source that has begun. */
   begun: ID.optional(),
   failure: z.string().optional(),
@@ -228,7 +228,7 @@ export class SiteOrders {
     if (proposed === undefined) return { ...report, offer: agreements.offer(now) };
     const { source, clusterId } = proposed;
     if (report.hasLeader || !agreements.agree(proposed, now)) return { ...report, source: undefined };
-    if (begin === undefined) return { ...report, source, abandoned: agreements.abandoned(now) };
+    if (begin === undefined) return { ...report, source };
     if (!agreements.isOffered(clusterId, now))
       return { ...report, failure: "the order is out of date. Try again" };
     try {
@@ -256,6 +256,7 @@ export class SiteOrders {
       hasLeader: leader !== undefined,
       leaderlessMs: this.#ledAt === undefined ? undefined : now - this.#ledAt,
       source: this.#agreements.source(now),
+      abandoned: this.#agreements.abandoned(now),
     };
   }
 }

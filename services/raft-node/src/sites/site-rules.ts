@@ -33,6 +33,8 @@ export interface SiteReport {
   readonly leaderlessMs?: number | undefined;
   /** The source of a failover to which it has agreed lately. */
   readonly source?: MemberId | undefined;
+  /** The clusters of earlier failovers to which it has agreed, and of which it has heard nothing since. */
+  readonly abandoned?: readonly bigint[] | undefined;
 }
 
 export interface SiteSurvey {
@@ -119,6 +121,8 @@ export function judgeFailover(
     running.length > 1 && "Until the others have followed that member, new writes are on one disk.",
     missing.length > 0 &&
       `Warning: these members of the site don't answer, and may have newer writes: ${namesOf(missing)}. Start them first if you can.`,
+    reports.some(({ abandoned = [] }) => abandoned.length > 0) &&
+      "Warning: an earlier failover was ordered here. If it serves behind a broken link, this one replaces it, and its writes are set aside.",
     ...lossNotes(source, survey),
     "The revision jumps, and all earlier ones count as compacted, so watchers and caches read anew. Users must log in again.",
     "If the other site still runs, both sites take writes and give out locks until it hears of the failover. It then sets its writes aside.",
