@@ -20,6 +20,18 @@ export function untilSwitchable(operator: Operator, at: string, site: string, na
   );
 }
 
+/** @returns The source of a failover, once the standbys have missed their leader. */
+export function untilLeaderMissed(operator: Operator, at: string): Promise<string> {
+  return operator.until(
+    "the standbys to miss their leader",
+    async () => {
+      const plan = await operator.quorate(at, "site", "failover", "--dry-run", "--write-out=json");
+      return /"source":"(\w+)"/.exec(plan.stdout)?.[1];
+    },
+    500,
+  );
+}
+
 /** Founds the site `west`, and adds the other members as standbys in the `east`. None of them runs with --auto-heal. */
 export async function twoSites(cluster: SecuredMembers, east: readonly string[]): Promise<void> {
   const { members, operator } = cluster;

@@ -4,7 +4,7 @@ import { LinkedBrokers } from "../harness/linked-brokers";
 import { ROOT_LOGIN } from "../harness/operator";
 import { SecuredMembers } from "../harness/secured-members";
 import { temporaryFolder } from "../harness/temporary-folder";
-import { succeed, twoSites, untilSwitchable } from "../harness/two-sites";
+import { succeed, twoSites, untilLeaderMissed, untilSwitchable } from "../harness/two-sites";
 import { ApartSite } from "./apart-site";
 
 const TEST_MS = 600_000;
@@ -131,6 +131,7 @@ describe("a standby site", () => {
 
       // This time the lost site comes back running, with its leader.
       for (const name of ["m2", "m3"]) members.signal(name, "SIGSTOP");
+      await untilLeaderMissed(operator, "m1");
       await succeed(operator, "m1", "site", "failover", "--yes");
       expect((await operator.write("m1")).revision).toBeGreaterThan(first.revision + 1e9);
       for (const name of ["m2", "m3"]) members.signal(name, "SIGCONT");
@@ -148,15 +149,8 @@ describe("a standby site", () => {
       const { members, operator } = cluster;
       await twoSites(cluster, ["m2", "m3"]);
       await cluster.kill("m1");
-      const plan = await operator.until(
-        "the standbys to miss their leader",
-        async () =>
-          /"source":"(m\d)"/.exec(
-            (await operator.quorate("m2", "site", "failover", "--dry-run", "--write-out=json")).stdout,
-          ) ?? undefined,
-        500,
-      );
-      const [source, other] = plan[1] === "m2" ? (["m2", "m3"] as const) : (["m3", "m2"] as const);
+      const source = await untilLeaderMissed(operator, "m2");
+      const other = source === "m2" ? "m3" : "m2";
       const first = operator.quorate(source, "site", "failover", "--yes");
       await cluster.untilLogged(source, "starts again");
       members.signal(other, "SIGSTOP");
@@ -191,6 +185,7 @@ describe("a standby site", () => {
       }
       const before = await operator.untilListed("n1");
       await site.kill(...names);
+      await untilLeaderMissed(operator, "n1");
       expect(await succeed(operator, "n1", "site", "failover", "--yes")).toContain(
         "The voters are joined1, joined2.",
       );

@@ -12,6 +12,8 @@ export interface Operation {
   readonly subject?: NatsSubject | "none";
   /** Brokers let only operators use the subjects below `cluster` and `maintenance`. This opens one to the role `client`. */
   readonly isForClients?: true;
+  /** Unknown fields in JSON are always refused, because a mistyped `dry_run` would be a real order. */
+  readonly isStrict?: true;
   /** Its kind in a batch over NATS, if it can be part of one. */
   readonly inBatch?: BatchCall["kind"];
   /**

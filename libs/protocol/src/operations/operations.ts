@@ -62,12 +62,14 @@ const ROWS = {
     permission: "root",
     audit: "admin",
     subject: "cluster.siteswitch",
+    isStrict: true,
     logs: { site: "site", dryRun: "dryRun" },
   },
   "quorate.api.v1.Sites/Failover": {
     permission: "last-known-root",
     audit: "admin",
     subject: "cluster.sitefailover",
+    isStrict: true,
     logs: { site: "site", dryRun: "dryRun" },
   },
 

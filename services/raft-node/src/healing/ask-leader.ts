@@ -130,9 +130,10 @@ export async function collectNotices({ transport, subjects, clock }: PeerAccess)
     });
   });
   if (notices.size === 0) return [];
-  const subscription = transport.subscribe(subjects.leader, hear);
-  transport.publish(subjects.leader, EMPTY_BYTES);
+  // A notice can make a member set its data aside. Only members may publish to a member's inbox, but all services on the common subject.
+  const inbox = transport.openInbox(hear);
+  transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject });
   await pause(NOTICES_MS, clock);
-  subscription.unsubscribe();
+  inbox.unsubscribe();
   return [...notices.values()];
 }

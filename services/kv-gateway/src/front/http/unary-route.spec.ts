@@ -46,6 +46,11 @@ describe("a unary method over HTTP/JSON", () => {
     },
   );
 
+  it.each(["switch", "failover"])("doesn't take a mistyped dry run for a real %s", async (method) => {
+    const { json } = await api.post(`/v3/cluster/site/${method}`, '{"site":"east","dry-run":true}');
+    expect(json).toMatchObject({ code: 3, message: expect.stringContaining("dry-run: unknown field") });
+  });
+
   it("makes the text of a large answer piece by piece", async () => {
     const [leader] = api.parts.nodes;
     leader.propose = () => largeDeletion(leader, 12);

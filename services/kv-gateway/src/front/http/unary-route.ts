@@ -23,6 +23,7 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.ofRpc(name),
   );
+  const strict = operationNamed(name)?.isStrict && { json: { strict: true } };
   const serve: HttpHandler = (request, response) => {
     const context = contextOf(request);
     readBody(request, bodyBytesMax, incomplete, (body) => {
@@ -32,7 +33,7 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
       if (body === "too-many") return fail(done, "too-many-requests");
       if (typeof context === "string") return fail(done, "malformed", context);
       if (body === "too-large") return void refused(new Uint8Array(0), context, done);
-      const pending = call(body, { ...context, takesParts: true, answerBytesMax: Infinity }, done);
+      const pending = call(body, { ...context, ...strict, takesParts: true, answerBytesMax: Infinity }, done);
       if (pending === undefined) return;
       response.on("close", () => {
         if (!response.writableEnded) pending.abandon();

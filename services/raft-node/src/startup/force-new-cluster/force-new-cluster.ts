@@ -90,9 +90,7 @@ export async function forceNewCluster(
   }
 }
 
-/**
- * Gives the log of a stopped member to the cluster that a failover makes. A second call changes nothing.
- */
+/** Gives the log of a stopped member to the cluster that a failover makes. A second call changes nothing. */
 export async function continueLog(dataDir: string, { lineage, isSource }: Succession): Promise<void> {
   const { clusterId, ancestors } = lineage;
   await using log: LogStorage = await RocksLogStorage.open({ directory: join(dataDir, LOG_DIRECTORY) });
