@@ -186,7 +186,15 @@ export interface Answers {
   readonly verdict: Verdict & { readonly askedId: bigint };
   readonly copy: MeasuredCopy | "unreadable";
   /** The end of this member's log, which costs much less than `copy`, and the time in milliseconds since 1970. */
-  readonly log: { readonly clusterId: bigint; readonly last: LogEnd; readonly readAt: number } | "unreadable";
+  readonly log:
+    | {
+        readonly clusterId: bigint;
+        readonly last: LogEnd;
+        readonly readAt: number;
+        /** An entry that isn't committed yet removes this member. */
+        readonly isRemoved?: boolean;
+      }
+    | "unreadable";
   /** The voters as this member's own data list them. None if the data can't be read. */
   readonly voters: readonly Voter[];
   /** `hindrance` says why the damaged part must not be set aside and fetched again now. */

@@ -48,6 +48,11 @@ export function beginFailover(
   if (isUnfit || log === "unreadable" || compareLogEnds(log.last, held) < 0)
     return dropped("its data can't be used");
   if (log.clusterId !== identity.clusterId) return dropped("its flags name another cluster now");
+  // A failover commits the whole log, so the new cluster would have no voter.
+  if (log.isRemoved === true)
+    return dropped(
+      "its log removes it from the cluster. Stop it and fail over again, or use quorate recover",
+    );
   const replacedAt = log.readAt;
   if (Math.abs(replacedAt - orderedAt) > FAILOVER_ORDER_MS)
     return dropped(`it was ordered more than ${FAILOVER_ORDER_MS / 1000} s ago`);

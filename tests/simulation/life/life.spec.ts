@@ -30,6 +30,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [1285, "a standby has followed a failover, and lacks the end of the source's log"],
     [9687, "a raft-node is forced while it has the order to fail over"],
     [10398, "a member has joined after a failover because the cluster called it"],
+    [26279, "the log of the source holds its own removal"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, true)).resolves.toBeUndefined();
   });

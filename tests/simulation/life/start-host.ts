@@ -274,6 +274,7 @@ export class StartHost implements LifecycleHost {
             clusterId: machine.disk.data!.clusterId,
             last: endOf(machine.disk.data!),
             readAt: machine.world.now,
+            isRemoved: lastOf(machine.disk.data!).membership.removed.includes(machine.disk.data!.memberId),
           },
         };
       case "voters": {

@@ -3,10 +3,13 @@ import { maxOf } from "@quorate/base";
 import type { MeasuredCopy, Voter, Answers } from "@quorate/lifecycle";
 import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
+import { changeMembership } from "@quorate/state-machine";
+import type { LogStart } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
+import { decodeMembershipEntry } from "@quorate/wire";
 import { endOf } from "../log/log-end";
 import { openMemberCopy } from "../startup/restore/member-copy";
-import { storedIdentityOf } from "../startup/stored-identity";
+import { lookAtState, storedIdentityOf } from "../startup/stored-identity";
 import { readTimeline } from "../timeline/timeline-file";
 import type { TimelineContents } from "../timeline/timeline-store";
 
@@ -30,10 +33,27 @@ export async function readLogEnd(path: string): Promise<Answers["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
     const { term, index } = endOf(log.start).at;
-    return { clusterId: log.start.identity.clusterId, last: { term, index }, readAt: Date.now() };
+    const isRemoved = await isRemovedByLog(path, log.start);
+    return { clusterId: log.start.identity.clusterId, last: { term, index }, readAt: Date.now(), isRemoved };
   } catch {
     return "unreadable";
   }
+}
+
+async function isRemovedByLog(
+  path: string,
+  { tail, hardState, compacted, identity }: LogStart,
+): Promise<boolean> {
+  const changes = tail.filter(({ type }) => type === "configuration");
+  // A large state takes long to open.
+  if (changes.every(({ index }) => index <= hardState.commit)) return false;
+  const state = await lookAtState(path, compacted.index);
+  let { membership } = state;
+  for (const { data } of changes.filter(({ index }) => index > state.position.index)) {
+    const result = changeMembership(membership, decodeMembershipEntry(data));
+    if (result.ok) membership = result.membership;
+  }
+  return membership.removed.includes(identity.memberId);
 }
 
 /** Returns the voters that the data of a stopped member list. Damage is left to the start, which reports it. */
