@@ -66,7 +66,7 @@ function makeRoom(facts: Facts, { kept }: Retirement): Step {
   if (verdict.kind === "refused" || verdict.kind === "expired")
     return refuse(
       "member-identity",
-      `Cannot join the recovered cluster: ${verdict.why}. The former data are kept.`,
+      `Cannot join the recovered cluster: ${verdict.why}. The former data are kept. To join as a new member, move its data directory away first.`,
     );
   if (verdict.kind !== "granted") return verdict;
   const loss = kept && ` They hold ${keptRevisionsText(kept)}, which the new cluster may lack`;

@@ -40,6 +40,8 @@ export interface Origin {
   readonly name: string;
   /** The histories that the operator has replaced by this one with `quorate recover`. The first one is its source. */
   replaces: readonly Origin[];
+  /** Set if it was forced. It then replaces nothing, but what its source had replaced stays given up. */
+  forcedFrom?: Origin | undefined;
   /** Set once a member has run in it. */
   identity?: ClusterIdentity;
   /** Set if a failover has made it. */

@@ -182,7 +182,8 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   if (removed !== undefined && leader?.command({ kind: "remove", id: parseHexId(removed) as MemberId }))
     return { member: `member ${removed}`, commands: 1 };
   if (/^removed$|start it with an empty directory and --join/.test(text)) return startAnew(machine, leader);
-  if (text === CLAIMED) return startAnew(machine, leader);
+  if (text === CLAIMED || text.includes("move its data directory away first"))
+    return startAnew(machine, leader);
   if (text === OTHER_MEMBER) {
     const { memberId, clusterId } = machine.disk.data!;
     return startWith(machine, nodeFlags(memberId, clusterId, machine.disk.record.lineage));

@@ -31,6 +31,8 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [9687, "a raft-node is forced while it has the order to fail over"],
     [10398, "a member has joined after a failover because the cluster called it"],
     [26279, "the log of the source holds its own removal"],
+    [48534, "a member has given way to a failover that a restore replaces"],
+    [49271, "a cluster is forced after a failover, and recovered from its backup"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, true)).resolves.toBeUndefined();
   });

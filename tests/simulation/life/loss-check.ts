@@ -1,6 +1,6 @@
 import { lossLines, lossOf, type FoundData, type Survey } from "@quorate/lifecycle";
 import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
-import { lastOf, type Holder } from "./data";
+import { lastOf, type Holder, type Origin } from "./data";
 import { check } from "./violation";
 
 /** Whichever of these copies an operator chooses, `quorate recover` tells the truth about what each other one has beyond it. */
@@ -64,11 +64,15 @@ export function checkChoice(
     // After a disk has gone back in time, a doubt may be all that can be known.
     const mention = origin.isSound ? `what ${name} has` : name;
     const isEarlier =
-      holders.get(chosen)!.kind === "backup" ? data.origin!.replaces.includes(origin) : !isSuccessor;
+      holders.get(chosen)!.kind === "backup" ? hasGivenUp(data.origin!, origin) : !isSuccessor;
     const wasGivenUp = kind === "set-aside" && origin !== data.origin && isEarlier;
     check(
       wasGivenUp || told.some((line) => !line.startsWith("Note") && line.includes(mention)),
       () => `${loses()}, and doesn't say so`,
     );
   }
+}
+
+function hasGivenUp({ replaces, forcedFrom }: Origin, earlier: Origin): boolean {
+  return replaces.includes(earlier) || (forcedFrom !== undefined && hasGivenUp(forcedFrom, earlier));
 }

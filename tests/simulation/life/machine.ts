@@ -253,7 +253,8 @@ export class Machine {
       membership = changed(membership, { kind: "update", id: member.id, peerUrls: member.peerUrls })!;
     const entry = data.log.length === 0 ? firstEntry(clusterId, [member]) : { ...last, membership };
     const log = [...data.log, { ...entry, term: this.world.nextTerm() }];
-    return { ...data, clusterId, origin: this.world.newOrigin("forced"), log, commit: log.length };
+    const origin = Object.assign(this.world.newOrigin("forced"), { forcedFrom: data.origin });
+    return { ...data, clusterId, origin, log, commit: log.length };
   }
 }
 
