@@ -134,11 +134,15 @@ function removeLost(asked: Node, names: readonly string[]): Done | undefined {
   const { leader, membership, machine } = asked;
   // After a swap of volumes, two members may share a name. The command in the advice has the id of the silent one.
   const answering = [asked, ...asked.peers()].map(({ id }) => id);
+  const stopped = machine.world.machines.filter(({ node }) => node === undefined);
   const lost = membership.members.find(
     ({ id, name, peerUrls }) =>
       names.includes(name || `member ${hexId(id)}`) &&
       !answering.includes(id) &&
-      !machine.world.machines.some(({ url, node }) => url === peerUrls[0] && node === undefined),
+      // A machine whose start has failed has better advice in its log. After a swap of volumes, only its name leads there.
+      !stopped.some(
+        ({ url, flags, disk }) => url === peerUrls[0] || (flags.name === name && disk.data?.memberId === id),
+      ),
   );
   return lost && leader?.command({ kind: "remove", id: lost.id })
     ? { member: `member ${lost.id}`, commands: 1 }
