@@ -40,4 +40,23 @@ describeWithNetwork("a NATS client with a secret", () => {
     },
     300_000,
   );
+
+  it("learns a member's addresses on all of its networks", async () => {
+    await using folder = await temporaryFolder("secrets");
+    writeNewCredentials(join(folder.path, "client-app.nkey"));
+    await using network = await TestNetwork.create();
+    const member = await network.addHost("m1", "10.9.0.1/24");
+    await member.shell(
+      "ip link add second type veth peer name end && ip address add 10.8.0.1/24 dev second && ip link set second up && ip link set end up",
+    );
+    member.startMember(
+      "10.9.0.1",
+      ...["--initial-cluster", "m1=http://10.9.0.1:2380"],
+      ...["--listen-nats-url", "nats://0.0.0.0:4222", "--nats-clients", folder.path],
+    );
+    await member.serves();
+    const { stdout: greeting } = await member.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
+    expect(greeting).toContain("10.9.0.1:4222");
+    expect(greeting).toContain("10.8.0.1:4222");
+  }, 120_000);
 });

@@ -109,6 +109,22 @@ describe("ApplicationConnection", () => {
     expect([await broker.got(), ...values()]).toEqual([sent]);
   });
 
+  it("lets clients with a secret share no limit with others", async () => {
+    const shared = entrance({ isShort: true });
+    const all = [connect(shared, true), connect(shared, true)];
+    const value = "v".repeat(300_000);
+    for (const { client, broker } of all) {
+      client.stopReading();
+      await broker.sends(`MSG a 1 ${value.length}\r\n${value}\r\n`);
+      await client.sends(put(value).slice(0, -10));
+    }
+    shared.clock.advance(40_000);
+    for (const { client, broker } of all) {
+      await client.sends(put(value).slice(-10));
+      expect([client.socket.destroyed, (await broker.got()).endsWith(put(value))]).toEqual([false, true]);
+    }
+  });
+
   it.each(["CONNECT {}\r\n", `SUB ${"a".repeat(4096)}`])("ends at invalid line %#", async (line) => {
     const { client, broker } = connect();
     await client.sends(`${line} PING\r\n`);

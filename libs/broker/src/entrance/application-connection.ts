@@ -104,7 +104,11 @@ export class ApplicationConnection {
     private readonly options: ApplicationConnectionOptions,
     private readonly dependencies: ApplicationConnectionDependencies,
   ) {
-    const { client, broker, clock, incomplete, turns, unread, metBug } = dependencies;
+    const { client, broker, clock, metBug } = dependencies;
+    // A client with a secret has only the limits that the broker would give it, so no other client can crowd it out.
+    const { incomplete, turns, unread } = options.hasSecret
+      ? { unread: dependencies.unread.forOneClient() }
+      : dependencies;
     this.#signOfLifeAt = clock.now();
     this.#pongs = new StandInPongs(client, clock);
     this.#toBroker = new NatsPipe(client, broker, {

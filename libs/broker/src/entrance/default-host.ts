@@ -1,15 +1,25 @@
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 
+const ALL_ADDRESSES = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
+
 /**
  * Returns the URLs with this machine's address in place of "all addresses" (`0.0.0.0`), which others can't connect to. The same URLs if
  * the machine has no address on a network.
  */
 export function reachableUrls(urls: readonly string[]): readonly string[] {
-  const isOpen = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
-  if (!urls.some((url) => isOpen.test(url))) return urls;
+  if (!urls.some((url) => ALL_ADDRESSES.test(url))) return urls;
   const host = defaultHost(networkInterfaces(), routes());
-  return host === undefined ? urls : urls.map((url) => url.replace(isOpen, `$1${host}`));
+  return host === undefined ? urls : urls.map((url) => url.replace(ALL_ADDRESSES, `$1${host}`));
+}
+
+/** True if the listen URL stands for addresses on several networks, so that no single address serves all clients. */
+export function spansNetworks(url: string): boolean {
+  if (!ALL_ADDRESSES.test(url)) return false;
+  const networks = Object.values(networkInterfaces()).filter((addresses) =>
+    addresses?.some(({ internal, scopeid = 0 }) => !internal && scopeid === 0),
+  );
+  return networks.length > 1;
 }
 
 /**

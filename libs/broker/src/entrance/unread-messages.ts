@@ -22,6 +22,11 @@ export class UnreadMessages {
     private readonly limitReached: () => void,
   ) {}
 
+  /** Returns a limit of the same size that no other client shares. */
+  forOneClient(): UnreadMessages {
+    return new UnreadMessages(this.bytesMax, this.memory, this.limitReached);
+  }
+
   /** Must be called after each write to a client. Clients with the largest backlogs may be disconnected. */
   note(client: Client): void {
     const grown = this.#count(client, client.writableLength);

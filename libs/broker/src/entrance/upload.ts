@@ -15,7 +15,8 @@ import type { NatsPipe } from "./nats-pipe";
 const AT_ONCE_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
-  readonly incomplete: IncompleteRequests;
+  /** Set if the client shares the limits for incomplete requests. */
+  readonly incomplete: IncompleteRequests | undefined;
   /** Set if large messages must wait for their turn. */
   readonly turns?: LargeRequests | undefined;
 }
@@ -68,7 +69,8 @@ export class Upload implements IncompleteRequest, LargeRequest {
     }
     this.#pieces.push(piece);
     compactLast(this.#pieces);
-    this.dependencies.incomplete.hold(this, (this.#bytes += piece.length));
+    this.#bytes += piece.length;
+    this.dependencies.incomplete?.hold(this, this.#bytes);
     return undefined;
   }
 
@@ -88,7 +90,7 @@ export class Upload implements IncompleteRequest, LargeRequest {
   /** Frees the memory and the turn of the current message. */
   close(): void {
     if (this.#bytes > 0) {
-      this.dependencies.incomplete.release(this);
+      this.dependencies.incomplete?.release(this);
       [this.#pieces, this.#bytes] = [[], 0];
     }
     if (!this.#isLarge) return;
