@@ -12,3 +12,4 @@ export * from "./subject";
 export * from "./transport";
 export * from "./core/transport-core";
 export { isEveryAddress, TcpChannels, type TcpChannelsOptions } from "./tcp/tcp-channels";
+export { PartPace } from "./part-pace";

@@ -396,14 +396,10 @@ export class RaftNode {
 
   /** Whether it serves under a leader at another site. */
   get isLeaderFar(): boolean {
-    const { leader } = this.raftStatus;
     const site = this.options.placement?.site;
-    return (
-      site !== undefined &&
-      leader !== undefined &&
-      this.isServing &&
-      this.#healer.sites[hexId(leader)] !== site
-    );
+    if (site === undefined) return false;
+    const { leader } = this.raftStatus;
+    return leader !== undefined && this.isServing && this.#healer.sites[hexId(leader)] !== site;
   }
 
   get standbys(): SiteOrders["standbys"] {

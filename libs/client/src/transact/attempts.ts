@@ -134,9 +134,12 @@ export class Attempts<T> {
   async #read(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
     const { client, clock } = this.dependencies;
     const { signal, turn } = this.options;
-    const timeouts = new BackOff({ firstMs: this.#answerMs, maxMs: ANSWER_MS_MAX });
+    // On a slow link a large range needs long, and only the caller knows how long is too long.
+    const timeouts = new BackOff({ firstMs: this.#answerMs, maxMs: Infinity });
+    const timeoutMs = (): number =>
+      Math.min(timeouts.next(), Math.max(ANSWER_MS_MAX, turn.end - clock.now()));
     const attempt = (): Promise<RangeResult> =>
-      client.range(range, { revision, limit, timeoutMs: timeouts.next(), ...this.#aborted });
+      client.range(range, { revision, limit, timeoutMs: timeoutMs(), ...this.#aborted });
     try {
       return await repeat(attempt, { clock, signal, forMs: turn.end - clock.now() });
     } catch (error) {

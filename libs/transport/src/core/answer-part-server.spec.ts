@@ -1,8 +1,10 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
+import { SlowLink } from "../../testing/slow-link";
 import { MessageTooLargeError } from "../errors";
 import { MemoryNetwork } from "../../testing/memory-network";
 import type { NetworkFaults } from "../../testing/network-faults";
 import type { RequestResult } from "../transport";
+import { fetchHeld } from "./answer-part-server";
 
 const MESSAGE_BYTES_MAX = 10_000;
 
@@ -48,6 +50,16 @@ describe("an answer above the maximum message size", () => {
 
   it("arrives even if single parts are lost", () => {
     expect(build({ lossChance: 0.03 }).ask(10 * MESSAGE_BYTES_MAX)).toMatchObject({ kind: "answer" });
+  });
+
+  it.each([2000, 7000])("passes a link that needs %i ms for each part", (partMs) => {
+    const { time, server, client } = build();
+    const link = new SlowLink(partMs, time);
+    server.subscribe("held", ({ reply }) => link.send(() => server.publish(reply!, new Uint8Array(100))));
+    const settled = jest.fn();
+    fetchHeld({ subject: "held", bytes: 3000 }, client.request.bind(client), time, settled);
+    time.advance(32 * partMs);
+    expect(settled.mock.calls).toEqual([[new Uint8Array(3000)]]);
   });
 
   it("times out if its sender is gone", () => {

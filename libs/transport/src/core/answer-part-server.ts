@@ -1,5 +1,6 @@
 import { textOf, utf8, type Clock, type Timer } from "@quorate/base";
 import type { BrokerLink } from "../broker-link";
+import { PartPace } from "../part-pace";
 import { FRAGMENT_HEADER } from "./fragment";
 import { inboxOf } from "../subject";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
@@ -12,9 +13,7 @@ import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../
 /** The value of the fragment header. Older versions ignore it, because it doesn't describe a fragment. */
 const HELD = /^held (\d{1,12})$/;
 
-/** The maximum number of parts requested at once. */
-const WINDOW = 8;
-const PART_MS = 5000;
+const PACE = { windowMax: 8, timeoutMsMin: 5000 };
 /** How often a part is requested before the requester gives up. */
 const ATTEMPTS_MAX = 4;
 /** How long the sender keeps the answer without a request for a part. */
@@ -84,11 +83,13 @@ type SendRequest = (
 export function fetchHeld(
   { subject, bytes }: { readonly subject: string; readonly bytes: number },
   ask: SendRequest,
+  clock: Clock,
   settled: (whole: Uint8Array | undefined) => void,
 ): void {
   const whole = new Uint8Array(bytes);
   let [asked, arrived, partBytes] = [0, 0, 0];
   let isOver = false;
+  const pace = new PartPace(PACE, clock);
   const end = (result: Uint8Array | undefined): void => {
     if (isOver) return;
     isOver = true;
@@ -96,20 +97,25 @@ export function fetchHeld(
   };
   const next = (): void => {
     // The sender chooses the size of the parts, so it is known only after the first one.
-    const ahead = partBytes === 0 ? 1 : Math.min(bytes, arrived + WINDOW * partBytes);
+    const ahead = partBytes === 0 ? 1 : Math.min(bytes, arrived + pace.window * partBytes);
     for (; asked < ahead; asked += partBytes || bytes) part(asked, 1);
   };
   const part = (from: number, attempt: number): void =>
-    ask(subject, utf8(String(from)), { timeoutMs: PART_MS }, (result) => {
-      if (isOver) return;
-      if (result.kind !== "answer") {
-        return attempt < ATTEMPTS_MAX ? part(from, attempt + 1) : end(undefined);
-      }
-      whole.set(result.payload, from);
-      arrived += result.payload.length;
-      if (partBytes === 0) asked = partBytes = result.payload.length;
-      if (arrived === bytes) end(whole);
-      else next();
-    });
+    ask(
+      subject,
+      utf8(String(from)),
+      { timeoutMs: pace.timeoutMs },
+      pace.timed((result) => {
+        if (isOver) return;
+        if (result.kind !== "answer") {
+          return attempt < ATTEMPTS_MAX ? part(from, attempt + 1) : end(undefined);
+        }
+        whole.set(result.payload, from);
+        arrived += result.payload.length;
+        if (partBytes === 0) asked = partBytes = result.payload.length;
+        if (arrived === bytes) end(whole);
+        else next();
+      }),
+    );
   next();
 }

@@ -148,7 +148,7 @@ export class RequestMux {
     if (reply === undefined) return;
     request.deadline = Infinity;
     const ask = this.request.bind(this);
-    fetchHeld({ subject: reply, bytes }, ask, (whole) => {
+    fetchHeld({ subject: reply, bytes }, ask, this.dependencies.clock, (whole) => {
       if (whole === undefined) this.#finish(request, { kind: "no-answer", why: "timeout" });
       else this.#answer(request, { payload: whole, isLasting: true }, withoutFragment(headers));
     });

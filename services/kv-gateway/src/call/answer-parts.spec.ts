@@ -1,6 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import { SlowLink } from "../../../../libs/transport/testing/slow-link";
 import {
   ALL_PARTS,
   decodeReadRequest,
@@ -15,8 +16,9 @@ import { AnswerParts, type NextPart } from "./answer-parts";
 const PARTS = 10;
 
 /** A member with a response of ten parts. Part 3 is three bytes of 3, and the last part has a single byte. */
-function build() {
+function build(partMs = 0) {
   const time = new VirtualTime();
+  const link = new SlowLink(partMs, time);
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
   const member = network.connect("member");
@@ -29,7 +31,7 @@ function build() {
     const { index } = part!;
     const content = new Uint8Array(index === PARTS - 1 ? 1 : 3).fill(index);
     const totalBytes = state.holds ? 3 * PARTS - 2 : 0;
-    member.publish(reply, encodeAnswerPart({ totalBytes, content }));
+    link.send(() => member.publish(reply, encodeAnswerPart({ totalBytes, content })));
   });
   const parts = new AnswerParts(
     { member: memberId(1), id: 9n, lost: definite("timeout-connection-lost") },
@@ -43,7 +45,7 @@ function build() {
     time.advance(10);
     return part;
   };
-  return { time, member, parts, next, asked, state };
+  return { time, link, member, parts, next, asked, state };
 }
 
 describe("the parts of a large response", () => {
@@ -61,6 +63,22 @@ describe("the parts of a large response", () => {
     expect(asked.at(-1)).toEqual({ answer: 9n, index: 0, neededFrom: ALL_PARTS });
     expect(asked).toHaveLength(PARTS + 1);
   });
+
+  it.each([2000, 4000, 7000])(
+    "pass a link that needs %i ms for each, with one repetition at most",
+    (partMs) => {
+      const { time, link, parts } = build(partMs);
+      const kinds: string[] = [];
+      const take = (part: NextPart): void => {
+        kinds.push(part.kind);
+        if (part.kind === "part" && !part.isLast) parts.next(take);
+      };
+      parts.next(take);
+      time.advance((PARTS + 2) * partMs);
+      expect(kinds).toEqual(Array(PARTS).fill("part"));
+      expect(link.sent).toBeLessThanOrEqual(PARTS + 1);
+    },
+  );
 
   it("are requested only a little in advance", () => {
     const { time, next, asked } = build();
@@ -94,7 +112,7 @@ describe("the parts of a large response", () => {
     parts.next((answer) => void (part = answer));
     time.advance(6000);
     state.answers = true;
-    time.advance(6000);
+    time.advance(10_000);
     expect(part).toMatchObject({ kind: "part", totalBytes: 28 });
   });
 

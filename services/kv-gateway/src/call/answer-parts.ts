@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
-import type { RequestResult, Transport } from "@quorate/transport";
+import { PartPace, type RequestResult, type Transport } from "@quorate/transport";
 import { ALL_PARTS, decodeAnswerPart, encodeAnswerPartRequest, type Subjects } from "@quorate/wire";
 import type { RequestFailure } from "./request-failure";
 
@@ -23,9 +23,8 @@ export type NextPart =
     }
   | { readonly kind: "lost"; readonly failure: RequestFailure };
 
-/** Parts requested in advance, about 2 MiB. That is enough to keep a fast connection busy. */
-const PARTS_AHEAD = 4;
-const PART_ANSWER_MS = 5000;
+/** About 2 MiB in advance are enough to keep a fast connection busy. */
+const PACE = { windowMax: 4, timeoutMsMin: 5000 };
 const RETRY_MS = 200;
 /** The longest wait for a part. Encoding the first one can take seconds. */
 const GIVE_UP_MS = 30_000;
@@ -43,6 +42,7 @@ export class AnswerParts {
   /** Each is called with the size of each part that the caller gets. */
   readonly counters: ((bytes: number) => void)[] = [];
   #size: { readonly totalBytes: number; readonly parts: number } | undefined;
+  readonly #pace: PartPace;
   readonly #arrived = new Map<number, Uint8Array>();
   /** The next part to request. */
   #nextRequested = 0;
@@ -62,6 +62,7 @@ export class AnswerParts {
     private readonly subjects: Subjects,
     private readonly clock: Clock,
   ) {
+    this.#pace = new PartPace(PACE, clock);
     this.#waitingSince = clock.now();
     this.#reminder = this.#remindLater(FIRST_REMIND_MS);
   }
@@ -94,7 +95,8 @@ export class AnswerParts {
   #askAhead(): void {
     if (this.#closed) return;
     // The first part tells how many there are.
-    const end = this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextReturned + PARTS_AHEAD);
+    const end =
+      this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextReturned + this.#pace.window);
     while (this.#nextRequested < end) this.#ask(this.#nextRequested++);
   }
 
@@ -104,10 +106,10 @@ export class AnswerParts {
     this.transport.request(
       this.subjects.node(member, "read"),
       request,
-      { timeoutMs: PART_ANSWER_MS },
-      (result) => {
+      { timeoutMs: this.#pace.timeoutMs },
+      this.#pace.timed((result) => {
         if (!this.#closed) this.#answered(index, result);
-      },
+      }),
     );
   }
 

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/client";
-import { repeatUntil } from "./retries";
+import { repeatUntil, withRetries } from "./retries";
 
 beforeEach(() => void jest.useFakeTimers());
 afterEach(() => void jest.useRealTimers());
@@ -18,5 +18,18 @@ describe("repeatUntil", () => {
     const result = repeatUntil(start + 30_000, renew).catch((error: QuorateError) => error.code);
     await jest.advanceTimersByTimeAsync(60_000);
     expect(await result).toBe(expected);
+  });
+});
+
+describe("withRetries", () => {
+  it("doubles the time for a call that times out, up to two minutes", async () => {
+    const limits: unknown[] = [];
+    const late = new QuorateError("DEADLINE_EXCEEDED", "late", "definite");
+    const result = withRetries(({ timeoutMs }) => {
+      limits.push(timeoutMs);
+      return Promise.reject(late);
+    }).catch((error: unknown) => error);
+    await jest.advanceTimersByTimeAsync(60_000);
+    expect([await result, limits]).toEqual([late, [15_000, 30_000, 60_000, 120_000]]);
   });
 });

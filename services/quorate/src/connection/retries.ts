@@ -1,8 +1,10 @@
 import { pause } from "@quorate/base";
 import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
 
-/** Time limit for each call of an export or import, in milliseconds. */
+/** Time limit for the first attempt at each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
+/** The limit doubles up to this one, because a large page needs long on a slow link. */
+const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /** Number of concurrent calls. */
 const CONCURRENCY = 8;
@@ -38,9 +40,10 @@ export async function requireReachable(client: Pick<QuorateClient, "status">): P
 
 /** Repeats a call after a temporary error. Only for calls that may be repeated. The options have the time limit. */
 export async function withRetries<T>(call: (options: CallOptions) => Promise<T>): Promise<T> {
+  let timeoutMs = CALL_TIMEOUT_MS;
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await call({ timeoutMs: CALL_TIMEOUT_MS });
+      return await call({ timeoutMs });
     } catch (error) {
       if (error instanceof QuotaError) {
         // A rate only slows the work down. No wait helps against other limits.
@@ -49,7 +52,8 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
         await pause(error.retryMs);
         continue;
       }
-      if (!isTemporary(error) || attempt === ATTEMPTS) throw error;
+      if (error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED") timeoutMs *= 2;
+      if (!isTemporary(error) || attempt === ATTEMPTS || timeoutMs > CALL_TIMEOUT_MS_MAX) throw error;
       await pause(PAUSE_MS);
     }
   }

@@ -2,6 +2,7 @@ import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE, type Event, type Revision } from "@quorate/mvcc";
 import { parseClusterName } from "@quorate/protocol";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import { SlowLink } from "../../../../libs/transport/testing/slow-link";
 import type { EventPosition, HistoryQuery } from "@quorate/watch";
 import { decodeHistoryRequest, encodeHistoryEvents, Subjects, type HistoryRequest } from "@quorate/wire";
 import type { FeedFollower } from "./feed-follower";
@@ -31,13 +32,16 @@ function put(key: string, main: number, sub: number): Event {
 function read(
   query: HistoryQuery,
   answer: (request: HistoryRequest) => Uint8Array,
+  chunkMs = 0,
 ): HistoryMessage["read"] | undefined {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c1"));
+  const link = new SlowLink(chunkMs, time);
   const node = network.connect("node");
   node.subscribe(subjects.node(member, "history"), ({ payload, reply }) => {
-    node.publish(reply!, answer(decodeHistoryRequest(payload)));
+    const chunk = answer(decodeHistoryRequest(payload));
+    link.send(() => node.publish(reply!, chunk));
   });
   const messages: HistoryMessage[] = [];
   const reader = new HistoryReader(1000, {
@@ -50,7 +54,7 @@ function read(
     trace: () => undefined,
   });
   reader.readNext();
-  time.advance(50);
+  time.advance(50 + 6 * chunkMs);
   reader.close();
   expect(messages.length).toBeLessThanOrEqual(1);
   return messages[0]?.read;
@@ -70,6 +74,11 @@ describe("HistoryReader", () => {
       return encodeHistoryEvents({ ...head, fromSub: 2, next: place(5, 3) }, events);
     });
     expect(part).toMatchObject({ ...query, next: place(5, 3), events: [{ key: "c" }] });
+  });
+
+  it("gets a chunk that needs eight seconds on its link", () => {
+    const chunk = encodeHistoryEvents({ ...head, fromSub: 2, next: place(7) }, []);
+    expect(read(query, () => chunk, 8000)).toMatchObject({ next: place(7) });
   });
 
   it("takes no answer that begins at another position", () => {

@@ -7,8 +7,10 @@ import type { EventPosition, HistoryChunk, HistoryQuery } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
+import type { MemberId } from "./node-directory";
 
-const ANSWER_MS = 2000;
+/** The time for an answer grows while the same node fails, because a chunk may need longer on a slow link. */
+const ANSWER_MS = { min: 2000, max: 60_000 };
 
 export interface HistoryMessage extends AuthStamp {
   readonly kind: "history";
@@ -30,6 +32,7 @@ export interface HistoryReaderDependencies {
 /** Reads history from the followed node, one chunk at a time, while a watcher needs it. */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
+  #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
 
   constructor(
     /** Bytes of events that one read asks for. */
@@ -45,11 +48,15 @@ export class HistoryReader {
     if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
     if (query === undefined) return;
-    const { follower } = this.dependencies;
+    const { follower, clock } = this.dependencies;
     const member = follower.followed;
     if (member === undefined) return this.#requests.pause();
-    const options = { timeoutMs: ANSWER_MS, headers: traceHeaders(this.dependencies.trace()) };
+    const askedAt = clock.now();
+    const lastMs = this.#lastRead?.member === member ? this.#lastRead.tookMs : 0;
+    const timeoutMs = Math.min(ANSWER_MS.max, Math.max(ANSWER_MS.min, 2 * lastMs));
+    const options = { timeoutMs, headers: traceHeaders(this.dependencies.trace()) };
     this.#requests.send(member, { ...query, bytesMax: this.chunkBytes }, options, (answer) => {
+      this.#lastRead = { member, tookMs: clock.now() - askedAt };
       // An answer from another position would repeat events.
       if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
         follower.checkNode(member);

@@ -1,0 +1,46 @@
+import type { Clock } from "@quorate/base";
+import type { RequestResult } from "./transport";
+
+/** Parts that are on their way delay all other messages of their link. Together they should pass it within this time. */
+const WINDOW_MS = 500;
+/** A sender forgets a transfer of which it hears nothing for this long. */
+const TIMEOUT_MS_MAX = 30_000;
+
+export interface PartPaceOptions {
+  /** The most parts on their way at once. */
+  readonly windowMax: number;
+  /** After this time, a part counts as lost on a fast link. */
+  readonly timeoutMsMin: number;
+}
+
+/**
+ * Fits a transfer with parts of a fixed size to its link. With a fixed window and timeout, the parts would time out in the queue of a slow
+ * link, and their repetitions would keep that queue full for ever.
+ */
+export class PartPace {
+  /** How many parts may be on their way. */
+  window = 1;
+  /** The timeout for the next request. */
+  timeoutMs: number;
+
+  constructor(
+    private readonly options: PartPaceOptions,
+    private readonly clock: Clock,
+  ) {
+    this.timeoutMs = options.timeoutMsMin;
+  }
+
+  /** Wraps the callback of a request that is sent now, to learn from its result. */
+  timed(callback: (result: RequestResult) => void): (result: RequestResult) => void {
+    const { window, options, clock } = this;
+    const askedAt = clock.now();
+    return (result) => {
+      if (result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout")) {
+        const tookMs = clock.now() - askedAt;
+        this.window = Math.min(options.windowMax, Math.max(1, Math.floor((window * WINDOW_MS) / tookMs)));
+        this.timeoutMs = Math.min(TIMEOUT_MS_MAX, Math.max(options.timeoutMsMin, 2 * tookMs));
+      }
+      callback(result);
+    };
+  }
+}
