@@ -60,6 +60,8 @@ export interface GatewayEnvironment {
   readonly binding?: ClusterBinding | undefined;
   /** Another cluster that the member in this process has met. */
   readonly otherCluster?: (() => OtherCluster | undefined) | undefined;
+  /** True while the leader is at another site than the member in this process. */
+  readonly isLeaderFar?: (() => boolean) | undefined;
   /** Further checks for `/readyz`, of the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
   readonly memberLife?: MemberLife;
@@ -168,6 +170,7 @@ async function startAudited(
       watchWindowsBytes: options.watchStreamWindowBytes === undefined ? budget.watchWindowsBytes : undefined,
       gateway: randomBytes(8).readBigUInt64BE(),
       nearFanout: environment.nearFanout,
+      isLeaderFar: environment.isLeaderFar,
       ...identity(options),
     },
     {

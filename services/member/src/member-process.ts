@@ -185,6 +185,7 @@ export class MemberProcess {
       clusterIdentity,
       otherCluster: () => node.otherCluster(),
       nearFanout: fanout.source,
+      isLeaderFar: () => node.isLeaderFar(),
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],
       ownBrokerUrls: natsUrl === undefined ? applicationUrls(this.options) : undefined,
       otherCertificates: {

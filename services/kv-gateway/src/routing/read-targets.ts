@@ -16,6 +16,8 @@ export type ReadPreference = "auto" | "spread" | "leader" | "home";
 export interface ReadTargetsOptions {
   readonly preference: ReadPreference;
   readonly homeMember: MemberId | undefined;
+  /** True while the leader is at another site than the home member. */
+  readonly isLeaderFar?: (() => boolean) | undefined;
   /** Whether learners may be asked. They can't serve linearizable reads. */
   readonly learners: boolean;
   /** The time for which a member that didn't answer is avoided if there are others, in milliseconds. */
@@ -53,7 +55,7 @@ export class ReadTargets implements Targets {
   }
 
   #prefer(candidates: readonly MemberId[], isOnly: boolean): MemberId | undefined {
-    const preferred = this.#preferred(isOnly);
+    const preferred = this.#preferred(candidates, isOnly);
     if (preferred !== undefined && candidates.includes(preferred)) return preferred;
     this.#turn = (this.#turn + 1) >>> 0;
     // A standby may lie behind a slow link, which its replication needs.
@@ -61,9 +63,12 @@ export class ReadTargets implements Targets {
     return near[this.#turn % near.length] ?? candidates[this.#turn % candidates.length];
   }
 
-  #preferred(isOnly: boolean): MemberId | undefined {
-    const { preference, homeMember } = this.options;
+  #preferred(candidates: readonly MemberId[], isOnly: boolean): MemberId | undefined {
+    const { preference, homeMember, isLeaderFar } = this.options;
     if (preference === "spread") return undefined;
+    // The read index takes one round trip, too, and the values stay off the link between the sites.
+    if (preference === "auto" && isLeaderFar?.() === true && candidates.includes(homeMember!))
+      return homeMember;
     const toLeader = preference === "leader" || (preference === "auto" && isOnly);
     return toLeader ? this.tracker.leader?.member : homeMember;
   }

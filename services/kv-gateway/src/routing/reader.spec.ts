@@ -49,6 +49,19 @@ function readsOf(nodes: readonly ScriptedNode[]): number[] {
 }
 
 describe("Reader", () => {
+  it.each([
+    ["its own voter", 3, [0, 0, 1]],
+    ["the leader, if its own member has no vote", 4, [1, 0, 0]],
+  ])("at another site than the leader asks %s", (_, home, reads) => {
+    const { bench, reader, nodes } = start(
+      {},
+      { preference: "auto", homeMember: memberId(home), isLeaderFar: () => true },
+    );
+    reader.tell(bench.range("a").call);
+    bench.settle();
+    expect(readsOf(nodes)).toEqual(reads);
+  });
+
   it("sends the calls of one turn to one member, and gives each its own response", () => {
     const { bench, reader, nodes } = start();
     const ranges = ["a", "b", "c"].map((key) => bench.range(key));

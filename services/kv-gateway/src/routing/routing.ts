@@ -4,7 +4,7 @@ import type { Transport } from "@quorate/transport";
 import type { AnswerAs, Subjects } from "@quorate/wire";
 import type { LeaseQueryCall, RoutedCall } from "../call/routed-call";
 import { LeaderRequests } from "./leader-requests";
-import { LeaderTarget, ReadTargets, type ReadPreference } from "./read-targets";
+import { LeaderTarget, ReadTargets, type ReadPreference, type ReadTargetsOptions } from "./read-targets";
 import { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import { MemberDirectory } from "./member-directory";
@@ -23,7 +23,7 @@ import {
 import { TimeoutCause } from "./timeout-cause";
 import type { CallQueueOptions, QueueLimit } from "./call-queue";
 
-export interface RoutingOptions {
+export interface RoutingOptions extends Pick<ReadTargetsOptions, "isLeaderFar"> {
   /** 64 random bits, new at each start. */
   readonly gateway: bigint;
   readonly homeMember: MemberId | undefined;
@@ -61,6 +61,8 @@ const LEASE_BATCHES_IN_FLIGHT = 16;
 const IN_STEPS = { batchesInFlightMax: 2, attemptMs: 4000 };
 /** The leases of one batch whose keys are listed. Writes wait while the leader reads them. */
 const LISTED_LEASES_MAX = 4;
+/** The first part of a large range has 2 MiB, which need long on a slow link. */
+const LONG_ATTEMPT_MS_MAX = 32_000;
 const BACK_OFF = { firstMs: 10, maxMs: 500 };
 
 /** Finds the leader and the other members, and sends them the calls in batches. */
@@ -113,7 +115,10 @@ export class Routing {
     this.users = this.#newReaders(readPreference, () => ({ queue: this.#vitalQueue }));
     // A large answer costs more on its way from another member than the question for the read index.
     const forLarge = homeMember !== undefined && readPreference === "auto" ? "home" : readPreference;
-    this.long = this.#newReaders(forLarge, (serializable) => ({ question: longRead(serializable, "long") }));
+    this.long = this.#newReaders(forLarge, (serializable) => ({
+      attemptMsMax: LONG_ATTEMPT_MS_MAX,
+      question: longRead(serializable, "long"),
+    }));
     const inSteps = { ...IN_STEPS, queue: { ...this.#queue, batchCallsMax: 1 } };
     this.stepped = this.#newReaders(forLarge, (serializable) => ({
       ...inSteps,
@@ -204,7 +209,7 @@ export class Routing {
     readPreference: ReadPreference,
     others: Partial<ReaderOptions> = {},
   ): Reader {
-    const { homeMember, readBatchesInFlight } = this.options;
+    const { homeMember, isLeaderFar, readBatchesInFlight } = this.options;
     const { tracker, directory, answerAs, newest } = this;
     // Serializable reads need no ReadIndex, so every member is as fast as the leader, which has more work.
     const anyMember = readPreference === "auto" ? "spread" : readPreference;
@@ -225,7 +230,7 @@ export class Routing {
         answerAs,
         newest,
         targets: new ReadTargets(
-          { preference, homeMember, learners: serializable, avoidMs: 1000 },
+          { preference, homeMember, isLeaderFar, learners: serializable, avoidMs: 1000 },
           directory,
           tracker,
           this.dependencies.clock,
