@@ -32,13 +32,16 @@ export class PartPace {
 
   /** Wraps the callback of a request that is sent now, to learn from its result. */
   timed(callback: (result: RequestResult) => void): (result: RequestResult) => void {
-    const { window, options, clock } = this;
+    const { window, timeoutMs, options, clock } = this;
     const askedAt = clock.now();
     return (result) => {
       if (result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout")) {
         const tookMs = clock.now() - askedAt;
-        this.window = Math.min(options.windowMax, Math.max(1, Math.floor((window * WINDOW_MS) / tookMs)));
-        this.timeoutMs = Math.min(TIMEOUT_MS_MAX, Math.max(options.timeoutMsMin, 2 * tookMs));
+        this.window = Math.min(options.windowMax, Math.max(1, Math.round((window * WINDOW_MS) / tookMs)));
+        // Silence may mean an outage, whose end must be noticed soon. Only an answer proves that the link is slow.
+        const limitMs =
+          result.kind === "answer" ? TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
+        this.timeoutMs = Math.min(limitMs, Math.max(options.timeoutMsMin, 2 * tookMs));
       }
       callback(result);
     };

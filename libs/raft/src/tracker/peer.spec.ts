@@ -91,4 +91,16 @@ describe("a paced peer that rejects an append while a large one is under way", (
     peer.rejected(at(peer.next - 1), peer.match, isAwaited);
     expect(peer.progress.state).toBe(state);
   });
+
+  it("gets no third copy while the second may still arrive", () => {
+    const peer = replicating();
+    peer.isPaced = true;
+    const states = [1, 2].map(() => {
+      peer.accepted(peer.match);
+      peer.appended(1, 50, at(0));
+      peer.rejected(at(peer.next - 1), peer.match, true);
+      return peer.progress.state;
+    });
+    expect(states).toEqual(["probe", "replicate"]);
+  });
 });

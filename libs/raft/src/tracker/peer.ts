@@ -34,6 +34,8 @@ export class Peer {
   #ackedRound = 0;
   #commitSent = 0 as LogIndex;
   #resendDue = false;
+  /** The match index at which entries were last sent again although they might still arrive. */
+  #hurriedAt: LogIndex | undefined;
   /** True if it gets only as many bytes as its link carries. See `pace.ts`. */
   isPaced = false;
 
@@ -165,14 +167,17 @@ export class Peer {
    * The member has no entry that matches the one at `previous`.
    *
    * @param couldMatch The last index at which the two logs could match.
-   * @param isAwaited Writes may be waiting for this member, so a second copy does less harm than patience.
+   * @param isAwaited Writes may be waiting for this member, so a second copy does less harm than patience. A third one does more.
    */
   rejected(previous: LogIndex, couldMatch: LogIndex, isAwaited = false): void {
     const progress = this.#progress;
     if (progress.state === "snapshot") return;
     if (progress.state === "replicate") {
       // A small append can overtake a large one on another connection. If entries are really lost, each heartbeat brings a new rejection.
-      if (this.isPaced && !isAwaited && progress.inflights.mayStillArrive) return;
+      if (this.isPaced && progress.inflights.mayStillArrive) {
+        if (!isAwaited || this.#hurriedAt === progress.match) return;
+        if (previous > progress.match) this.#hurriedAt = progress.match;
+      }
       if (previous > progress.match) this.probe(); // else stale: it has that entry by now
       return;
     }

@@ -105,12 +105,12 @@ describe("the parts of a large response", () => {
     expect(asked.slice(before)).toMatchObject([{ index: 1, neededFrom: 1 }, { index: 1 }]);
   });
 
-  it("are requested again without a response", () => {
+  it.each([6000, 25_000])("are requested again after %i ms without a response", (outageMs) => {
     const { time, parts, state } = build();
     state.answers = false;
     let part: NextPart | undefined;
     parts.next((answer) => void (part = answer));
-    time.advance(6000);
+    time.advance(outageMs);
     state.answers = true;
     time.advance(10_000);
     expect(part).toMatchObject({ kind: "part", totalBytes: 28 });

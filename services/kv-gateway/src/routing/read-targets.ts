@@ -24,10 +24,14 @@ export interface ReadTargetsOptions {
   readonly avoidMs: number;
 }
 
+/** A far member that has failed a read may be catching up over its link. The leader answers for this long. */
+const CATCH_UP_MS = 30_000;
+
 /** Chooses the member for a read. Every choice is correct, but some are faster. */
 export class ReadTargets implements Targets {
   readonly #avoidedUntil = new Map<MemberId, Instant>();
   #turn = 0;
+  #homeFailedAt = -Infinity;
 
   constructor(
     private readonly options: ReadTargetsOptions,
@@ -47,6 +51,7 @@ export class ReadTargets implements Targets {
   }
 
   failed(member: MemberId): void {
+    if (member === this.options.homeMember) this.#homeFailedAt = this.clock.now();
     this.#avoidedUntil.set(member, this.clock.now() + this.options.avoidMs);
   }
 
@@ -67,9 +72,11 @@ export class ReadTargets implements Targets {
     const { preference, homeMember, isLeaderFar } = this.options;
     if (preference === "spread") return undefined;
     // The read index takes one round trip, too, and the values stay off the link between the sites.
-    if (preference === "auto" && isLeaderFar?.() === true && candidates.includes(homeMember!))
-      return homeMember;
-    const toLeader = preference === "leader" || (preference === "auto" && isOnly);
+    const isHomeBetter =
+      isLeaderFar?.() === true &&
+      candidates.includes(homeMember!) &&
+      this.clock.now() - this.#homeFailedAt > CATCH_UP_MS;
+    const toLeader = preference === "leader" || (preference === "auto" && isOnly && !isHomeBetter);
     return toLeader ? this.tracker.leader?.member : homeMember;
   }
 

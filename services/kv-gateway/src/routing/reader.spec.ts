@@ -62,6 +62,17 @@ describe("Reader", () => {
     expect(readsOf(nodes)).toEqual(reads);
   });
 
+  it("at another site leaves its own voter time to catch up after a failure", () => {
+    const { directory, tracker, time } = start().bench;
+    const options = { preference: "auto", homeMember: memberId(3), learners: false, avoidMs: 1000 } as const;
+    const targets = new ReadTargets({ ...options, isLeaderFar: () => true }, directory, tracker, time);
+    targets.failed(memberId(3));
+    time.advance(2000);
+    expect(targets.choose(new Set(), true)).toBe(memberId(1));
+    time.advance(30_000);
+    expect(targets.choose(new Set(), true)).toBe(memberId(3));
+  });
+
   it("sends the calls of one turn to one member, and gives each its own response", () => {
     const { bench, reader, nodes } = start();
     const ranges = ["a", "b", "c"].map((key) => bench.range(key));

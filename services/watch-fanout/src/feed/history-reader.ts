@@ -45,11 +45,13 @@ export class HistoryReader {
 
   /** Starts the next read, if history is needed and none is running. */
   readNext(): void {
+    const { follower, clock } = this.dependencies;
+    const member = follower.followed;
+    this.#requests.keepOnly(member);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
     if (query === undefined) return;
-    const { follower, clock } = this.dependencies;
-    const member = follower.followed;
+
     if (member === undefined) return this.#requests.pause();
     const askedAt = clock.now();
     const lastMs = this.#lastRead?.member === member ? this.#lastRead.tookMs : 0;

@@ -15,7 +15,7 @@ const RETRY_MS = 100;
 
 /** Reads the history of nodes, one request at a time, with pauses. */
 export class HistoryRequests {
-  #isReading = false;
+  #reading: { readonly member: MemberId } | undefined;
   #pause: Timer | undefined;
   #closed = false;
 
@@ -28,7 +28,7 @@ export class HistoryRequests {
   ) {}
 
   get isReady(): boolean {
-    return !this.#isReading && this.#pause === undefined && !this.#closed;
+    return this.#reading === undefined && this.#pause === undefined && !this.#closed;
   }
 
   /** @param done Gets `undefined` if no readable answer came. It isn't called after {@link close}. */
@@ -38,13 +38,18 @@ export class HistoryRequests {
     options: RequestOptions,
     done: (answer: HistoryResponse | undefined) => void,
   ): void {
-    this.#isReading = true;
+    const reading = (this.#reading = { member });
     const subject = this.subjects.node(member, "history");
     this.transport.request(subject, encodeHistoryRequest(request), options, (result) => {
-      this.#isReading = false;
-      if (this.#closed) return;
+      if (this.#closed || this.#reading !== reading) return;
+      this.#reading = undefined;
       done(result.kind === "answer" ? tryDecode(decodeHistoryResponse, lastingPayload(result)) : undefined);
     });
+  }
+
+  /** Stops waiting for any other node than this one. */
+  keepOnly(member: MemberId | undefined): void {
+    if (this.#reading?.member !== member) this.#reading = undefined;
   }
 
   pause(): void {
