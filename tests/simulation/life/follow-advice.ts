@@ -198,7 +198,10 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
     return isUpdated === true ? { member: `member ${id}`, commands: 1 } : undefined;
   }
   if (text.includes("Give --join the peer URL")) return joinAt(machine, leader);
-  if (text.includes("or use `member add`")) return addMember(machine, leader);
+  if (text.includes("or use `member add` and a new data directory")) {
+    if (leader !== undefined) machine.disk = emptyDisk();
+    return addMember(machine, leader);
+  }
   if (/--auto-heal (?:does that|it replaces itself)|add --auto-heal/.test(text))
     return startWith(machine, { autoHeal: true, forceNewCluster: false });
   if (text.includes("Leave the flag out")) return startWith(machine, { forceNewCluster: false });

@@ -212,7 +212,7 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   if (typeof place === "string") return refused(place);
   if (former === undefined && limits.admitsNoOthers === true)
     return refused(
-      "the leader runs without --auto-heal, so nobody may add itself. Start the members with it, or use `member add`",
+      "the leader runs without --auto-heal, so nobody may add itself. Start the members with it, or use `member add` and a new data directory",
     );
   for (const self of selves) {
     const { silentMs, stableMs } = healthOf(self.id);
