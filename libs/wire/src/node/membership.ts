@@ -44,7 +44,7 @@ export function decodeMembershipEntry(payload: Uint8Array): MembershipRequest {
 }
 
 export function encodeMembershipOrder({ order, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
-  if (order.kind === "site") return wire.MembershipRequest.encode({ site: order }).finish();
+  if (order.kind === "site") return wire.MembershipRequest.encode({ site: order, skipHealthCheck }).finish();
   return wire.MembershipRequest.encode(
     order.kind === "change"
       ? { change: wireEntry(order.request), skipHealthCheck }
