@@ -120,6 +120,14 @@ describe("a member that is offered a snapshot", () => {
     },
   );
 
+  it("discards it if its state has passed it by then, although it wants one", () => {
+    const one = fetching();
+    one.receive(2, append(LOG, 2, 6, { term: 1, commit: 6 }));
+    one.step({ kind: "snapshot-wanted" });
+    stage(one);
+    expect([one.status.applied, one.did("install-snapshot"), needsSnapshot(one)]).toEqual([6, [], true]);
+  });
+
   it("compacts a log that contains the snapshot, and keeps its later entries", () => {
     const one = new LoneMember({ log: LOG, commit: 2 });
     one.step({ kind: "snapshot-wanted" });

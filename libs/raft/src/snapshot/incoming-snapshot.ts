@@ -159,7 +159,8 @@ export class IncomingSnapshot {
     const isBehind = this.#keepsState
       ? snapshot.index <= log.commit || log.contains(snapshot)
       : snapshot.index < log.compacted.index;
-    if (isBehind) {
+    // The member may have applied further entries since the offer, and then have come to need another snapshot.
+    if (isBehind || snapshot.index < this.#applier.applied) {
       this.#pending = NONE;
       this.#member.emit({ kind: "discard-snapshot", transfer });
       return;
