@@ -49,13 +49,15 @@ describeWithNetwork("a NATS client with a secret", () => {
     await member.shell(
       "ip link add second type veth peer name end && ip address add 10.8.0.1/24 dev second && ip link set second up && ip link set end up",
     );
-    member.startMember(
-      "10.9.0.1",
-      ...["--initial-cluster", "m1=http://10.9.0.1:2380"],
+    const other = await network.addHost("m2", "10.9.0.2/24");
+    const flags = [
+      ...["--initial-cluster", "m1=http://10.9.0.1:2380,m2=http://10.9.0.2:2380"],
       ...["--listen-nats-url", "nats://0.0.0.0:4222", "--nats-clients", folder.path],
-    );
-    await member.serves();
-    const { stdout: greeting } = await member.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
+    ];
+    member.startMember("10.9.0.1", ...flags);
+    other.startMember("10.9.0.2", ...flags);
+    await other.serves();
+    const { stdout: greeting } = await other.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
     expect(greeting).toContain("10.9.0.1:4222");
     expect(greeting).toContain("10.8.0.1:4222");
   }, 120_000);
