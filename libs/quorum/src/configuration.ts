@@ -4,6 +4,9 @@ import type { ByRole, MemberRole } from "./member-role";
 export interface VoterSets<Id> {
   readonly incoming: readonly Id[];
   readonly outgoing: readonly Id[];
+  /** The address of the witness's object for `incoming`. Only an even set has one, and no other set has ever had the same. */
+  readonly incomingObject?: string;
+  readonly outgoingObject?: string;
 }
 
 /** The members of a cluster, by role. */

@@ -1,5 +1,5 @@
 export { isVoter, membersOf, roleIn, votersOf, type Configuration, type VoterSets } from "./configuration";
-export { isMajority, includesMajority, majorityOf, spareVoters } from "./majority";
+export { isHalf, isMajority, includesMajority, majorityOf, spareVoters } from "./majority";
 export { hasVote, isLearnerRole, roleOfLearnerFlag, type ByRole, type MemberRole } from "./member-role";
-export { isQuorum, quorumValue, voteResult, type VoteResult } from "./quorum";
+export { isQuorum, quorumValue, voteResult, type Claims, type VoteResult } from "./quorum";
 export { spareVotersOverLinks } from "./links";

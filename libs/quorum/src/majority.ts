@@ -7,6 +7,13 @@ export function isMajority(count: number, voters: number): boolean {
   return count >= majorityOf(voters);
 }
 
+/** Whether `some` are exactly half of `voters`. A half shares a voter with every majority, but not with the other half. */
+export function isHalf<Voter>(some: readonly Voter[], voters: readonly Voter[]): boolean {
+  return (
+    2 * some.length === voters.length && voters.filter((voter) => some.includes(voter)).length === some.length
+  );
+}
+
 /** Whether those that count are a majority of `voters`. No voters have no majority. */
 export function includesMajority<Voter>(
   voters: readonly Voter[],

@@ -1,9 +1,15 @@
 /**
- * Says whether some members can decide for their cluster. A quorum needs a majority of *each* half of a configuration (thesis §4.3).
- * Unless the configuration is joint, the outgoing half is empty and always agrees.
+ * Says whether some members can decide for their cluster. They need a quorum of *each* voter set of a configuration (thesis §4.3).
+ * Unless the configuration is joint, the outgoing set is empty and always agrees.
+ *
+ * A quorum of a set is a majority. If one half of the set has claimed the witness's object, that whole half is a quorum, too. A member
+ * that doesn't know of the claim counts only majorities, which is always safe.
  */
 import type { VoterSets } from "./configuration";
 import { majorityOf } from "./majority";
+
+/** The half that has claimed each object of the witness, by the object's address. */
+export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
 
 export type VoteResult = "won" | "lost" | "pending";
 
@@ -11,10 +17,14 @@ export type VoteResult = "won" | "lost" | "pending";
  * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be committed;
  * for answered rounds, the round that is confirmed. O(n^2) for n voters, which are few, but without sorting.
  */
-export function quorumValue<Id>(configuration: VoterSets<Id>, valueOf: (member: Id) => number): number {
+export function quorumValue<Id>(
+  configuration: VoterSets<Id>,
+  valueOf: (member: Id) => number,
+  claims?: Claims<Id>,
+): number {
   return Math.min(
-    majorityValue(configuration.incoming, valueOf),
-    majorityValue(configuration.outgoing, valueOf),
+    setValue(configuration.incoming, claimOf(configuration.incomingObject, claims), valueOf),
+    setValue(configuration.outgoing, claimOf(configuration.outgoingObject, claims), valueOf),
   );
 }
 
@@ -25,23 +35,57 @@ export function quorumValue<Id>(configuration: VoterSets<Id>, valueOf: (member: 
 export function voteResult<Id>(
   configuration: VoterSets<Id>,
   voteOf: (member: Id) => boolean | undefined,
+  claims?: Claims<Id>,
 ): VoteResult {
-  const incoming = majorityVote(configuration.incoming, voteOf);
-  const outgoing = majorityVote(configuration.outgoing, voteOf);
+  const incoming = setVote(configuration.incoming, claimOf(configuration.incomingObject, claims), voteOf);
+  const outgoing = setVote(configuration.outgoing, claimOf(configuration.outgoingObject, claims), voteOf);
   if (incoming === "lost" || outgoing === "lost") return "lost";
   return incoming === "won" && outgoing === "won" ? "won" : "pending";
 }
 
 /** Whether the members that count can commit an entry and elect a leader without any other. */
-export function isQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
-  return voteResult(configuration, counts) === "won";
+export function isQuorum<Id>(
+  configuration: VoterSets<Id>,
+  counts: (member: Id) => boolean,
+  claims?: Claims<Id>,
+): boolean {
+  return voteResult(configuration, counts, claims) === "won";
 }
 
-function majorityValue<Id>(half: readonly Id[], valueOf: (member: Id) => number): number {
-  if (half.length === 0) return Infinity;
-  const majority = majorityOf(half.length);
+function claimOf<Id>(object: string | undefined, claims: Claims<Id> | undefined): readonly Id[] | undefined {
+  return object === undefined ? undefined : claims?.get(object);
+}
+
+function setValue<Id>(
+  voters: readonly Id[],
+  half: readonly Id[] | undefined,
+  valueOf: (member: Id) => number,
+): number {
+  const byMajority = majorityValue(voters, valueOf);
+  if (half === undefined) return byMajority;
+  return Math.max(
+    byMajority,
+    half.reduce((least, member) => Math.min(least, valueOf(member)), Infinity),
+  );
+}
+
+function setVote<Id>(
+  voters: readonly Id[],
+  half: readonly Id[] | undefined,
+  voteOf: (member: Id) => boolean | undefined,
+): VoteResult {
+  const byMajority = majorityVote(voters, voteOf);
+  if (half === undefined || byMajority === "won") return byMajority;
+  const votes = half.map((member) => voteOf(member));
+  if (votes.includes(false)) return byMajority;
+  return votes.includes(undefined) ? "pending" : "won";
+}
+
+function majorityValue<Id>(voters: readonly Id[], valueOf: (member: Id) => number): number {
+  if (voters.length === 0) return Infinity;
+  const majority = majorityOf(voters.length);
   let best = -Infinity;
-  const values = half.map(valueOf);
+  const values = voters.map(valueOf);
   for (const value of values) {
     if (value <= best) continue;
     let reached = 0;
@@ -51,15 +95,15 @@ function majorityValue<Id>(half: readonly Id[], valueOf: (member: Id) => number)
   return best;
 }
 
-function majorityVote<Id>(half: readonly Id[], voteOf: (member: Id) => boolean | undefined): VoteResult {
-  const majority = majorityOf(half.length);
+function majorityVote<Id>(voters: readonly Id[], voteOf: (member: Id) => boolean | undefined): VoteResult {
+  const majority = majorityOf(voters.length);
   let granted = 0;
   let refused = 0;
-  for (const member of half) {
+  for (const member of voters) {
     const vote = voteOf(member);
     if (vote === true) granted += 1;
     else if (vote === false) refused += 1;
   }
-  if (half.length === 0 || granted >= majority) return "won";
-  return half.length - refused < majority ? "lost" : "pending";
+  if (voters.length === 0 || granted >= majority) return "won";
+  return voters.length - refused < majority ? "lost" : "pending";
 }

@@ -1,5 +1,14 @@
 import type { Message } from "./message";
-import type { Configuration, Entry, EntryId, LogIndex, MemberId, StateView, Term } from "./types";
+import type {
+  Configuration,
+  Entry,
+  EntryId,
+  LogIndex,
+  MemberId,
+  ObjectState,
+  StateView,
+  Term,
+} from "./types";
 
 /** An event that the core handles. Each one is handled completely before the next. */
 export type RaftInput =
@@ -91,6 +100,10 @@ export type RaftInput =
   | { readonly kind: "snapshot-installed"; readonly index: LogIndex }
   /** The answer to `fetch`: consecutive entries starting at `from`, or none if they can't be read. */
   | { readonly kind: "fetched"; readonly from: LogIndex; readonly entries: readonly Entry[] }
+  /** The answer to `ask-witness`. Answers may be late, repeated or out of order. A claim is reported only once it is durable. */
+  | { readonly kind: "witness-answered"; readonly object: string; readonly state: ObjectState }
+  /** A follower is about to stop. If only half of the voters would be left, the leader claims for them now, so that no write waits. */
+  | { readonly kind: "member-stops"; readonly member: MemberId }
   /** The transport lost the connection to a member and dropped messages to it. */
   | { readonly kind: "unreachable"; readonly member: MemberId }
   /**

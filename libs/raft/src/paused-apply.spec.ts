@@ -117,3 +117,23 @@ describe("a member that can't apply an entry", () => {
     },
   );
 });
+
+describe("a member that is asked to take over before it has applied a change", () => {
+  it.each([
+    [9, "candidate"],
+    [10, "follower"],
+  ])("and applies it after %i ticks, is a %s", (ticks, role) => {
+    const changes = log.map((entry) => ({ ...entry, type: "configuration" as const }));
+    const lone = new LoneMember({ log: changes.slice(0, 1), commit: 0, term: 1 });
+    lone.holdsApplies = true;
+    const beat = () => lone.receive(2, append(changes, 1, 1, { term: 1, commit: 1 }));
+    beat();
+    lone.receive(2, { kind: "timeout-now", term: term(1) });
+    for (let tick = 0; tick < ticks; tick += 1) {
+      lone.step({ kind: "tick" });
+      beat();
+    }
+    lone.step({ kind: "applied", index: at(1), configuration: lone.status.configuration });
+    expect(lone.status.role).toBe(role);
+  });
+});

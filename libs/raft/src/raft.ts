@@ -68,6 +68,7 @@ export class Raft {
       case "tick":
         this.#member.log.retryFetches();
         this.#member.contradiction.tick(this.#role.leader !== undefined);
+        this.#member.witness.tick();
         this.#role.tick();
         this.#member.transfer.tick(this.#role.role === "leader");
         break;
@@ -135,6 +136,12 @@ export class Raft {
       case "fetched":
         this.#member.log.fetched(input.from, input.entries);
         break;
+      case "witness-answered":
+        if (this.#member.witness.answered(input.object, input.state)) this.#role.claimConfirmed();
+        break;
+      case "member-stops":
+        this.#role.keeper?.stops(input.member);
+        break;
       case "unreachable":
         this.#role.unreachable(input.member);
         break;
@@ -196,6 +203,7 @@ export class Raft {
       pendingReads: this.#role.pendingReads,
       damagedAppends: this.#damagedAppends,
       peers: this.#role.peers,
+      witness: this.#role.keeper?.status,
     };
   }
 
@@ -220,6 +228,7 @@ export class Raft {
 
     if (message.term < this.#member.term) return this.#answerOutdated(from, message);
     const fromLeader = isFromLeader(message);
+    if (fromLeader) this.#member.witness.leaderSeen();
     if (message.term > this.#member.term) {
       if (message.kind === "vote" && !message.transfer && isSticky(this.#member, this.#role)) return;
       this.#follow(message.term, fromLeader ? from : undefined);

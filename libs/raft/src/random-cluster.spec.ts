@@ -1,4 +1,4 @@
-import { OccurrenceCount, OCCURRENCES } from "../testing/random/occurrence";
+import { OccurrenceCount, OCCURRENCES, WITNESS_OCCURRENCES } from "../testing/random/occurrence";
 import { RandomCluster } from "../testing/random/random-cluster";
 import type { Rule } from "../testing/safety-checker";
 
@@ -11,18 +11,21 @@ const SEEDS = Number(process.env["RAFT_FUZZ_SEEDS"] ?? 200);
 const FIRST_SEED = Number(process.env["RAFT_FUZZ_FIRST_SEED"] ?? 1);
 const STEPS = Number(process.env["RAFT_FUZZ_STEPS"] ?? 3000);
 
-describe("Raft under random faults", () => {
+describe.each([
+  ["Raft", false, OCCURRENCES],
+  ["Raft with a witness", true, WITNESS_OCCURRENCES],
+])("%s under random faults", (_, hasWitness, occurrences) => {
   const breaches: { readonly rule: Rule; readonly report: string }[] = [];
   /** The number of runs in which each occurrence happened. */
   const runs = new OccurrenceCount();
 
   beforeAll(() => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
-      const cluster = new RandomCluster(seed);
+      const cluster = new RandomCluster(seed, hasWitness);
       cluster.run(STEPS);
       for (const { rule, facts } of cluster.checker.breaches)
         breaches.push({ rule, report: `seed ${seed}: ${facts}` });
-      for (const name of OCCURRENCES) if (cluster.occurrences.of(name) > 0) runs.note(name);
+      for (const name of occurrences) if (cluster.occurrences.of(name) > 0) runs.note(name);
     }
   }, 300_000);
 
@@ -57,7 +60,7 @@ describe("Raft under random faults", () => {
   });
 
   // Without this, the tests above could pass because nothing relevant ever happened.
-  it.each(OCCURRENCES)("reaches: %s", (occurrence) => {
+  it.each(occurrences)("reaches: %s", (occurrence) => {
     expect(runs.of(occurrence)).toBeGreaterThanOrEqual(SEEDS / 100);
   });
 });

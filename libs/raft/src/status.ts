@@ -1,5 +1,5 @@
 import type { Progress } from "./tracker/peer";
-import type { Configuration, EntryId, LogIndex, MemberId, Role, Term } from "./types";
+import type { Configuration, EntryId, LogIndex, MemberId, ObjectState, Role, Term } from "./types";
 
 /** A copy of a member's status, for the shell and for tests. The core itself does not read it. */
 export interface RaftStatus {
@@ -29,6 +29,20 @@ export interface RaftStatus {
   readonly damagedAppends: number;
   /** Leader only: all other members. */
   readonly peers: readonly PeerStatus[];
+  /** Only at a leader that has, or has had, a witness. */
+  readonly witness?: WitnessStatus | undefined;
+}
+
+export interface WitnessStatus {
+  /** The object of the incoming voters, if they have one. */
+  readonly object: ObjectState["kind"] | undefined;
+  /**
+   * Every voter would start with the current voters and object after a crash. So earlier objects can be deleted, and an open object
+   * means that either half may be lost, if the other one can apply entries. The leader's core doesn't know of held members.
+   */
+  readonly isChangeFinished: boolean;
+  /** The shell should create a new object, and propose it for the same voters. */
+  readonly isRenewalDue: boolean;
 }
 
 export interface PeerStatus {

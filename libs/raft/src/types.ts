@@ -44,6 +44,14 @@ export interface HardState {
 /** Voters and learners. */
 export type Configuration = ConfigurationOf<MemberId>;
 
+/** What the witness's store has said about an object. */
+export type ObjectState =
+  | { readonly kind: "open" }
+  | { readonly kind: "claimed"; readonly half: readonly MemberId[] }
+  | { readonly kind: "missing" }
+  /** The store has failed, or has not answered. A claim may have taken effect, or may still do so. */
+  | { readonly kind: "unknown" };
+
 /** The position of a view of the state, and the membership there. */
 export interface StateView extends EntryId {
   readonly configuration: Configuration;

@@ -4,15 +4,15 @@ import type { Configuration, Entry, MemberId } from "../src/types";
 
 /**
  * The data of configuration entries in specs, for example "replace 1 4". An empty text ends a joint configuration. In
- * production the shell defines this format.
+ * production the shell defines this format. " @o2" at the end names a new object of the witness.
  */
-export function configurationData(change: ConfigurationChange): Uint8Array {
-  return utf8(describeChange(change));
+export function configurationData(change: ConfigurationChange, object?: string): Uint8Array {
+  return utf8(describeChange(change) + (object === undefined ? "" : ` @${object}`));
 }
 
 export function changeOf(data: Uint8Array): ConfigurationChange {
   if (data.length === 0) return { kind: "leave-joint" };
-  const [kind, ...ids] = textOf(data).split(" ");
+  const [kind, ...ids] = textOf(data).split(" @")[0]!.split(" ");
   const [member, by] = ids.map((id) => parseHexId(id) as MemberId);
   if (kind === "switch") return { kind, voters: ids.map((id) => parseHexId(id) as MemberId) };
   if (kind === "replace") return { kind, member: member!, by: by! };
@@ -24,7 +24,8 @@ export function configurationAfter(configuration: Configuration, entries: readon
   let result = configuration;
   for (const { type, data } of entries) {
     if (type !== "configuration") continue;
-    const change = changeConfiguration(result, data.length === 0 ? leaving(result) : changeOf(data));
+    const [, object] = textOf(data).split(" @");
+    const change = changeConfiguration(result, data.length === 0 ? leaving(result) : changeOf(data), object);
     if (change.ok) result = change.configuration;
   }
   return result;

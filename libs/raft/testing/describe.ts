@@ -123,6 +123,8 @@ export function describeEffect(self: string, effect: RaftEffect): string[] {
       return [`${self} has lost ${describeId(effect.lost)}`];
     case "repaired":
       return [`${self} repaired ${describeId(effect.last)}`];
+    case "ask-witness":
+      return [`${self} ${effect.claim === undefined ? "reads" : "claims"} ${effect.object}`];
     case "transfer-ended":
       return [`${self} transfer ended: ${effect.outcome}`];
     default:

@@ -1,3 +1,4 @@
+import type { Claims } from "@quorate/quorum";
 import type { RaftEffect } from "../src/effect";
 import type { Envelope } from "../src/message";
 import type { RaftStatus } from "../src/status";
@@ -48,7 +49,11 @@ export class SafetyChecker {
   readonly #readFloors = new Map<number, LogIndex>();
   #newest: { readonly index: LogIndex; readonly configuration: Configuration };
 
-  constructor(founding: Configuration) {
+  /** @param claims What the witness's store has ever held, whether or not a member knows it. */
+  constructor(
+    founding: Configuration,
+    private readonly claims?: Claims<MemberId>,
+  ) {
     this.#newest = { index: 0 as LogIndex, configuration: founding };
   }
 
@@ -168,12 +173,12 @@ export class SafetyChecker {
     const isFor = ({ disk: { hardState } }: SimulatedMember): boolean =>
       hardState.term > term || (hardState.term === term && hardState.vote === member);
     const voters = members.filter(isFor).map(({ id }) => id);
-    if (!isQuorum(configuration, voters))
+    if (!isQuorum(configuration, voters, this.claims))
       this.breach(
         "election safety",
         `${nameOf(member)} leads term ${term} by ${voters.length} durable votes`,
       );
-    if (!quorumsMeet(configuration, this.#newest.configuration)) {
+    if (!quorumsMeet(configuration, this.#newest.configuration, this.claims)) {
       this.breach(
         "configurations overlap",
         `${nameOf(member)} is elected by ${describeConfiguration(configuration)}`,
@@ -227,7 +232,7 @@ export class SafetyChecker {
     const entry = this.logOf(member)[index - 1]!;
     this.#committed.push({ entry, term });
     const holders = members.filter(({ disk }) => disk.holds(index, entry.chain)).map(({ id }) => id);
-    if (!isQuorum(configuration, holders))
+    if (!isQuorum(configuration, holders, this.claims))
       this.breach("committed is durable on a quorum", `${index}@${entry.term} is on ${holders.length} disks`);
   }
 

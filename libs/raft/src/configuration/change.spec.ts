@@ -1,4 +1,5 @@
 import fc from "fast-check";
+import { quorumsMeet } from "../../testing/naive-quorum";
 import type { Configuration, MemberId } from "../types";
 import { changeConfiguration, isJoint, isSafeStep, type ConfigurationChange } from "./change";
 
@@ -120,4 +121,61 @@ it("a step between joint configurations is safe only if both halves stay", () =>
     learners: [],
   });
   expect([isSafeStep(joint(3), joint(3)), isSafeStep(joint(3), joint(4))]).toEqual([true, false]);
+});
+
+describe("changes with a witness", () => {
+  const [one, two, three] = members as [MemberId, MemberId, MemberId];
+  const pair = { incoming: [one, two], outgoing: [], learners: [], incomingObject: "old" };
+  const switches = fc.record({
+    kind: fc.constant("switch" as const),
+    voters: fc.subarray(members.slice(0, 4)),
+  });
+
+  it("keep all successive quorums overlapping, whichever halves claim", () => {
+    const step = fc.tuple(
+      fc.oneof(changes, switches),
+      fc.boolean(),
+      fc.shuffledSubarray(members, { minLength: members.length }),
+    );
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 30 }), (steps) => {
+        const claims = new Map([["old", [one]]]);
+        let from: Configuration = pair;
+        for (const [at, [change, hasObject, order]] of steps.entries()) {
+          const result = changeConfiguration(from, change, hasObject ? `o${at}` : undefined);
+          if (!result.ok) continue;
+          const to = result.configuration;
+          claims.set(
+            `o${at}`,
+            order.filter((id) => to.incoming.includes(id)).slice(0, to.incoming.length >> 1),
+          );
+          expect([quorumsMeet(from, to, claims), quorumsMeet(to, to, claims), isSafeStep(from, to)]).toEqual([
+            true,
+            true,
+            true,
+          ]);
+          from = to;
+        }
+      }),
+    );
+  });
+
+  it("keep the object if only learners change, and never pass it on to another set", () => {
+    expect(changeConfiguration(pair, { kind: "add-learner", member: three }, "new")).toEqual({
+      ok: true,
+      configuration: { ...pair, learners: [three] },
+    });
+    expect(changeConfiguration(pair, { kind: "replace", member: two, by: three }, "old")).toEqual({
+      ok: false,
+      error: "object-in-use",
+    });
+  });
+
+  it.each([
+    { incomingObject: "new" },
+    { incoming: [one, two, three] },
+    { incomingObject: "new", outgoing: [one, two] },
+  ])("are unsafe without the old set and its object: %#", (difference) => {
+    expect(isSafeStep(pair, { ...pair, ...difference })).toBe(false);
+  });
 });

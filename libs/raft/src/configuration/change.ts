@@ -32,6 +32,8 @@ export type ConfigurationError =
   | "member-exists"
   | "member-not-found"
   | "not-a-learner"
+  /** The object belongs to the current voters. A half of the new ones must not inherit its claim. */
+  | "object-in-use"
   /** Without a voter, the cluster could never commit anything again. */
   | "no-voters-left";
 
@@ -47,8 +49,37 @@ export function isJoint(configuration: Configuration): boolean {
 /**
  * Returns the configuration after `change`. It is the same on every member, keeps the order of the lists, and an error
  * leaves the configuration as it was.
+ *
+ * @param object A new object of the witness, for the voters after the change. Without one, new voters have no witness. A "switch" to the
+ *   same voters only sets, renews or removes the object.
  */
-export function changeConfiguration(configuration: Configuration, change: ConfigurationChange): ChangeResult {
+export function changeConfiguration(
+  configuration: Configuration,
+  change: ConfigurationChange,
+  object?: string,
+): ChangeResult {
+  const result = changeMembers(configuration, change);
+  if (!result.ok) return result;
+  const { incoming, incomingObject: oldObject } = configuration;
+  const next = result.configuration;
+  if (!isJoint(next) && difference(incoming, next.incoming) === 0) return withObjects(next, oldObject);
+  const newObject = next.incoming.length % 2 === 0 ? object : undefined;
+  if (oldObject === undefined && newObject === undefined) return result;
+  if (oldObject === newObject) return refused("object-in-use");
+  // A half need not overlap with the quorums of another set, even if the sets differ by one voter or by none.
+  return withObjects({ ...next, outgoing: incoming }, newObject, oldObject);
+}
+
+function withObjects(members: Configuration, incomingObject?: string, outgoingObject?: string): ChangeResult {
+  const configuration = {
+    ...members,
+    ...(incomingObject !== undefined && { incomingObject }),
+    ...(outgoingObject !== undefined && { outgoingObject }),
+  };
+  return { ok: true, configuration };
+}
+
+function changeMembers(configuration: Configuration, change: ConfigurationChange): ChangeResult {
   const { incoming, outgoing, learners } = configuration;
   if (change.kind === "leave-joint") {
     const demoted = outgoing.filter((id) => !incoming.includes(id) && change.staying?.includes(id));
@@ -95,17 +126,19 @@ function switched({ incoming, learners }: Configuration, voters: readonly Member
 }
 
 /**
- * True if every majority under `from` shares a member with every majority under `to`. This holds if they differ by one
- * voter, or if they share one half of a joint configuration.
+ * True if every quorum under `from` shares a member with every quorum under `to`. This holds if they share a voter set and its object.
+ * Without a witness, it also holds if they differ by one voter.
  */
 export function isSafeStep(from: Configuration, to: Configuration): boolean {
-  if (!isJoint(from) && !isJoint(to)) return difference(from.incoming, to.incoming) <= 1;
-  if (!isJoint(from)) return difference(from.incoming, to.outgoing) === 0;
+  if (!isJoint(from) && isJoint(to))
+    return difference(from.incoming, to.outgoing) === 0 && from.incomingObject === to.outgoingObject;
+  if (from.incomingObject !== to.incomingObject) return false;
+  if (!isJoint(from) && from.incomingObject === undefined) return difference(from.incoming, to.incoming) <= 1;
   return difference(from.incoming, to.incoming) === 0 && (!isJoint(to) || sameOutgoing(from, to));
 }
 
 function sameOutgoing(from: Configuration, to: Configuration): boolean {
-  return difference(from.outgoing, to.outgoing) === 0;
+  return difference(from.outgoing, to.outgoing) === 0 && from.outgoingObject === to.outgoingObject;
 }
 
 /** Counts the members that are in only one of the lists. */

@@ -2,7 +2,7 @@ import { invariant, type Prng } from "@quorate/base";
 import { isVoter } from "@quorate/quorum";
 import type { ChainHash } from "../chain-hash";
 import type { LogRestart, RaftEffect } from "../effect";
-import { Contradiction } from "../log/divergence";
+import { Contradiction, lacks } from "../log/divergence";
 import { RaftLog } from "../log/raft-log";
 import type { Message } from "../message";
 import type { RaftOptions } from "../options";
@@ -10,6 +10,7 @@ import { Outbox } from "../outbox";
 import { Persistence } from "../persistence";
 import type { RaftStart } from "../start";
 import type { Configuration, EntryId, HardState, LogIndex, MemberId, Term } from "../types";
+import { Witness } from "../witness/witness";
 import { ElectionTimer } from "./election-timer";
 import { Repair } from "./repair";
 import { LeadershipTransfer } from "./transfer";
@@ -26,6 +27,7 @@ export class RaftMember {
   readonly transfer: LeadershipTransfer;
   readonly repair: Repair;
   readonly contradiction: Contradiction;
+  readonly witness: Witness;
   /** False while the applied state is damaged or being replaced. The member then doesn't campaign. */
   stateIsWhole: boolean;
   /** How far the shell has read entries that can't be applied yet, and what it found. See the input `apply-paused`. */
@@ -38,6 +40,8 @@ export class RaftMember {
   #agreed = 0 as LogIndex;
   #effects: RaftEffect[] = [];
   #nextRequestId: number;
+  /** The newest entry that another member has called committed, and that the log lacked then. */
+  #missed: EntryId | undefined;
 
   constructor(
     options: RaftOptions,
@@ -62,6 +66,7 @@ export class RaftMember {
     this.log = new RaftLog(logOptions, start, { persistence: this.#persistence });
     this.repair = new Repair(start.repairUntil, start.applied);
     this.contradiction = new Contradiction(CONTRADICTED_TIMEOUTS * options.electionTimeoutTicks);
+    this.witness = new Witness(options, this);
     this.stateIsWhole = start.applied >= start.compacted.index;
     this.#term = start.hardState.term;
     this.#vote = start.hardState.vote;
@@ -128,11 +133,27 @@ export class RaftMember {
   reconfigure(configuration: Configuration): void {
     invariant(configuration.incoming.length > 0, "a configuration has a voter");
     this.#configuration = configuration;
+    this.witness.reconfigured();
   }
 
   /** True if the current term and vote would survive a crash. */
   get hardStateDurable(): boolean {
     return this.#persistence.hardStateId <= this.#persistence.persistedId;
+  }
+
+  /** Such a member may have a disk that went back in time. The other half would refuse it, so it must not lead by a claim. */
+  get lacksCommitted(): boolean {
+    return this.#missed !== undefined && lacks(this.log, this.#missed);
+  }
+
+  /** True if the member could serve at once if it led. Otherwise its claim would only lock out the other half. */
+  get mayClaim(): boolean {
+    return (
+      this.mayCampaign &&
+      !this.lacksCommitted &&
+      this.readAhead === undefined &&
+      this.isDurable(this.#persistence.latestId)
+    );
   }
 
   nextRequestId(): number {
@@ -186,6 +207,7 @@ export class RaftMember {
    */
   learnCommitted(id: EntryId): void {
     if (id.index > this.log.commit && this.log.contains(id)) this.log.commitTo(id.index);
+    if (id.index > (this.#missed?.index ?? 0) && lacks(this.log, id)) this.#missed = id;
   }
 
   truncateFrom(index: LogIndex, chainBefore: number): void {

@@ -55,6 +55,7 @@ export class CandidateRole implements RoleBehaviour {
   }
 
   tick(): void {
+    this.#claimIfDue();
     this.#member.timer.tick();
     if (!this.#member.timer.expired) return;
     if (this.#member.mayCampaign) this.#transitions.preCampaign();
@@ -104,6 +105,11 @@ export class CandidateRole implements RoleBehaviour {
     this.#transitions.follow(this.#member.term, undefined);
   }
 
+  claimConfirmed(): void {
+    this.#claimIfDue();
+    this.#decide();
+  }
+
   unreachable(): void {}
 
   restarted(): void {}
@@ -122,11 +128,27 @@ export class CandidateRole implements RoleBehaviour {
   #count(from: MemberId, granted: boolean): void {
     if (this.#votes.has(from)) return;
     this.#votes.set(from, granted);
-    const result = voteResult(this.#member.configuration, (voter) => this.#votes.get(voter));
+    this.#decide();
+  }
+
+  /** Such a candidate outlives refusals, because they may come from members that can't lead themselves. */
+  get #mayNeedClaim(): boolean {
+    return this.role === "pre-candidate" && this.#member.witness.isInUse;
+  }
+
+  #claimIfDue(): void {
+    if (this.#mayNeedClaim && this.#member.mayClaim)
+      this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
+  }
+
+  #decide(): void {
+    const { configuration, witness, lacksCommitted } = this.#member;
+    const claims = lacksCommitted ? undefined : witness.claims;
+    const result = voteResult(configuration, (voter) => this.#votes.get(voter), claims);
     if (result === "won") {
       if (this.role === "candidate") this.#transitions.lead();
       else this.#transitions.campaign(false);
-    } else if (result === "lost") {
+    } else if (result === "lost" && !this.#mayNeedClaim) {
       this.#transitions.follow(this.#member.term, undefined);
     }
   }

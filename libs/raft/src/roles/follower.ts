@@ -22,7 +22,8 @@ export class FollowerRole implements RoleBehaviour {
   readonly #incoming: IncomingSnapshot;
   readonly #onDamage: () => void;
   #leader: MemberId | undefined;
-  #campaignWhenApplied = false;
+  /** For how many more ticks a `timeout-now` holds that had to wait. After that, the leader has given its transfer up. */
+  #takeOverTicks = 0;
 
   constructor(
     member: RaftMember,
@@ -58,6 +59,7 @@ export class FollowerRole implements RoleBehaviour {
   tick(): void {
     const { timer } = this.#member;
     timer.tick();
+    if (this.#takeOverTicks > 0) this.#takeOverTicks -= 1;
     this.#member.failReads(this.#reads.tick(), "no-leader");
     if (!timer.expired) return;
     if (this.#member.mayCampaign) return this.#transitions.preCampaign();
@@ -107,8 +109,10 @@ export class FollowerRole implements RoleBehaviour {
   persisted(): void {}
 
   reconfigured(): void {
-    if (this.#campaignWhenApplied && this.#member.mayCampaign) this.#transitions.campaign(true);
+    if (this.#takeOverTicks > 0 && this.#member.mayCampaign) this.#transitions.campaign(true);
   }
+
+  claimConfirmed(): void {}
 
   unreachable(): void {}
 
@@ -178,7 +182,7 @@ export class FollowerRole implements RoleBehaviour {
    */
   #timeoutNow(): void {
     if (this.#member.mayCampaign) return this.#transitions.campaign(true);
-    this.#campaignWhenApplied = this.#member.mayLead;
+    this.#takeOverTicks = this.#member.mayLead ? this.#member.options.electionTimeoutTicks : 0;
   }
 
   #heard(from: MemberId): void {

@@ -32,6 +32,7 @@ import { Rounds } from "../tracker/rounds";
 import { Tracker } from "../tracker/tracker";
 import type { Configuration, Entry, EntryType, LogIndex, MemberId, StateView, Term } from "../types";
 import type { RaftMember } from "../member/member";
+import { WitnessKeeper } from "../witness/witness-keeper";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 
@@ -41,6 +42,7 @@ const STALLED_TICKS = 3;
 /** The behaviour of a member during one term in which it leads. */
 export class LeaderRole implements RoleBehaviour {
   readonly role = "leader";
+  keeper: WitnessKeeper | undefined;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
   readonly #tracker: Tracker;
@@ -69,10 +71,11 @@ export class LeaderRole implements RoleBehaviour {
       pacedBytesMin: options.pacedBytesMin,
     };
     const next = (log.lastIndex + 1) as LogIndex;
-    this.#tracker = new Tracker(member.id, configuration, limits, next);
+    this.#tracker = new Tracker(member.id, configuration, limits, next, member.witness.claims);
     this.#reads = new ReadIndexQueue(options.pendingReadsMax);
     this.#rounds = new Rounds(this.#tick);
     this.#snapshots = new OutgoingSnapshots({ member });
+    this.#keepWitness();
   }
 
   get leader(): MemberId {
@@ -111,7 +114,9 @@ export class LeaderRole implements RoleBehaviour {
     this.#tick += 1;
     this.#tracker.tick(this.#tick);
     if (this.#member.log.commit < this.#member.log.lastIndex) this.#ticksWithoutCommit += 1;
-    if (!this.#rounds.sentSince(this.#tracker.quorumActiveRound(), this.#oldestTickThatCounts)) {
+    const hasQuorum = this.#rounds.sentSince(this.#tracker.quorumActiveRound(), this.#oldestTickThatCounts);
+    this.keeper?.tick(hasQuorum);
+    if (!hasQuorum && this.keeper?.awaitsClaim !== true) {
       return this.#transitions.follow(this.#member.term, undefined); // check-quorum (thesis §6.2)
     }
     this.#ticksSinceHeartbeat += 1;
@@ -172,8 +177,16 @@ export class LeaderRole implements RoleBehaviour {
     const next = (log.lastIndex + 1) as LogIndex;
     const leaveAt = this.#tick + options.electionTimeoutTicks;
     this.#tracker.reconfigure(configuration, next, this.#rounds.current, leaveAt);
+    this.#keepWitness();
+    this.keeper?.reconfigured();
     if (!this.#member.isVoter) return this.#resign();
     if (transfer.to !== undefined && !isVoter(configuration, transfer.to)) transfer.end("not-a-voter");
+    this.#advanceCommit();
+    this.#confirmReads();
+  }
+
+  claimConfirmed(): void {
+    this.keeper?.claimIfNeeded();
     this.#advanceCommit();
     this.#confirmReads();
   }
@@ -191,6 +204,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   restarted(member: MemberId): void {
+    this.keeper?.restarted(member);
     this.#tracker.peer(member)?.restarted((this.#member.log.lastIndex + 1) as LogIndex);
   }
 
@@ -199,6 +213,8 @@ export class LeaderRole implements RoleBehaviour {
     if (isJoint(this.#member.configuration) && this.#mayReconfigure) {
       this.#append("configuration", EMPTY_BYTES); // ends the joint configuration as soon as possible
     }
+    if (this.keeper?.needsProof === true && this.#mayReconfigure && this.#member.transfer.to === undefined)
+      this.keeper.proofAppended(this.#append("empty", EMPTY_BYTES).index);
     const readsBegin = this.#established && this.#reads.waiting;
     if (readsBegin || this.#heartbeatDue) {
       const round = this.#rounds.begin(this.#tick);
@@ -247,6 +263,19 @@ export class LeaderRole implements RoleBehaviour {
       };
     }
     return hold;
+  }
+
+  #keepWitness(): void {
+    if (!this.#member.witness.wasInUse) return;
+    this.keeper ??= new WitnessKeeper({
+      member: this.#member,
+      matchOf: (voter) => {
+        const { state, match } = this.#tracker.peer(voter)!.progress;
+        return state === "snapshot" ? (0 as LogIndex) : match;
+      },
+      answers: (voter) =>
+        this.#rounds.sentSince(this.#tracker.peer(voter)!.activeRound, this.#oldestTickThatCounts),
+    });
   }
 
   /** The member's state is damaged, so it needs a snapshot, even if its log is complete. */

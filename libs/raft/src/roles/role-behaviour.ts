@@ -2,6 +2,7 @@ import type { Message } from "../message";
 import type { PeerStatus } from "../status";
 import type { CompactionHold } from "../snapshot/log-compaction";
 import type { Configuration, EntryType, LogIndex, MemberId, Role, StateView, Term } from "../types";
+import type { WitnessKeeper } from "../witness/witness-keeper";
 
 /** Entry types that a client of the core may propose. */
 export type ProposalType = Exclude<EntryType, "empty">;
@@ -13,6 +14,8 @@ export interface RoleBehaviour {
   readonly established: boolean;
   readonly pendingReads: number;
   readonly peers: readonly PeerStatus[];
+  /** Only a leader with a witness has one. */
+  readonly keeper?: WitnessKeeper | undefined;
 
   /** Called once, after the role has started. From here on, it may change to another role. */
   enter(): void;
@@ -29,6 +32,8 @@ export interface RoleBehaviour {
   persisted(): void;
   /** A new configuration was applied and replaced `from`. */
   reconfigured(from: Configuration): void;
+  /** The witness has confirmed a claim, so fewer members may be a quorum now. */
+  claimConfirmed(): void;
   /** Messages to `member` were lost. */
   unreachable(member: MemberId): void;
   /** `member` was restarted. */

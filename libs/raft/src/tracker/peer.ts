@@ -71,6 +71,11 @@ export class Peer {
     return this.#ackedRound;
   }
 
+  /** The newest round that check-quorum treats as answered. */
+  get activeRound(): number {
+    return Math.max(this.#ackedRound, this.assumedRound);
+  }
+
   /**
    * True if the member has the whole log up to `last` and needs no snapshot. A member with a damaged state can't lead.
    */

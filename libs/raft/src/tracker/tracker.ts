@@ -1,4 +1,4 @@
-import { membersOf, quorumValue } from "@quorate/quorum";
+import { membersOf, quorumValue, type Claims } from "@quorate/quorum";
 import type { Configuration, LogIndex, MemberId } from "../types";
 import type { InflightLimits } from "./inflights";
 import { Peer } from "./peer";
@@ -12,7 +12,13 @@ export class Tracker {
   readonly #leaving = new Map<MemberId, number>();
   #configuration: Configuration;
 
-  constructor(self: MemberId, configuration: Configuration, limits: InflightLimits, next: LogIndex) {
+  constructor(
+    self: MemberId,
+    configuration: Configuration,
+    limits: InflightLimits,
+    next: LogIndex,
+    private readonly claims?: Claims<MemberId>,
+  ) {
     this.#self = self;
     this.#limits = limits;
     this.#configuration = configuration;
@@ -75,7 +81,7 @@ export class Tracker {
 
   /** Like `quorumRound`, but counts `assumedRound` for new members. */
   quorumActiveRound(): number {
-    return this.#quorum(Infinity, (peer) => Math.max(peer.ackedRound, peer.assumedRound));
+    return this.#quorum(Infinity, (peer) => peer.activeRound);
   }
 
   /** Returns the other voter with the longest matching log that needs no snapshot, if there is one. */
@@ -90,11 +96,12 @@ export class Tracker {
   }
 
   #quorum(own: number, valueOf: (peer: Peer) => number): number {
-    return quorumValue(this.#configuration, (member) => {
+    const reached = (member: MemberId): number => {
       if (member === this.#self) return own;
       const peer = this.#peers.get(member);
       return peer === undefined ? 0 : valueOf(peer);
-    });
+    };
+    return quorumValue(this.#configuration, reached, this.claims);
   }
 
   #addPeers(next: LogIndex, round: number): void {

@@ -69,15 +69,21 @@ export function drawFaultMix(prng: Prng): FaultMix {
 }
 
 /** Draws the members: voters and learners of the first configuration, and members that only a change can add. */
-export function drawMembers(prng: Prng, mix: FaultMix): { ids: MemberId[]; configuration: Configuration } {
-  const size = randomPick(prng, mix.change > 0 ? [1, 2, 2, 3, 3, 4, 4, 5] : [1, 2, 3, 3, 3, 4, 5, 5]);
+export function drawMembers(
+  prng: Prng,
+  mix: FaultMix,
+  object?: string,
+): { ids: MemberId[]; configuration: Configuration } {
+  const sizes = mix.change > 0 ? [1, 2, 2, 3, 3, 4, 4, 5] : [1, 2, 3, 3, 3, 4, 5, 5];
+  const size = randomPick(prng, object === undefined ? sizes : [2, 2, 4]);
   const spare = mix.change > 0 ? randomInteger(prng, 1, 3) : 0;
-  const learners = size >= 4 && randomChance(prng, 0.3) ? 1 : 0;
+  const learners = object === undefined && size >= 4 && randomChance(prng, 0.3) ? 1 : 0;
   const ids = Array.from({ length: size + spare }, (_, at) => BigInt(at + 1) as MemberId);
   const configuration = {
     incoming: ids.slice(0, size - learners),
     outgoing: [],
     learners: ids.slice(size - learners, size),
+    ...(object !== undefined && { incomingObject: object }),
   };
   return { ids, configuration };
 }

@@ -36,7 +36,17 @@ export const OCCURRENCES = [
   "change and cut, while a member is damaged",
 ] as const;
 
-export type Occurrence = (typeof OCCURRENCES)[number];
+export const WITNESS_OCCURRENCES = [
+  "a half commits",
+  "a half commits in a change",
+  "claim refused",
+  "news of a claim lost",
+  "objects deleted",
+  "renewal",
+  "decided without a half",
+] as const;
+
+export type Occurrence = (typeof OCCURRENCES | typeof WITNESS_OCCURRENCES)[number];
 
 /** Counts how often each occurrence happened. */
 export class OccurrenceCount {

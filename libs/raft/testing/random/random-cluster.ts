@@ -6,6 +6,7 @@ import {
   randomPick,
   seededPrng,
 } from "@quorate/base";
+import type { Claims } from "@quorate/quorum";
 import { isJoint } from "../../src/configuration/change";
 import type { RaftEffect } from "../../src/effect";
 import type { RaftInput } from "../../src/input";
@@ -14,11 +15,13 @@ import type { Configuration, MemberId, Role, Term } from "../../src/types";
 import { describeConfiguration, nameOf } from "../describe";
 import { SafetyChecker } from "../safety-checker";
 import { SimulatedMember } from "../simulated-member";
+import { WitnessStore } from "../witness-store";
 import { drawFaultMix, drawLimits, drawMembers, type FaultMix } from "./fault-mix";
 import { OccurrenceCount } from "./occurrence";
 import { RandomCrashes } from "./random-crashes";
 import { type InTransit, RandomNetwork } from "./random-network";
 import { RandomOperator } from "./random-operator";
+import { RandomWitness } from "./random-witness";
 import { settle } from "./settling";
 
 /** The maximum length of a pause or a stall, in steps. */
@@ -39,6 +42,8 @@ export class RandomCluster {
   readonly occurrences = new OccurrenceCount();
   readonly crashes: RandomCrashes;
   readonly operator: RandomOperator;
+  readonly witness: RandomWitness | undefined;
+  readonly claims: Claims<MemberId> | undefined;
   readonly limits: ReturnType<typeof drawLimits>;
   /** The step until which a process is paused or a disk is stalled. */
   readonly #pausedUntil = new Map<MemberId, number>();
@@ -50,15 +55,18 @@ export class RandomCluster {
   #effects: RaftEffect[] = [];
   #failed = false;
 
-  constructor(seed: number) {
+  constructor(seed: number, hasWitness = false) {
+    const store = hasWitness ? new WitnessStore() : undefined;
+    this.claims = store?.claims;
     this.prng = seededPrng(seed);
     this.mix = drawFaultMix(this.prng);
-    const { ids, configuration } = drawMembers(this.prng, this.mix);
+    const { ids, configuration } = drawMembers(this.prng, this.mix, store?.create());
     this.limits = drawLimits(this.prng);
     this.network = new RandomNetwork(this.mix, { prng: this.prng });
-    this.checker = new SafetyChecker(configuration);
+    this.checker = new SafetyChecker(configuration, this.claims);
     this.crashes = new RandomCrashes(this);
-    this.operator = new RandomOperator(this);
+    this.operator = new RandomOperator(this, store);
+    this.witness = store && new RandomWitness(store, this);
     const observe = (effect: RaftEffect): void => void this.#effects.push(effect);
     for (const memberId of ids) {
       const options = { ...this.limits, configuration, memberId };
@@ -121,6 +129,7 @@ export class RandomCluster {
     const status = member.raft.status();
     this.#noteChange(member.id, status);
     if (member.isHeld && status.established) this.occurrences.note("held member leads");
+    this.witness?.observe(member, status, effects);
     let room = messagesMax;
     for (const effect of effects) {
       this.#noteEffect(status.role, effect);
@@ -168,6 +177,7 @@ export class RandomCluster {
     if (randomChance(prng, mix.transfer)) return this.operator.transfer(member);
     if (randomChance(prng, mix.emit)) return this.#noticeLoss(member);
     if (randomChance(prng, mix.hold)) return this.#holdOrCure(member);
+    if (this.witness !== undefined && randomChance(prng, 0.1)) return this.witness.randomStep(member);
     const choice = randomInteger(prng, 0, 99);
     if (choice < 6) this.operator.propose(member);
     else if (choice < 10) this.operator.read(member);

@@ -1,5 +1,5 @@
 import { randomChance, randomInteger, type Prng } from "@quorate/base";
-import { membersOf } from "@quorate/quorum";
+import { membersOf, type Claims } from "@quorate/quorum";
 import type { RaftEffect } from "../../src/effect";
 import type { Configuration, LogIndex, MemberId } from "../../src/types";
 import { isQuorum } from "../naive-quorum";
@@ -18,6 +18,7 @@ export interface CrashingCluster {
   readonly checker: SafetyChecker;
   readonly occurrences: OccurrenceCount;
   readonly failed: boolean;
+  readonly claims: Claims<MemberId> | undefined;
   guard(member: SimulatedMember, act: () => void, messagesMax?: number): void;
 }
 
@@ -159,6 +160,9 @@ export class RandomCrashes {
     const isKnown = this.#cluster.members.every(
       ({ id, disk }) => !voters.includes(id) || disk.configurationIndex >= newest.index,
     );
+    // A half commits entries that no majority holds.
+    if (this.#cluster.claims?.get(newest.configuration.incomingObject ?? "")?.includes(member.id) === true)
+      return false;
     return isKnown && !this.isChanging && this.canLead(newest.configuration, [member]);
   }
 }

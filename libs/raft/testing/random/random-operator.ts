@@ -4,6 +4,7 @@ import type { RaftInput } from "../../src/input";
 import type { MemberId, Term } from "../../src/types";
 import { configurationData } from "../configuration-data";
 import type { SimulatedMember } from "../simulated-member";
+import type { WitnessStore } from "../witness-store";
 import type { CrashingCluster, RandomCrashes } from "./random-crashes";
 
 /** The part of a random cluster that its operator needs. */
@@ -19,7 +20,10 @@ export class RandomOperator {
   readonly #cluster: OperatedCluster;
   #nextId = 1;
 
-  constructor(cluster: OperatedCluster) {
+  constructor(
+    cluster: OperatedCluster,
+    private readonly store?: WitnessStore,
+  ) {
     this.#cluster = cluster;
   }
 
@@ -55,16 +59,28 @@ export class RandomOperator {
   /** Proposes a change that is mostly reasonable. The leader's rules and the state machine must refuse the others. */
   change(member: SimulatedMember): void {
     const { prng, mix, crashes } = this.#cluster;
-    const { term, role, configuration } = member.raft.status();
+    const { role, configuration } = member.raft.status();
     if (role !== "leader" && !randomChance(prng, 0.1)) return;
+    // A change without an object removes the witness, and the next one sets it again.
+    const object = this.store !== undefined && randomChance(prng, 0.9) ? this.store.create() : undefined;
+    if (this.store !== undefined && randomChance(prng, 0.3)) return this.renew(member, object);
     const change = this.#drawChange(member);
     if (change === undefined) return;
     // Otherwise most clusters would shrink to one member, which tests little.
     const isSmall = configuration.incoming.length <= 2;
     if (change.kind === "remove" && isSmall && !mix.shrinks && randomChance(prng, 0.8)) return;
-    const result = changeConfiguration(configuration, change);
+    const result = changeConfiguration(configuration, change, object);
     if (result.ok && !crashes.canLead(result.configuration)) return;
-    const data = configurationData(change);
+    this.#proposeChange(member, configurationData(change, object));
+  }
+
+  renew(member: SimulatedMember, object: string | undefined): void {
+    const voters = member.raft.status().configuration.incoming;
+    this.#proposeChange(member, configurationData({ kind: "switch", voters }, object));
+  }
+
+  #proposeChange(member: SimulatedMember, data: Uint8Array): void {
+    const { term } = member.raft.status();
     const id = this.#nextId++;
     this.#cluster.step(member, { kind: "propose-configuration", id, expectedTerm: term, data });
   }

@@ -6,10 +6,12 @@ import { isQuorum } from "../naive-quorum";
 import type { SimulatedMember } from "../simulated-member";
 import type { InTransit } from "./random-network";
 import type { OperatedCluster, RandomOperator } from "./random-operator";
+import type { RandomWitness } from "./random-witness";
 
 /** The part of a random cluster that is needed to end its faults and to check it. */
 export interface SettlingCluster extends OperatedCluster {
   readonly operator: RandomOperator;
+  readonly witness: RandomWitness | undefined;
   readonly limits: { readonly tailMax: number };
   start(member: SimulatedMember): void;
   cure(member: SimulatedMember): void;
@@ -22,12 +24,14 @@ export interface SettlingCluster extends OperatedCluster {
 const SETTLE_TICKS = 60;
 const PROPOSE_AT_TICK = 40;
 const GIVE_UP_VIEWS_AT_TICK = 20;
+/** More than the pause between two reads of an object and the longest wait for a renewal together. */
+const RENEWAL_TICKS = 600;
 /** The maximum number of message rounds within a tick. More means that members answer each other forever. */
 const ROUNDS_MAX = 2000;
 
 /**
  * Ends all faults and checks that the cluster works again. First only a majority is running, if possible, then all
- * members. At last all of them are held.
+ * members. At last all of them are held, or with a witness half of them are lost.
  */
 export function settle(cluster: SettlingCluster): void {
   cluster.network.heal();
@@ -50,8 +54,44 @@ export function settle(cluster: SettlingCluster): void {
   if (leader === undefined)
     return cluster.checker.breach("liveness", "no decision after all faults have ended");
   expectAgreement(cluster, leader);
+  if (cluster.witness !== undefined) return expectEitherHalfDecides(cluster, cluster.witness, leader);
   // A real start loads all uncommitted entries.
   if (cluster.limits.tailMax > 3) expectHeldClusterDecides(cluster, leader);
+}
+
+/** The leader must come to report a reserve. From that very moment, any half must be able to go on alone, even after a power cut. */
+function expectEitherHalfDecides(
+  cluster: SettlingCluster,
+  witness: RandomWitness,
+  leader: SimulatedMember,
+): void {
+  const { prng, checker } = cluster;
+  const { incoming, incomingObject } = leader.raft.status().configuration;
+  if (incomingObject === undefined) return;
+  const voters = cluster.members.filter(({ id }) => incoming.includes(id));
+  for (const member of cluster.members) if (member.running && !voters.includes(member)) member.crash();
+  const hasReserve = (): boolean => {
+    const { witness: status, configuration } = leader.raft.status();
+    // The leader learns of a late claim or of a deletion only at its next read.
+    return (
+      status?.isChangeFinished === true &&
+      status.object === "open" &&
+      witness.store.stateOf(configuration.incomingObject!).kind === "open"
+    );
+  };
+  for (let tick = 0; !hasReserve() && !cluster.failed; tick += 1) {
+    if (tick === RENEWAL_TICKS) return checker.breach("liveness", "the witness is never renewed");
+    for (const member of voters) cluster.step(member, { kind: "tick" });
+    witness.renewIfDue(leader);
+    drain(cluster, voters, hasReserve);
+  }
+  for (const member of voters) member.crash();
+  cluster.network.takeAll();
+  const half = [...voters];
+  while (2 * half.length > incoming.length) half.splice(randomInteger(prng, 0, half.length - 1), 1);
+  if (cluster.failed) return;
+  if (work(cluster, half) !== undefined) cluster.occurrences.note("decided without a half");
+  else if (!cluster.failed) checker.breach("liveness", `no decision by the half ${namesOf(half)}`);
 }
 
 /** Members that are all held need a leader, to decide about the entry. A change may be committed meanwhile. */
@@ -107,11 +147,12 @@ function work(cluster: SettlingCluster, active: readonly SimulatedMember[]): Sim
   return last !== undefined && Buffer.from(last.data).toString() === proposed ? leading() : undefined;
 }
 
-function drain(cluster: SettlingCluster, members: readonly SimulatedMember[]): void {
+function drain(cluster: SettlingCluster, members: readonly SimulatedMember[], isDone?: () => boolean): void {
   for (let round = 0; round < ROUNDS_MAX && !cluster.failed; round += 1) {
+    if (isDone?.() === true) return;
     const messages = cluster.network.takeAll();
     messages.forEach((message) => cluster.arrive(message));
-    let worked = messages.length > 0;
+    let worked = cluster.witness?.drain() === true || messages.length > 0;
     for (const member of members) while (workOnce(cluster, member)) worked = true;
     if (!worked) return;
   }

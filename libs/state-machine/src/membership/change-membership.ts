@@ -284,6 +284,7 @@ function reconfigured(membership: Membership, change: ConfigurationChange): Memb
 const ERRORS: Readonly<Record<ConfigurationError, MembershipError["code"]>> = {
   joint: "membership-unsettled",
   "not-joint": "membership-unsettled",
+  "object-in-use": "membership-unsettled",
   "member-exists": "member-exists",
   "member-not-found": "member-not-found",
   "not-a-learner": "member-not-learner",

@@ -1,4 +1,4 @@
-import { type Actor, type ActorRef, assertNever, type Clock } from "@quorate/base";
+import { assertNever, invariant, type Actor, type ActorRef, type Clock } from "@quorate/base";
 import type { Configuration, EntryId, Envelope, LogIndex, Raft, RaftEffect, Term } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
 import type { TraceContext } from "@quorate/service";
@@ -359,6 +359,8 @@ export class RaftActor implements Actor<RaftMessage> {
         return this.dependencies.lossNoticed(effect.lost);
       case "repaired":
         return this.dependencies.repaired(effect.last);
+      case "ask-witness":
+        return invariant(false, "no stored membership has a witness");
       case "transfer-ended":
         return this.#membershipChanges.transferEnded(effect.id, effect.outcome);
       default:

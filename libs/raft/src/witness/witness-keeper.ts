@@ -1,0 +1,144 @@
+import { includesMajority, votersOf } from "@quorate/quorum";
+import { isJoint } from "../configuration/change";
+import type { RaftMember } from "../member/member";
+import type { WitnessStatus } from "../status";
+import type { LogIndex, MemberId } from "../types";
+
+/** All times are in election timeouts. A voter that answers is left out if it needs this long to store an entry. */
+const STORE_TIMEOUTS = 3;
+/** How long check-quorum waits for the answer to a claim. The leader has resigned before another member claims. */
+const ANSWER_TIMEOUTS = 1;
+/** A member that has announced its stop counts again after this time, if it still runs. */
+const STOP_TIMEOUTS = 10;
+
+export interface WitnessKeeperDependencies {
+  readonly member: RaftMember;
+  /** The last entry that another voter holds durably. 0 if that is not known, or if it needs a snapshot. */
+  readonly matchOf: (voter: MemberId) => LogIndex;
+  /** Whether another voter has answered a round of the last election timeout. */
+  readonly answers: (voter: MemberId) => boolean;
+}
+
+/** Decides for a leader when it claims an object, when it needs a new one, and when a change of the objects is finished. */
+export class WitnessKeeper {
+  /** The last index of the log at each recent tick, the newest first. */
+  readonly #lastIndexes: LogIndex[] = [];
+  readonly #stoppingUntil = new Map<MemberId, number>();
+  #now = 0;
+  #ticksWithoutQuorum = 0;
+  #isClaiming = false;
+  #ticksKeptUp = 0;
+  /** Since when nothing is known of the log of a voter, because it is new, has restarted, or needs a snapshot. */
+  readonly #unknownSince = new Map<MemberId, number>();
+  /**
+   * An entry that this leader has appended after it applied the current voters. Any append with this entry says that their change is
+   * committed, and a follower stores that together with the entry.
+   */
+  #proof: LogIndex | undefined;
+
+  constructor(private readonly dependencies: WitnessKeeperDependencies) {
+    dependencies.member.witness.readSoon();
+  }
+
+  /** True if the leader should append an empty entry once no change is pending, and pass its index to `proofAppended`. */
+  get needsProof(): boolean {
+    return this.#proof === undefined && !isJoint(this.dependencies.member.configuration);
+  }
+
+  /** True if the leader may stay without a quorum. Meanwhile it commits nothing and confirms no read, but a claim needs no election. */
+  get awaitsClaim(): boolean {
+    return this.#isClaiming && this.#ticksWithoutQuorum <= this.#ticks(ANSWER_TIMEOUTS);
+  }
+
+  get status(): WitnessStatus {
+    const { configuration, witness } = this.dependencies.member;
+    const { incoming, incomingObject } = configuration;
+    const object = incomingObject === undefined ? undefined : witness.stateOf(incomingObject);
+    const proof = this.#proof;
+    return {
+      object,
+      isChangeFinished: proof !== undefined && incoming.every((voter) => this.#stored(voter) >= proof),
+      isRenewalDue:
+        !isJoint(configuration) && (object === "missing" || this.#ticksKeptUp >= witness.renewalTicks),
+    };
+  }
+
+  proofAppended(index: LogIndex): void {
+    this.#proof = index;
+  }
+
+  /** A leader applies each change before the next, so it sees every joint configuration. */
+  reconfigured(): void {
+    if (!isJoint(this.dependencies.member.configuration)) return;
+    this.#proof = undefined;
+    this.#ticksKeptUp = 0;
+  }
+
+  stops(member: MemberId): void {
+    this.#stoppingUntil.set(member, this.#now + this.#ticks(STOP_TIMEOUTS));
+    this.claimIfNeeded();
+  }
+
+  restarted(member: MemberId): void {
+    this.#stoppingUntil.delete(member);
+  }
+
+  tick(hasQuorum: boolean): void {
+    const { log, witness, configuration } = this.dependencies.member;
+    this.#now += 1;
+    this.#ticksWithoutQuorum = hasQuorum ? 0 : this.#ticksWithoutQuorum + 1;
+    if (this.#lastIndexes.unshift(log.lastIndex) > this.#ticks(STORE_TIMEOUTS) + 1) this.#lastIndexes.pop();
+    for (const voter of votersOf(configuration)) {
+      if (this.#stored(voter) > 0) this.#unknownSince.delete(voter);
+      else if (!this.#unknownSince.has(voter)) this.#unknownSince.set(voter, this.#now);
+    }
+    witness.leaderSeen();
+    this.claimIfNeeded();
+    this.#countTowardsRenewal();
+  }
+
+  /** A leader that can't store or apply entries leaves the object to the other half. */
+  claimIfNeeded(): void {
+    const { id, witness, readAhead } = this.dependencies.member;
+    const isFit = readAhead === undefined && this.#keepsUp(id, 1);
+    const claim = isFit
+      ? witness.neededClaim((voter) => this.#keepsUp(voter, STORE_TIMEOUTS) || this.#isNew(voter))
+      : undefined;
+    this.#isClaiming = claim !== undefined;
+    if (claim !== undefined) witness.claim(claim);
+  }
+
+  #countTowardsRenewal(): void {
+    const { configuration, witness } = this.dependencies.member;
+    const { incoming, incomingObject: object } = configuration;
+    if (object === undefined || !witness.claims.has(object)) return;
+    this.#ticksKeptUp = includesMajority(incoming, (voter) => this.#keepsUp(voter, 1))
+      ? this.#ticksKeptUp + 1
+      : 0;
+  }
+
+  /** Whether a voter answers, and has had no time yet to tell what its log holds. */
+  #isNew(voter: MemberId): boolean {
+    const since = this.#unknownSince.get(voter) ?? this.#now;
+    return this.#isPresent(voter) && this.#stored(voter) === 0 && this.#now - since < this.#ticks(1);
+  }
+
+  #isPresent(voter: MemberId): boolean {
+    const { member, answers } = this.dependencies;
+    return voter === member.id || (answers(voter) && this.#now >= (this.#stoppingUntil.get(voter) ?? 0));
+  }
+
+  /** Whether a voter answers, and has stored all entries that are so many election timeouts old. */
+  #keepsUp(voter: MemberId, timeouts: number): boolean {
+    return this.#isPresent(voter) && this.#stored(voter) >= (this.#lastIndexes[this.#ticks(timeouts)] ?? 0);
+  }
+
+  #stored(voter: MemberId): LogIndex {
+    const { member, matchOf } = this.dependencies;
+    return voter === member.id ? member.log.durable : matchOf(voter);
+  }
+
+  #ticks(timeouts: number): number {
+    return timeouts * this.dependencies.member.options.electionTimeoutTicks;
+  }
+}
