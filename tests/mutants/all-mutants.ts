@@ -8,10 +8,12 @@ import { MVCC_MUTANTS } from "./mvcc.mutants";
 import { RAFT_MUTANTS } from "./raft.mutants";
 import { STORAGE_MUTANTS } from "./storage.mutants";
 import { WATCH_MUTANTS } from "./watch.mutants";
+import { WITNESS_MUTANTS } from "./witness.mutants";
 
 /** Every planted bug, by area. */
 export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
+  ...WITNESS_MUTANTS,
   ...STORAGE_MUTANTS,
   ...MVCC_MUTANTS,
   ...WATCH_MUTANTS,

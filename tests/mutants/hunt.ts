@@ -117,6 +117,8 @@ function specsOf(suite: SpecSuite): string[] {
       return specs("raft", "src/paper/");
     case "core-random":
       return specs("raft", "random-cluster");
+    case "search":
+      return specs("tests/search", undefined);
     case "healing":
       return specs("tests/simulation", "healing");
     case "lives":
