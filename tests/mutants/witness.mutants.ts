@@ -7,7 +7,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
   {
     name: "missing-object-is-open",
     breaks: "a missing object grants nothing",
-    file: "libs/raft/src/witness/witness.ts",
+    file: "libs/raft/src/member/witness.ts",
     find: "if (known === undefined) return false;",
     replace:
       'if (known === undefined) return false; if (state.kind === "missing") state = { kind: "claimed", half: [this.options.memberId] };',
@@ -17,7 +17,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
   {
     name: "unanswered-claim-is-won",
     breaks: "only the store confirms a claim",
-    file: "libs/raft/src/witness/witness.ts",
+    file: "libs/raft/src/member/witness.ts",
     find: "if (known === undefined) return false;",
     replace:
       'if (known === undefined) return false; if (state.kind === "unknown") state = { kind: "claimed", half: [this.options.memberId] };',
@@ -108,7 +108,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
   {
     name: "change-finished-at-leader",
     breaks: "a change is finished only when every voter would start with it",
-    file: "libs/raft/src/witness/witness-keeper.ts",
+    file: "libs/raft/src/roles/witness-keeper.ts",
     find: "incoming.every((voter) => this.#stored(voter) >= proof)",
     replace: "true",
     suites: ["search"],

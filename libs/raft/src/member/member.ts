@@ -10,7 +10,7 @@ import { Outbox } from "../outbox";
 import { Persistence } from "../persistence";
 import type { RaftStart } from "../start";
 import type { Configuration, EntryId, HardState, LogIndex, MemberId, Term } from "../types";
-import { Witness } from "../witness/witness";
+import { Witness } from "./witness";
 import { ElectionTimer } from "./election-timer";
 import { Repair } from "./repair";
 import { LeadershipTransfer } from "./transfer";

@@ -32,7 +32,7 @@ import { Rounds } from "../tracker/rounds";
 import { Tracker } from "../tracker/tracker";
 import type { Configuration, Entry, EntryType, LogIndex, MemberId, StateView, Term } from "../types";
 import type { RaftMember } from "../member/member";
-import { WitnessKeeper } from "../witness/witness-keeper";
+import { WitnessKeeper } from "./witness-keeper";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 

@@ -2,7 +2,7 @@ import type { Message } from "../message";
 import type { PeerStatus } from "../status";
 import type { CompactionHold } from "../snapshot/log-compaction";
 import type { Configuration, EntryType, LogIndex, MemberId, Role, StateView, Term } from "../types";
-import type { WitnessKeeper } from "../witness/witness-keeper";
+import type { WitnessKeeper } from "./witness-keeper";
 
 /** Entry types that a client of the core may propose. */
 export type ProposalType = Exclude<EntryType, "empty">;

@@ -7,7 +7,7 @@
  * two quorums still overlap, and Raft's proof needs no more.
  *
  * This holds for any half and any moment. So safety rests only on `answered`, which accepts no claim but one that the store has confirmed.
- * The times in this folder decide only how soon the cluster serves again, and which half does.
+ * The times here and in `WitnessKeeper` decide only how soon the cluster serves again, and which half does.
  *
  * An object is never opened again, because a member might still use its claim. The leader gives the voters a new object instead, through a
  * joint configuration. `docs/internals/witness.md` has the whole protocol.
