@@ -45,6 +45,29 @@ describeWithNetwork("members that listen at 0.0.0.0", () => {
   );
 });
 
+describeWithNetwork("two members whose flags don't name each other", () => {
+  it(
+    "find each other after they have swapped their addresses",
+    async () => {
+      await using network = await TestNetwork.create();
+      const [one, other] = ["10.9.0.1", "10.9.0.2"];
+      const [m1, m2] = [await network.addHost("m1", `${one}/24`), await network.addHost("m2", `${other}/24`)];
+      const founders = `m1=http://${one}:2380,m2=http://${other}:2380`;
+      m1.startMember(one, "--initial-cluster", founders);
+      m2.startMember(other, "--initial-cluster", founders);
+      for (const host of [m1, m2]) await host.serves();
+
+      await Promise.all([m1.stopMember("SIGTERM"), m2.stopMember("SIGTERM")]);
+      await m1.shell(`ip address flush dev eth0; ip address add ${other}/24 dev eth0`);
+      await m2.shell(`ip address flush dev eth0; ip address add ${one}/24 dev eth0`);
+      m1.startMember(other);
+      m2.startMember(one);
+      await doctorSays(m1, /2 of 2 voters answer/);
+    },
+    TEST_MS,
+  );
+});
+
 describeWithNetwork("three members that know each other by name", () => {
   it(
     "connect again after two have swapped their addresses, and doctor names the pair while their names are stale",

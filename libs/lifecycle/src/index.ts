@@ -14,7 +14,7 @@ export * from "./lineage";
 export * from "./judge-folder";
 export { leaderAmong } from "./leaders";
 export * from "./losses";
-export { isCautious, isRelistedByForce, urlsAfterRecovery } from "./moves";
+export { isCautious, isRelistedByForce, membersToCall, urlsAfterRecovery } from "./moves";
 export { FIRST_CHANGE, type RecentChanges } from "./recent-changes";
 export * from "./record";
 export * from "./recovery";

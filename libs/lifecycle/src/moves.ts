@@ -101,6 +101,20 @@ export function urlsAfterRecovery(
   return { peerUrls, formerPeers: [...known].filter((url) => ![...peerUrls, ...vacated].includes(url)) };
 }
 
+/**
+ * Returns the members at whose listed addresses this one looks for the others. If it runs at the address of another member, the two may
+ * have swapped their volumes. It must then try its own listed address too, or each of them would call only itself.
+ */
+export function membersToCall<Member extends Places["members"][number]>(
+  self: Places["members"][number],
+  members: readonly Member[],
+): readonly Member[] {
+  const others = members.filter(({ id }) => id !== self.id);
+  return others.some(({ peerUrls }) => peerUrls.some((url) => self.peerUrls.includes(url)))
+    ? members
+    : others;
+}
+
 /** What a member advertises if the operator forces it without its usual flags. */
 const NO_ADDRESS = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
 

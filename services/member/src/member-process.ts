@@ -138,6 +138,7 @@ export class MemberProcess {
     await this.#host.write({ ...this.#host.record(), identity: running, peerUrls, rejoin: undefined });
     stack.use(
       new PeerKeeper(running, {
+        peerUrls,
         members: () => node.status().members,
         connect: (urls) => this.#host.call(node.isCautious() ? [] : urls),
         store,

@@ -33,6 +33,8 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [26279, "the log of the source holds its own removal"],
     [48534, "a member has given way to a failover that a restore replaces"],
     [49271, "a cluster is forced after a failover, and recovered from its backup"],
+    [61704, "a replaced member must be added by hand"],
+    [95274, "the only two voters swap their volumes, and their flags name only a lost founder"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, true)).resolves.toBeUndefined();
   });

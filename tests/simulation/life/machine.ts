@@ -2,6 +2,7 @@ import {
   founderAnswer,
   isCautious,
   isRelistedByForce,
+  membersToCall,
   review,
   watchedUrls,
   type Answers,
@@ -105,7 +106,9 @@ export class Machine {
     const node = this.node!;
     const { members } = node.membership;
     const { identity } = disk.record;
-    const peers = members.flatMap((member) => (member.id === node.id ? [] : member.peerUrls));
+    const peers = membersToCall({ id: node.id, peerUrls: this.flags.peerUrls }, members).flatMap(
+      ({ peerUrls }) => peerUrls,
+    );
     if (!world.isApart && members.length > 0 && peers.join() !== identity!.peers.join()) {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
       world.network.changed();

@@ -5,7 +5,7 @@ import { PeerKeeper } from "./peer-keeper";
 
 const SELF = { memberId: 1n, peers: ["http://b:1"] } as unknown as Identity;
 
-function scene() {
+function scene(ownUrl = "http://a:1") {
   const time = new VirtualTime();
   const writes: ({ readonly peers: readonly string[] } & PromiseWithResolvers<void>)[] = [];
   const [connect, warn] = [jest.fn(), jest.fn()];
@@ -14,7 +14,14 @@ function scene() {
     writes.push({ peers, ...Promise.withResolvers<void>() });
     return writes.at(-1)!.promise;
   };
-  new PeerKeeper(SELF, { members: () => members, connect, store, clock: time, logger: { warn } });
+  new PeerKeeper(SELF, {
+    peerUrls: [ownUrl],
+    members: () => members,
+    connect,
+    store,
+    clock: time,
+    logger: { warn },
+  });
   /** Applies a list with one other member, and lets a second pass. */
   const apply = async (name: string, ...peerUrls: string[]): Promise<void> => {
     members = [
@@ -36,6 +43,14 @@ describe("the peer URLs of the other members", () => {
     writes[0]!.resolve();
     await apply("b", "http://b:4");
     expect(written()).toEqual(["http://b:2", "http://b:4"]);
+  });
+
+  it("include this member's listed address while another member is listed at its present one", async () => {
+    const { connect, apply } = scene("http://b:1");
+    await apply("b", "http://b:1");
+    expect(connect).toHaveBeenLastCalledWith(["http://a:1", "http://b:1"]);
+    await apply("b", "http://b:2");
+    expect(connect).toHaveBeenLastCalledWith(["http://b:2"]);
   });
 
   it("are written again after a failure, with one warning", async () => {

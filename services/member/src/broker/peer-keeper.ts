@@ -1,9 +1,11 @@
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import { socketPathOf, withoutZone, type Logger } from "@quorate/service";
 import type { NodeMember } from "@quorate/wire";
-import type { Identity } from "@quorate/lifecycle";
+import { membersToCall, type Identity } from "@quorate/lifecycle";
 
 export interface PeerKeeperDependencies {
+  /** Where this member runs now. */
+  readonly peerUrls: readonly string[];
   /** The members as this one has applied them. */
   readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
   /** Lets the broker connect to these URLs, in addition to those that it knows. */
@@ -40,10 +42,10 @@ export class PeerKeeper implements Disposable {
   }
 
   #check(): void {
-    const { members, connect } = this.dependencies;
+    const { members, connect, peerUrls } = this.dependencies;
     const all = members();
     if (all.length === 0) return; // a member that joins has not applied anything yet
-    const others = all.filter(({ id }) => id !== this.#stored.memberId);
+    const others = membersToCall({ id: this.#stored.memberId, peerUrls }, all);
     // A new member connects by itself at its first start.
     connect(usableUrls(others.filter(({ name }) => name !== "")));
     const peers = usableUrls(others);
