@@ -134,10 +134,11 @@ export class Attempts<T> {
   async #read(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
     const { client, clock } = this.dependencies;
     const { signal, turn } = this.options;
-    // On a slow link a large range needs long, and only the caller knows how long is too long.
+    // On a slow link a large range needs long, and only the caller knows how long is too long. Half of the time is kept for another
+    // attempt, because the request may be lost.
     const timeouts = new BackOff({ firstMs: this.#answerMs, maxMs: Infinity });
     const timeoutMs = (): number =>
-      Math.min(timeouts.next(), Math.max(ANSWER_MS_MAX, turn.end - clock.now()));
+      Math.min(timeouts.next(), Math.max(ANSWER_MS_MAX, (turn.end - clock.now()) / 2));
     const attempt = (): Promise<RangeResult> =>
       client.range(range, { revision, limit, timeoutMs: timeoutMs(), ...this.#aborted });
     try {

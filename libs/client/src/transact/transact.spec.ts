@@ -322,6 +322,15 @@ describe("transact", () => {
     await expect(bench.settled(unanswered)).rejects.toMatchObject({ code: "CANCELLED", outcome: "unknown" });
   });
 
+  it("reads again in time after an outage that has taken most of its budget", async () => {
+    const bench = new RecipeBench();
+    bench.cluster.unanswered = 1000;
+    const counted = bench.client("a").transact(increment, { timeoutMs: 30_000 });
+    await bench.pass(20_000);
+    bench.cluster.unanswered = 0;
+    expect(await bench.settled(counted)).toBe(1);
+  });
+
   it("gives up when nobody answers any more", async () => {
     const bench = new RecipeBench();
     const client = bench.client("a");
