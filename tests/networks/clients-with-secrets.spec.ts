@@ -41,24 +41,32 @@ describeWithNetwork("a NATS client with a secret", () => {
     300_000,
   );
 
-  it("learns a member's addresses on all of its networks", async () => {
-    await using folder = await temporaryFolder("secrets");
-    writeNewCredentials(join(folder.path, "client-app.nkey"));
-    await using network = await TestNetwork.create();
-    const member = await network.addHost("m1", "10.9.0.1/24");
-    await member.shell(
+  it.each([
+    [
+      "a second network",
       "ip link add second type veth peer name end && ip address add 10.8.0.1/24 dev second && ip link set second up && ip link set end up",
-    );
-    const other = await network.addHost("m2", "10.9.0.2/24");
-    const flags = [
-      ...["--initial-cluster", "m1=http://10.9.0.1:2380,m2=http://10.9.0.2:2380"],
-      ...["--listen-nats-url", "nats://0.0.0.0:4222", "--nats-clients", folder.path],
-    ];
-    member.startMember("10.9.0.1", ...flags);
-    other.startMember("10.9.0.2", ...flags);
-    await other.serves();
-    const { stdout: greeting } = await other.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
-    expect(greeting).toContain("10.9.0.1:4222");
-    expect(greeting).toContain("10.8.0.1:4222");
-  }, 120_000);
+    ],
+    ["a second address of one interface", "ip address add 10.8.0.1/24 dev eth0"],
+  ])(
+    "learns all addresses of a member with %s",
+    async (_what, command) => {
+      await using folder = await temporaryFolder("secrets");
+      writeNewCredentials(join(folder.path, "client-app.nkey"));
+      await using network = await TestNetwork.create();
+      const member = await network.addHost("m1", "10.9.0.1/24");
+      await member.shell(command);
+      const other = await network.addHost("m2", "10.9.0.2/24");
+      const flags = [
+        ...["--initial-cluster", "m1=http://10.9.0.1:2380,m2=http://10.9.0.2:2380"],
+        ...["--listen-nats-url", "nats://0.0.0.0:4222", "--nats-clients", folder.path],
+      ];
+      member.startMember("10.9.0.1", ...flags);
+      other.startMember("10.9.0.2", ...flags);
+      await other.serves();
+      const { stdout: greeting } = await other.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
+      expect(greeting).toContain("10.9.0.1:4222");
+      expect(greeting).toContain("10.8.0.1:4222");
+    },
+    120_000,
+  );
 });

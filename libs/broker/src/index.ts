@@ -18,7 +18,7 @@ export {
   writeNewCredentials,
 } from "./config/credential-files";
 export { NatsEntrance } from "./entrance/nats-entrance";
-export { reachableUrls, spansNetworks } from "./entrance/default-host";
+export { hasSeveralAddresses, reachableUrls } from "./entrance/default-host";
 export type { BrokerRoutes } from "./peers/broker-routes";
 export { Callers } from "./peers/callers";
 export { Greetings } from "./peers/greeting";

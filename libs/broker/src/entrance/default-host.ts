@@ -13,13 +13,11 @@ export function reachableUrls(urls: readonly string[]): readonly string[] {
   return host === undefined ? urls : urls.map((url) => url.replace(ALL_ADDRESSES, `$1${host}`));
 }
 
-/** True if the listen URL stands for addresses on several networks, so that no single address serves all clients. */
-export function spansNetworks(url: string): boolean {
+/** True if other machines can reach the listen URL at several addresses, so that no single one serves all clients. */
+export function hasSeveralAddresses(url: string): boolean {
   if (!ALL_ADDRESSES.test(url)) return false;
-  const networks = Object.values(networkInterfaces()).filter((addresses) =>
-    addresses?.some(({ internal, scopeid = 0 }) => !internal && scopeid === 0),
-  );
-  return networks.length > 1;
+  const addresses = Object.values(networkInterfaces()).flatMap((some) => some ?? []);
+  return addresses.filter(({ internal, scopeid = 0 }) => !internal && scopeid === 0).length > 1;
 }
 
 /**

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { spansNetworks } from "@quorate/broker";
+import { hasSeveralAddresses } from "@quorate/broker";
 import { isEncryptedUrl } from "@quorate/service";
 import { PortReservations } from "@quorate/programs";
 import type { NatsAccess } from "../options/nats-access";
@@ -31,8 +31,9 @@ export class NatsPorts implements Disposable {
       ? await this.#url("nats-port", NATS_PORTS, isEncrypted ? entrance : undefined)
       : access.listenNatsUrl;
     if (entrance === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
-    // Behind the entrance, a broker can announce only one address. Clients with a secret have always learned those of all networks.
-    if (natsAdmits === "with-secret" && spansNetworks(url)) return { ...access, natsEntranceUrl: undefined };
+    // Behind the entrance, a broker can announce only one address. Clients with a secret have always learned all of them.
+    if (natsAdmits === "with-secret" && hasSeveralAddresses(url))
+      return { ...access, natsEntranceUrl: undefined };
     return { ...access, natsEntranceUrl: url, listenNatsUrl: await this.#url("inner-port", [], url) };
   }
 
