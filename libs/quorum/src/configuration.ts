@@ -1,6 +1,6 @@
 import type { ByRole, MemberRole } from "./member-role";
 
-/** The voters. `outgoing` is empty unless the configuration is joint (thesis §4.3). Then every decision needs a majority of both sets. */
+/** The voters. `outgoing` is empty unless the configuration is joint (thesis §4.3). Then every decision needs a quorum of both sets. */
 export interface VoterSets<Id> {
   readonly incoming: readonly Id[];
   readonly outgoing: readonly Id[];

@@ -23,8 +23,8 @@ export function quorumValue<Id>(
   claims?: Claims<Id>,
 ): number {
   return Math.min(
-    setValue(configuration.incoming, claimOf(configuration.incomingObject, claims), valueOf),
-    setValue(configuration.outgoing, claimOf(configuration.outgoingObject, claims), valueOf),
+    valueInSet(configuration.incoming, claimOf(configuration.incomingObject, claims), valueOf),
+    valueInSet(configuration.outgoing, claimOf(configuration.outgoingObject, claims), valueOf),
   );
 }
 
@@ -37,8 +37,8 @@ export function voteResult<Id>(
   voteOf: (member: Id) => boolean | undefined,
   claims?: Claims<Id>,
 ): VoteResult {
-  const incoming = setVote(configuration.incoming, claimOf(configuration.incomingObject, claims), voteOf);
-  const outgoing = setVote(configuration.outgoing, claimOf(configuration.outgoingObject, claims), voteOf);
+  const incoming = voteInSet(configuration.incoming, claimOf(configuration.incomingObject, claims), voteOf);
+  const outgoing = voteInSet(configuration.outgoing, claimOf(configuration.outgoingObject, claims), voteOf);
   if (incoming === "lost" || outgoing === "lost") return "lost";
   return incoming === "won" && outgoing === "won" ? "won" : "pending";
 }
@@ -56,7 +56,7 @@ function claimOf<Id>(object: string | undefined, claims: Claims<Id> | undefined)
   return object === undefined ? undefined : claims?.get(object);
 }
 
-function setValue<Id>(
+function valueInSet<Id>(
   voters: readonly Id[],
   half: readonly Id[] | undefined,
   valueOf: (member: Id) => number,
@@ -69,7 +69,7 @@ function setValue<Id>(
   );
 }
 
-function setVote<Id>(
+function voteInSet<Id>(
   voters: readonly Id[],
   half: readonly Id[] | undefined,
   voteOf: (member: Id) => boolean | undefined,

@@ -88,7 +88,7 @@ export class RaftMember {
     return this.#vote;
   }
 
-  /** The applied configuration. All majorities are counted in it. */
+  /** The applied configuration. All quorums are counted in it. */
   get configuration(): Configuration {
     return this.#configuration;
   }
@@ -141,7 +141,10 @@ export class RaftMember {
     return this.#persistence.hardStateId <= this.#persistence.persistedId;
   }
 
-  /** Such a member may have a disk that went back in time. The other half would refuse it, so it must not lead by a claim. */
+  /**
+   * True if the log lacks an entry that another member has called committed. The disk may then have gone back in time. The other half
+   * would refuse its vote, so this member must not lead by a claim either.
+   */
   get lacksCommitted(): boolean {
     return this.#missed !== undefined && lacks(this.log, this.#missed);
   }

@@ -131,7 +131,7 @@ export class CandidateRole implements RoleBehaviour {
     this.#decide();
   }
 
-  /** Such a candidate outlives refusals, because they may come from members that can't lead themselves. */
+  /** A pre-candidate with a witness goes on after refusals. Those who refuse may be unable to lead, and a claim can replace their votes. */
   get #mayNeedClaim(): boolean {
     return this.role === "pre-candidate" && this.#member.witness.isInUse;
   }

@@ -22,7 +22,7 @@ export class FollowerRole implements RoleBehaviour {
   readonly #incoming: IncomingSnapshot;
   readonly #onDamage: () => void;
   #leader: MemberId | undefined;
-  /** For how many more ticks a `timeout-now` holds that had to wait. After that, the leader has given its transfer up. */
+  /** A `timeout-now` waits until this member may campaign, but only for so many more ticks. By then the leader has given its transfer up. */
   #takeOverTicks = 0;
 
   constructor(

@@ -172,7 +172,7 @@ export class Peer {
    * The member has no entry that matches the one at `previous`.
    *
    * @param couldMatch The last index at which the two logs could match.
-   * @param isAwaited Writes may be waiting for this member, so a second copy does less harm than patience. A third one does more.
+   * @param isAwaited Writes may be waiting for this member. It then gets the entries again at once, but only one time, to spare a slow link.
    */
   rejected(previous: LogIndex, couldMatch: LogIndex, isAwaited = false): void {
     const progress = this.#progress;

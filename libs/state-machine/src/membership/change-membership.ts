@@ -11,7 +11,7 @@ import {
 } from "@quorate/raft";
 import { assertApplicable, CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
 import {
-  isLearner,
+  becomesStandby,
   votesWithItsSite,
   standbysOf,
   type ClusterMember,
@@ -305,9 +305,11 @@ function placed(
   { site, isStandby }: Extract<MembershipChange, { kind: "publish" }>,
 ): ClusterMember {
   if (membership.clusterVersion < SINCE.standbys) return member;
-  const becomesStandby =
-    isStandby === true && isLearner(membership, member.id) && member.standing === undefined;
-  return { ...member, ...(site !== undefined && { site }), ...(becomesStandby && { standing: "standby" }) };
+  return {
+    ...member,
+    ...(site !== undefined && { site }),
+    ...(becomesStandby(membership, member, isStandby) && { standing: "standby" }),
+  };
 }
 
 function find(membership: Membership, id: MemberId): ClusterMember | undefined {

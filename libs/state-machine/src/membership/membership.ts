@@ -153,6 +153,15 @@ export function isLearner(membership: Membership, id: MemberId): boolean {
   return membership.configuration.learners.includes(id);
 }
 
+/** Whether a member's `--standby` takes effect. It doesn't for a voter, nor for a learner that healing has other plans for. */
+export function becomesStandby(
+  membership: Membership,
+  member: ClusterMember,
+  isStandby: boolean | undefined,
+): boolean {
+  return isStandby === true && isLearner(membership, member.id) && member.standing === undefined;
+}
+
 /** Returns the members that vote once their site has all the votes. Spares and plain learners stay what they are. */
 export function votersAt(membership: Membership, site: string): ClusterMember[] {
   return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));

@@ -69,15 +69,21 @@ export class ReadTargets implements Targets {
   }
 
   #preferred(candidates: readonly MemberId[], isOnly: boolean): MemberId | undefined {
-    const { preference, homeMember, isLeaderFar } = this.options;
+    const { preference, homeMember } = this.options;
     if (preference === "spread") return undefined;
-    // The read index takes one round trip, too, and the values stay off the link between the sites.
-    const isHomeBetter =
-      isLeaderFar?.() === true &&
-      candidates.includes(homeMember!) &&
-      this.clock.now() - this.#homeFailedAt > CATCH_UP_MS;
-    const toLeader = preference === "leader" || (preference === "auto" && isOnly && !isHomeBetter);
+    const toLeader =
+      preference === "leader" || (preference === "auto" && isOnly && !this.#isHomeBetter(candidates));
     return toLeader ? this.tracker.leader?.member : homeMember;
+  }
+
+  /** The read index takes one round trip, too, and the values stay off the link between the sites. */
+  #isHomeBetter(candidates: readonly MemberId[]): boolean {
+    const { homeMember, isLeaderFar } = this.options;
+    return (
+      candidates.includes(homeMember!) &&
+      isLeaderFar?.() === true &&
+      this.clock.now() - this.#homeFailedAt > CATCH_UP_MS
+    );
   }
 
   #isAvoided(member: MemberId): boolean {

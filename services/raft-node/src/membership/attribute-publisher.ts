@@ -1,5 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import { SINCE, isLearner, type Membership, type MembershipChange } from "@quorate/state-machine";
+import { SINCE, becomesStandby, type Membership, type MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import { encodeMembershipOrder, type NodeMember, type Subjects } from "@quorate/wire";
 
@@ -76,12 +76,11 @@ export class AttributePublisher {
 export function isPublished(member: Omit<Publication, "kind">, membership: Membership): boolean {
   const publishesVersions = membership.clusterVersion >= SINCE.publishedVersions;
   const known = membership.members.find(({ id }) => id === member.id);
-  const becomesStandby =
-    member.isStandby === true && isLearner(membership, member.id) && known?.standing === undefined;
+  if (known === undefined) return false;
   const isPlaced =
-    membership.clusterVersion < SINCE.standbys || (known?.site === member.site && !becomesStandby);
+    membership.clusterVersion < SINCE.standbys ||
+    (known.site === member.site && !becomesStandby(membership, known, member.isStandby));
   return (
-    known !== undefined &&
     isPlaced &&
     known.name === member.name &&
     known.clientUrls.join() === member.clientUrls.join() &&
