@@ -26,6 +26,18 @@ describe("the sites of a cluster", () => {
     ]);
   });
 
+  it("mark the members that are down, and show no lag for a dead standby", () => {
+    const standby = {
+      ...member("2", "east"),
+      role: "learner",
+      isStandby: true,
+      lag: { seconds: 0, revisions: 0 },
+    } as const;
+    const textWith = (one: MemberOverview): string => siteText(sitesOf([member("1", "west"), one])[0]!);
+    expect(textWith(standby)).toMatch(/^m2; standby, 0 s and 0 revisions behind;/);
+    expect(textWith({ ...standby, state: undefined })).toMatch(/^m2 \(down\); standby, lag unknown;/);
+  });
+
   it("count neither a voter that is down nor a learner", () => {
     const [a, b, c] = [member("1", "a"), member("2", "b"), member("3", "c")];
     expect(survived([a, b, c])).toEqual(["a", "b", "c"]);

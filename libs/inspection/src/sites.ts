@@ -1,6 +1,6 @@
 import { numberText } from "./amounts";
 import type { MemberOverview } from "./overview";
-import { reserveOf } from "./reserve";
+import { isUp, reserveOf } from "./reserve";
 import { isShownAsVoter } from "./shown-role";
 
 /** The members that `--site` puts in one place. */
@@ -8,9 +8,11 @@ export interface SiteOverview {
   readonly name: string;
   /** Their names. */
   readonly members: readonly string[];
+  /** The names of those that don't answer, or can't serve. */
+  readonly down: readonly string[];
   /** Whether the members that are up now would go on without this site. */
   readonly isLossSurvived: boolean;
-  /** Set if it has standbys and no voter. `lag` is that of the fullest one, with which a failover would go on. */
+  /** Set if it has standbys and no voter. `lag` is that of the fullest one that is up, with which a failover would go on. */
   readonly standby?: Pick<MemberOverview, "lag"> | undefined;
   /** The longest round trip from a member here to a member of each other site, as far as it is measured. */
   readonly roundTrips: readonly { readonly site: string; readonly ms: number }[];
@@ -22,16 +24,18 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
   const at = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
   return names.map((name) => {
     const left = members.map((member) => (member.site === name ? { ...member, state: undefined } : member));
-    const [standby] = at(name)
-      .filter(({ isStandby }) => isStandby)
+    const standbys = at(name).filter(({ isStandby }) => isStandby);
+    const [fullest] = standbys
+      .filter(isUp)
       .sort(
         (one, other) => (one.lag?.seconds ?? Number.MAX_VALUE) - (other.lag?.seconds ?? Number.MAX_VALUE),
       );
     return {
       name,
       members: at(name).map((member) => member.name),
+      down: at(name).flatMap((member) => (isUp(member) ? [] : member.name)),
       isLossSurvived: reserveOf(left).spare >= 0,
-      ...(standby && !at(name).some(isShownAsVoter) && { standby: { lag: standby.lag } }),
+      ...(standbys.length > 0 && !at(name).some(isShownAsVoter) && { standby: { lag: fullest?.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = at(name).flatMap(({ state }) =>
           at(site).flatMap(({ id }) => state?.machine?.roundTripsMs?.[id] ?? []),
@@ -49,10 +53,13 @@ export function roundTripsText({ roundTrips }: SiteOverview): string {
   return roundTrips.map(({ site, ms }) => `${numberText(ms)} ms to ${site}`).join(", ");
 }
 
-/** Empty for a site without standbys. */
-export function standbyText({ standby }: SiteOverview): string {
-  if (standby === undefined) return "";
-  const { lag } = standby;
+/** Such as "m3, m4 (down); standby, 0 s and 0 revisions behind". */
+export function siteMembersText({ members, down, standby }: SiteOverview): string {
+  const names = members.map((name) => (down.includes(name) ? `${name} (down)` : name)).join(", ");
+  return standby === undefined ? names : `${names}; ${standbyText(standby)}`;
+}
+
+function standbyText({ lag }: Pick<MemberOverview, "lag">): string {
   return lag === undefined
     ? "standby, lag unknown"
     : `standby, ${numberText(lag.seconds)} s and ${numberText(lag.revisions)} revisions behind`;
@@ -61,7 +68,5 @@ export function standbyText({ standby }: SiteOverview): string {
 /** Says in one line what a site holds, and what its loss would mean. */
 export function siteText(site: SiteOverview): string {
   const survives = `survives the loss of site ${site.name}: ${site.isLossSurvived ? "yes" : "no"}`;
-  return [site.members.join(", "), standbyText(site), survives, roundTripsText(site)]
-    .filter((part) => part !== "")
-    .join("; ");
+  return [siteMembersText(site), survives, roundTripsText(site)].filter((part) => part !== "").join("; ");
 }

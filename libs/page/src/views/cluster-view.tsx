@@ -5,7 +5,7 @@ import {
   roundTripsText,
   sitesOf,
   sizeText,
-  standbyText,
+  siteMembersText,
   type ClusterEvent,
   type MemberOverview,
   type Overview,
@@ -78,7 +78,7 @@ export function ClusterView({
             head={["Site", "Members", "The cluster survives its loss", "Round trips"]}
             rows={sites.map((site) => [
               <b>{site.name}</b>,
-              [site.members.join(", "), standbyText(site)].filter(Boolean).join("; "),
+              siteMembersText(site),
               site.isLossSurvived ? "yes" : "no",
               roundTripsText(site),
             ])}

@@ -250,8 +250,10 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
 function roleText(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
   const isSpare = member.standing === "spare" && !isJoining(member);
   const role = isSpare ? "a spare" : member.standing === "standby" ? "a standby" : "a learner";
+  // After a failover, the former voters return as standbys that have set their data aside.
+  const emptied = member.standing === "standby" ? "has lost its data or set them aside" : "has lost its data";
   if (former !== undefined)
-    return `${role}, because ${label(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : "has lost its data"}`;
+    return `${role}, because ${label(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : emptied}`;
   return isSpare && wish !== "spare"
     ? `${role}, because a spare has taken its place. \`member promote\` makes it one more voter`
     : role;

@@ -1,16 +1,25 @@
 import { hexId } from "@quorate/base";
 import type { EventRecord } from "@quorate/inspection";
-import { roleIn } from "@quorate/quorum";
+import { hasVote, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import type { Membership } from "@quorate/state-machine";
+import { SINCE, type Membership } from "@quorate/state-machine";
 
 /** A member has no name until it has started. */
 export function nameOf({ members }: Membership, id: MemberId): string {
   return members.find((member) => member.id === id)?.name || `member ${hexId(id)}`;
 }
 
-/** Returns what has happened between two memberships. An id of a member is never used again, so it identifies the event. */
-export function membershipEvents(before: Membership, after: Membership, time: number): EventRecord[] {
+/**
+ * Returns what has happened between two memberships. An id of a member is never used again, so it identifies the event.
+ *
+ * @param term That of the last applied entry. A member gets and loses its vote with each switch of sites, and each switch has its own term.
+ */
+export function membershipEvents(
+  before: Membership,
+  after: Membership,
+  time: number,
+  term: number,
+): EventRecord[] {
   if (!after.founded) return [];
   if (!before.founded) {
     const names = after.members.map(({ id }) => nameOf(after, id)).sort();
@@ -19,8 +28,16 @@ export function membershipEvents(before: Membership, after: Membership, time: nu
     ];
   }
   const events: EventRecord[] = [];
-  const add = (what: "added" | "promoted" | "removed", id: MemberId, text: string): void =>
-    void events.push({ id: `${what}/${hexId(id)}`, time, kind: `member-${what}`, text, memberId: hexId(id) });
+  const add = (what: "added" | "promoted" | "removed", id: MemberId, text: string): void => {
+    const turn = what === "promoted" && after.clusterVersion >= SINCE.standbys ? `/${term}` : "";
+    events.push({
+      id: `${what}/${hexId(id)}${turn}`,
+      time,
+      kind: `member-${what}`,
+      text,
+      memberId: hexId(id),
+    });
+  };
   const has = ({ members }: Membership, id: MemberId): boolean => members.some((member) => member.id === id);
   for (const { id } of before.members)
     if (!has(after, id)) add("removed", id, `${labelOf(before, id)} was removed`);
@@ -29,7 +46,11 @@ export function membershipEvents(before: Membership, after: Membership, time: nu
     const place = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
     if (!has(before, id)) add("added", id, `${labelOf(after, id)}${place} was added as a ${role}`);
     else if (role !== roleIn(before.configuration, id))
-      add("promoted", id, `${labelOf(after, id)} was promoted to a ${role}`);
+      add(
+        "promoted",
+        id,
+        `${labelOf(after, id)} ${hasVote({ role }) ? `was promoted to a ${role}` : "has become a standby"}`,
+      );
   }
   return events;
 }

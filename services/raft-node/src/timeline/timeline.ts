@@ -9,7 +9,7 @@ import { parsed, TimelineExchange, type TimelineExchangeDependencies } from "./t
 import type { TimelineStore } from "./timeline-store";
 
 interface Applied {
-  readonly position: Pick<AppliedPosition, "index" | "revision" | "compactRevision">;
+  readonly position: Pick<AppliedPosition, "index" | "term" | "revision" | "compactRevision">;
   readonly condition: Pick<StoreCondition, "alarms">;
 }
 
@@ -165,7 +165,12 @@ export class Timeline {
     this.#membership = membership;
     this.#exchange.members(membership.members.map(({ id }) => id).filter((id) => id !== memberId));
     if (this.#leading === undefined && !this.#hasCaughtUp) return;
-    const events = membershipEvents(before, membership, this.dependencies.wallClock());
+    const events = membershipEvents(
+      before,
+      membership,
+      this.dependencies.wallClock(),
+      this.#applied.position.term,
+    );
     if (events.length > 0) this.#exchange.share({ events });
   }
 
