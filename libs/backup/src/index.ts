@@ -29,4 +29,5 @@ export type { BlobInfo, BlobStore } from "./blobs/blob-store";
 export { DeferredBlobStore } from "./blobs/deferred-blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";
 export * from "./blobs/errors";
-export { locateBlobStore, openBlobStore } from "./blobs/open-blob-store";
+export { loadS3Bucket, locateBlobStore, openBlobStore } from "./blobs/open-blob-store";
+export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";

@@ -40,3 +40,8 @@ export async function locateBlobStore(
   const { S3BlobStore } = await import("./s3-blob-store.js");
   return await S3BlobStore.locate(url, {}, warn);
 }
+
+/** Loads the SDK, and gives what a user of a bucket needs who stores no blobs there. */
+export function loadS3Bucket(): Promise<typeof import("./s3-bucket.js")> {
+  return import("./s3-bucket.js");
+}

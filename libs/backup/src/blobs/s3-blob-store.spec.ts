@@ -9,7 +9,8 @@ import type { BlobStore } from "./blob-store";
 import { BlobMissingError, BlobStoreError } from "./errors";
 import { useAwsEnvironment } from "../../testing/aws-environment";
 import { openBlobStore } from "./open-blob-store";
-import { PART_BYTES, S3BlobStore, type S3Limits } from "./s3-blob-store";
+import { PART_BYTES, S3BlobStore } from "./s3-blob-store";
+import type { S3Limits } from "./s3-bucket";
 import { startTroubledProxy, TROUBLES, type TroubledProxy } from "../../testing/troubled-proxy";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-s3-"));

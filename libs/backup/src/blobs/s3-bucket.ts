@@ -1,0 +1,282 @@
+import { createHash } from "node:crypto";
+import { STATUS_CODES } from "node:http";
+import {
+  CompleteMultipartUploadCommand,
+  HeadBucketCommand,
+  ListObjectsV2Command,
+  S3Client,
+  type $Command,
+  type S3ClientResolvedConfig,
+  type S3ServiceException,
+  type ServiceInputTypes,
+  type ServiceOutputTypes,
+} from "@aws-sdk/client-s3";
+import { messageOf, startTimer, backOffMs } from "@quorate/base";
+import { isThrottlingError, isTransientError } from "@smithy/core/retry";
+import type { BlobStoreLocation } from "./blob-store";
+import { BlobStoreError } from "./errors";
+import { s3Place, type S3Place } from "./s3-place";
+
+export interface S3Limits {
+  /** A request is aborted if nothing moves for this time, in milliseconds. A slow transfer may take as long as it wants. */
+  readonly idleMs: number;
+  /** The same while a server combines the parts of a blob, which may take minutes without any traffic. */
+  readonly combineIdleMs: number;
+  /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
+  readonly firstPauseMs: number;
+}
+
+const LIMITS: S3Limits = { idleMs: 30_000, combineIdleMs: 300_000, firstPauseMs: 250 };
+/** With so many attempts, requests survive a server that is away for about a minute. */
+const ATTEMPTS_MAX = 10;
+const PAUSE_MS_MAX = 20_000;
+/** Attempts to open a store: whoever mistyped an address wants to know soon. */
+const OPEN_ATTEMPTS_MAX = 3;
+
+const MISSING = ["NoSuchKey", "NoSuchBucket", "NotFound"];
+/** Failures that pass, beside those that the SDK knows: statuses of proxies, damaged transfers and broken connections. */
+const TEMPORARY: readonly unknown[] = [
+  ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
+  ...["ECONNABORTED", "ENETDOWN", "ERR_PROXY_TUNNEL", "ERR_STREAM_PREMATURE_CLOSE"],
+];
+
+type Command<In extends ServiceInputTypes, Out extends ServiceOutputTypes> = $Command<
+  In,
+  Out,
+  S3ClientResolvedConfig,
+  ServiceInputTypes,
+  ServiceOutputTypes
+>;
+/** What the SDK throws: an answer of the server, or an error of the connection. */
+export type Failure = S3ServiceException & { readonly code?: string; readonly cause?: Error };
+
+export interface S3BucketLocation extends Omit<BlobStoreLocation, "open"> {
+  /** @throws {BlobStoreError} There is no such bucket, or the credentials don't allow its use. */
+  open(): Promise<S3Bucket>;
+}
+
+/** Sends requests for the objects below one prefix of a bucket, on S3 or a compatible server. */
+export class S3Bucket implements AsyncDisposable {
+  /** The location for messages, without credentials. */
+  readonly place: string;
+  readonly #bucket: string;
+  readonly #prefix: string;
+  readonly #client: S3Client;
+  /** Has the longer idle limit. The SDK can't set one for a single request. */
+  readonly #combiningClient: S3Client;
+  readonly #closed = new AbortController();
+
+  private constructor(
+    place: S3Place,
+    private readonly limits: S3Limits,
+  ) {
+    this.place = textOf(place);
+    this.#bucket = place.bucket;
+    this.#prefix = place.prefix;
+    this.#client = clientOf(place, limits.idleMs);
+    this.#combiningClient = clientOf(place, limits.combineIdleMs);
+  }
+
+  /** @throws {BlobStoreError} The address is wrong. */
+  static async locate(
+    address: URL,
+    limits: Partial<S3Limits> = {},
+    warn: (text: string) => void = () => undefined,
+  ): Promise<S3BucketLocation> {
+    const place = await s3Place(address, warn);
+    return {
+      place: textOf(place),
+      address: addressOf(place),
+      open: () => S3Bucket.#openOrFallBack(place, { ...LIMITS, ...limits }, warn),
+    };
+  }
+
+  /** If both ways fail, the error is that of the way which the settings ask for. */
+  static async #openOrFallBack(
+    place: S3Place,
+    limits: S3Limits,
+    warn: (text: string) => void,
+  ): Promise<S3Bucket> {
+    try {
+      return await S3Bucket.#openAt(place, limits);
+    } catch (error) {
+      const { endpoint, connections, fallback } = place;
+      const bucket = fallback && (await S3Bucket.#openAt(fallback, limits).catch(() => undefined));
+      if (bucket === undefined) throw error;
+      const dropped = [
+        ...(connections.httpAgent.proxyEnv === undefined ? [] : ["a proxy (see NO_PROXY)"]),
+        ...(endpoint === fallback?.endpoint ? [] : ["the path of its endpoint"]),
+      ];
+      warn(
+        `S3 is used without ${dropped.join(" and without ")}, because only that works. ${messageOf(error)}`,
+      );
+      return bucket;
+    }
+  }
+
+  /** S3 names the region of a bucket if a request came to another one. The SDK would follow that anew for each request. */
+  static async #openAt(place: S3Place, limits: S3Limits, mayMove = true): Promise<S3Bucket> {
+    const bucket = new S3Bucket(place, limits);
+    try {
+      await bucket.#checkBucket();
+      return bucket;
+    } catch (error) {
+      await bucket[Symbol.asyncDispose]();
+      if (hasCode(error, MISSING)) throw new BlobStoreError(bucket.place, "there is no such bucket");
+      const region = ((error as Error).cause as Failure).$response?.headers["x-amz-bucket-region"];
+      if (!mayMove || !region || region === place.region) throw error;
+      return await S3Bucket.#openAt({ ...place, region }, limits, false);
+    }
+  }
+
+  /** `HeadBucket` needs the permission to list the whole bucket, and a user may have it only for the prefix. */
+  async #checkBucket(): Promise<void> {
+    const { Bucket, Key: Prefix } = this.object("");
+    try {
+      await this.send(new HeadBucketCommand({ Bucket }), OPEN_ATTEMPTS_MAX);
+    } catch (error) {
+      if (!isForbidden(error)) throw error;
+      await this.send(new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 }), OPEN_ATTEMPTS_MAX);
+    }
+  }
+
+  /** Ends all requests at once. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closed.abort(new Error("the store was closed"));
+    this.#client.destroy();
+    this.#combiningClient.destroy();
+  }
+
+  /** For a missing object S3 answers 403, not 404, if the user may not list the whole bucket. A list of its name tells which it is. */
+  async meansMissing(error: unknown, name: string, attemptsMax?: number): Promise<boolean> {
+    if (!isForbidden(error)) return hasCode(error, MISSING);
+    const { Bucket, Key } = this.object(name);
+    const { Contents } = await this.send(
+      new ListObjectsV2Command({ Bucket, Prefix: Key, MaxKeys: 1 }),
+      attemptsMax,
+    );
+    return Contents?.[0]?.Key !== Key;
+  }
+
+  object(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#bucket, Key: `${this.#prefix}${name}` };
+  }
+
+  /** Sends a request, and repeats it after temporary failures. @throws {BlobStoreError} Its cause is the error of the SDK. */
+  async send<In extends ServiceInputTypes, Out extends ServiceOutputTypes>(
+    command: Command<In, Out>,
+    attemptsMax = ATTEMPTS_MAX,
+    signal?: AbortSignal,
+  ): Promise<Out> {
+    const isCombining = (command as unknown) instanceof CompleteMultipartUploadCommand;
+    const client = isCombining ? this.#combiningClient : this.#client;
+    const idleMs = isCombining ? this.limits.combineIdleMs : this.limits.idleMs;
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await client.send(command, { abortSignal: signal ?? this.#closed.signal });
+      } catch (error) {
+        await this.awaitRetry(error as Failure, attempt, attemptsMax, idleMs);
+      }
+    }
+  }
+
+  /** Pauses after a failure. @throws {BlobStoreError} There is to be no further attempt. */
+  async awaitRetry(
+    failure: Failure,
+    attempt: number,
+    attemptsMax = ATTEMPTS_MAX,
+    idleMs = this.limits.idleMs,
+  ): Promise<void> {
+    const { signal } = this.#closed;
+    if (attempt < attemptsMax && isTemporary(failure) && !signal.aborted) {
+      const longest = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: PAUSE_MS_MAX }, attempt);
+      // Random, so that clients that failed together don't come back together.
+      await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), signal);
+      if (!signal.aborted) return;
+    }
+    throw new BlobStoreError(this.place, reasonOf(failure, idleMs), failure);
+  }
+}
+
+function textOf({ bucket, prefix, endpoint }: S3Place): string {
+  return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
+}
+
+function addressOf({ bucket, prefix, endpoint = "https://s3.amazonaws.com", region }: S3Place): string {
+  // Colons and slashes need no escape in a query, and messages show this address.
+  const query = new URLSearchParams({ endpoint, region }).toString().replace(/%3A|%2F/g, decodeURIComponent);
+  return `s3://${bucket}/${prefix}?${query}`;
+}
+
+function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = startTimer(delayMs, end);
+    signal.addEventListener("abort", end);
+  });
+}
+
+function clientOf({ endpoint, region, credentials, connections }: S3Place, idleMs: number): S3Client {
+  return new S3Client({
+    region,
+    credentials,
+    ignoreConfiguredEndpointUrls: true, // the place has them already
+    // The SDK refuses another endpoint if a profile asks for Amazon's special ones.
+    ...(endpoint !== undefined && {
+      endpoint,
+      forcePathStyle: true,
+      useDualstackEndpoint: false,
+      useFipsEndpoint: false,
+    }),
+    requestHandler: {
+      connectionTimeout: idleMs,
+      socketTimeout: idleMs,
+      httpAgent: connections.httpAgent,
+      // Only the agent can close a connection on which a proxy never opens the tunnel.
+      httpsAgent: { ...connections.httpsAgent, timeout: idleMs },
+    },
+    // The store repeats requests itself: the SDK doesn't continue a broken read, and stops repeating after a long outage.
+    maxAttempts: 1,
+    // Many compatible servers refuse the SDK's own checksums, and some proxies never answer `Expect`.
+    requestChecksumCalculation: "WHEN_REQUIRED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    expectContinueHeader: false,
+  });
+}
+
+/** Buckets with Object Lock take nothing without a checksum. */
+export function bodyOf(content: Buffer): { Body: Buffer; ContentMD5: string } {
+  return { Body: content, ContentMD5: createHash("md5").update(content).digest("base64") };
+}
+
+/** True if `error` is a `BlobStoreError` for an answer with one of these codes. */
+export function hasCode(error: unknown, codes: readonly unknown[]): boolean {
+  return codes.includes(((error as Error).cause as Failure | undefined)?.name);
+}
+
+function isForbidden(error: unknown): boolean {
+  return ((error as Error).cause as Failure | undefined)?.$response?.statusCode === 403;
+}
+
+function isTemporary(failure: Failure): boolean {
+  const signs = [failure.name, failure.code, failure.$response?.statusCode];
+  return (
+    isTransientError(failure) || isThrottlingError(failure) || signs.some((sign) => TEMPORARY.includes(sign))
+  );
+}
+
+function reasonOf({ name, code, message, $response, $fault }: Failure, idleMs: number): string {
+  if (code !== undefined) return `${code}: ${message}`;
+  if (name === "TimeoutError") return `nothing moved for ${idleMs / 1000} s`;
+  if (name === "CredentialsProviderError")
+    return `AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, and no profile, web identity or container gives credentials (${message}). AWS_EC2_METADATA_DISABLED=false allows the role of an EC2 machine`;
+  if ($response === undefined) return message;
+  const status =
+    `the server answers ${$response.statusCode} ${STATUS_CODES[$response.statusCode] ?? ""}`.trimEnd();
+  // An answer without a body has no code, and the SDK makes one up.
+  return $fault === undefined || /^(?:Unknown|\d+)$/.test(name) ? status : `${status}, ${name}: ${message}`;
+}
