@@ -1,0 +1,108 @@
+/**
+ * Keeps the objects of a witness in a directory that all voters share.
+ *
+ * An object is a folder with one empty file, whose name is its state. A claim renames the file `1.open` to `1.claimed-ID-ID`. The file
+ * server does a rename whole or not at all, and only one rename finds the file. A lock file would be simpler, but its deletion would open the
+ * object again. Here, deleting anything in any order only makes the object missing.
+ */
+import { mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { hexId, parseHexId } from "@quorate/base";
+import { syncDirectoryAsync } from "@quorate/files";
+import { WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
+
+const OPEN = `${WITNESS_FORMAT}.open`;
+const CLAIMED = new RegExp(`^${WITNESS_FORMAT}\\.claimed(?:-[0-9a-f]{1,16})+$`);
+
+export class DirectoryStore implements WitnessStore {
+  /** The requests that wait for the one that runs. */
+  readonly #waiting = new Set<() => void>();
+  #isBusy = false;
+
+  /** @param directory It is never created, because that would hide a mistyped path or a share that isn't mounted. */
+  constructor(private readonly directory: string) {}
+
+  create(name: string, signal: AbortSignal): Promise<boolean> {
+    const folder = join(this.directory, name);
+    return this.#inTurn(signal, async () => {
+      if (await failsWith("EEXIST", mkdir(folder))) return false;
+      await writeFile(join(folder, OPEN), "", { flag: "wx", flush: true });
+      await syncDirectoryAsync(folder);
+      await syncDirectoryAsync(this.directory);
+      return true;
+    });
+  }
+
+  read(name: string, signal: AbortSignal): Promise<StoredObject> {
+    const folder = join(this.directory, name);
+    return this.#inTurn(signal, async () => {
+      const listing = readdir(folder);
+      if (await failsWith("ENOENT", listing)) return { kind: "missing" };
+      const files = await listing;
+      const claims = files.filter((file) => CLAIMED.test(file));
+      if (claims.length === 0 && files.includes(OPEN)) return { kind: "open", version: OPEN };
+      if (claims.length !== 1) return { kind: "missing" };
+      // The member that has renamed the file may have died before its own sync.
+      await syncDirectoryAsync(folder);
+      const half = claims[0]!.split("-").slice(1).map(parseHexId);
+      return { kind: "claimed", half, claimedAt: Math.round((await stat(folder)).mtimeMs) };
+    });
+  }
+
+  swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean> {
+    const folder = join(this.directory, name);
+    const claimed = [`${WITNESS_FORMAT}.claimed`, ...half.map(hexId)].join("-");
+    return this.#inTurn(signal, async () => {
+      if (await failsWith("ENOENT", rename(join(folder, version), join(folder, claimed)))) return false;
+      await syncDirectoryAsync(folder);
+      return true;
+    });
+  }
+
+  delete(name: string, signal: AbortSignal): Promise<void> {
+    return this.#inTurn(signal, () => rm(join(this.directory, name), { recursive: true, force: true }));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {}
+
+  /** Runs one request at a time. A share that hangs then blocks only one of the few threads that Node has for all files. */
+  async #inTurn<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
+    signal.throwIfAborted();
+    if (this.#isBusy) await this.#awaitTurn(signal);
+    this.#isBusy = true;
+    try {
+      return await request();
+    } finally {
+      const [next] = this.#waiting;
+      this.#isBusy = next !== undefined;
+      next?.();
+    }
+  }
+
+  #awaitTurn(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const begin = (): void => {
+        this.#waiting.delete(begin);
+        signal.removeEventListener("abort", leave);
+        resolve();
+      };
+      const leave = (): void => {
+        this.#waiting.delete(begin);
+        reject(signal.reason as Error);
+      };
+      this.#waiting.add(begin);
+      signal.addEventListener("abort", leave, { once: true });
+    });
+  }
+}
+
+/** @throws Any other error. */
+async function failsWith(code: string, request: Promise<unknown>): Promise<boolean> {
+  try {
+    await request;
+    return false;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === code) return true;
+    throw error;
+  }
+}

@@ -1,0 +1,18 @@
+import { fileURLToPath } from "node:url";
+import { DirectoryStore } from "./directory-store";
+import type { WitnessStore } from "./witness-store";
+
+/**
+ * @param address One that `addressProblem` accepts.
+ * @param warn Is told of each setting that is ignored.
+ * @throws The bucket can't be used now.
+ */
+export async function openWitnessStore(
+  address: string,
+  warn?: (text: string) => void,
+): Promise<WitnessStore> {
+  if (address.startsWith("file:")) return new DirectoryStore(fileURLToPath(address));
+  // Only those who use S3 wait for the SDK to load.
+  const { openS3Store } = await import("./s3-store.js");
+  return await openS3Store(new URL(address), warn);
+}
