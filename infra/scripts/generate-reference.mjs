@@ -83,7 +83,8 @@ function apiPage() {
 # API
 
 The operations are etcd's, with etcd's messages, except for those of [Inspection](../../proto/api/v1/inspection.proto),
-[Quotas](../../proto/api/v1/quotas.proto), [Sites](../../proto/api/v1/sites.proto) and [Tokens](../../proto/api/v1/tokens.proto).
+[Quotas](../../proto/api/v1/quotas.proto), [Sites](../../proto/api/v1/sites.proto), [Tokens](../../proto/api/v1/tokens.proto) and
+[Witness](../../proto/api/v1/witness.proto).
 gRPC and HTTP share the client addresses of a gateway. To call an operation, use:
 
 - **gRPC**: its gRPC name, such as \`etcdserverpb.KV/Range\`.

@@ -1,6 +1,8 @@
 import { readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 
 import { credentials, type ChannelCredentials } from "@grpc/grpc-js";
 import type { ClusterEvent } from "@quorate/inspection";
@@ -236,12 +238,18 @@ export class Operator implements Disposable {
   }
 
   /** Whether `/readyz` answers with 200. @throws Nothing listens at the member's client address. */
-  isReady(name: string): Promise<boolean> {
+  async isReady(name: string): Promise<boolean> {
+    return (await this.#get(name, "/readyz")).resume().statusCode === 200;
+  }
+
+  async page(name: string, path: string): Promise<string> {
+    return await text(await this.#get(name, path));
+  }
+
+  #get(name: string, path: string): Promise<IncomingMessage> {
     const options = { ...clientFiles(this.certificates), agent: false, signal: AbortSignal.timeout(15_000) };
     return new Promise((resolve, reject) => {
-      get(`https://${this.cluster.addressOf(name)}/readyz`, options, (response) =>
-        resolve(response.resume().statusCode === 200),
-      ).on("error", reject);
+      get(`https://${this.cluster.addressOf(name)}${path}`, options, resolve).on("error", reject);
     });
   }
 

@@ -19,10 +19,14 @@ export class CommitChecker {
   /** The last applied configurations, the newest first. */
   #configurations: readonly Configuration[];
 
-  /** @param memberOf Called when an entry is committed. */
+  /**
+   * @param memberOf Called when an entry is committed.
+   * @param claimOf Returns the half that has ever claimed an object of the witness.
+   */
   constructor(
     founders: Configuration,
     private readonly memberOf: (id: MemberId) => CheckedMember | undefined,
+    private readonly claimOf: (object: string) => readonly bigint[] | undefined = () => undefined,
   ) {
     this.#configurations = [founders];
   }
@@ -45,7 +49,7 @@ export class CommitChecker {
     this.#newest = entry;
     const what = `${by.name} commits entry ${entry.index}`;
     const holds = (id: MemberId): boolean => this.memberOf(id)?.holds(entry) === true;
-    const countedIn = this.#configurations.find((configuration) => isQuorum(configuration, holds));
+    const countedIn = this.#configurations.find((configuration) => this.#isQuorumOf(configuration, holds));
     if (countedIn === undefined) throw new HistoryViolation(`${what}, which no quorum has on its disks`);
     const rival = [...countedIn.incoming, ...countedIn.outgoing].find(
       (id) => !holds(id) && this.#canWin(id, countedIn),
@@ -60,7 +64,7 @@ export class CommitChecker {
    */
   get isQuorum(): IsQuorum {
     const configurations = this.#configurations;
-    return (agrees) => configurations.some((configuration) => isQuorum(configuration, agrees));
+    return (agrees) => configurations.some((configuration) => this.#isQuorumOf(configuration, agrees));
   }
 
   /** Checks Leader Completeness (thesis §3.6.3) when `member` starts to lead `term`. @throws {HistoryViolation} */
@@ -98,17 +102,20 @@ export class CommitChecker {
   #canWin(id: MemberId, configuration: Configuration): boolean {
     const end = this.memberOf(id)?.logEnd;
     if (end === undefined) return false;
-    return isQuorum(configuration, (voter) => isAtLeast(end, this.memberOf(voter)?.logEnd ?? end));
+    return this.#isQuorumOf(configuration, (voter) => isAtLeast(end, this.memberOf(voter)?.logEnd ?? end));
+  }
+
+  /** Doesn't use the core's own counting, because that is being tested. */
+  #isQuorumOf(configuration: Configuration, agrees: (id: MemberId) => boolean): boolean {
+    const hasQuorum = (voters: readonly MemberId[], object: string | undefined): boolean =>
+      voters.length === 0 ||
+      voters.filter(agrees).length * 2 > voters.length ||
+      (object !== undefined && this.claimOf(object)?.every((id) => agrees(id as MemberId)) === true);
+    const { incoming, outgoing, incomingObject, outgoingObject } = configuration;
+    return hasQuorum(incoming, incomingObject) && hasQuorum(outgoing, outgoingObject);
   }
 }
 
-/** Doesn't use the core's own counting, because that is being tested. */
-function isQuorum({ incoming, outgoing }: Configuration, agrees: (id: MemberId) => boolean): boolean {
-  return [incoming, outgoing].every(
-    (half) => half.length === 0 || half.filter(agrees).length * 2 > half.length,
-  );
-}
-
-function textOf({ incoming, outgoing }: Configuration): string {
-  return `${incoming.join()}/${outgoing.join()}`;
+function textOf({ incoming, outgoing, incomingObject, outgoingObject }: Configuration): string {
+  return [incoming, outgoing, incomingObject, outgoingObject].join("/");
 }

@@ -71,6 +71,7 @@ function expectSettled({ name, node, state }: SimulatedMember): void {
 }
 
 function dueVersion(members: readonly SimulatedMember[]): number {
+  if (members[0]?.state?.stateMachine.membership.witness !== undefined) return SINCE.witness;
   const hasStandby = members.some(
     ({ state }) => state && standbysOf(state.stateMachine.membership).length > 0,
   );

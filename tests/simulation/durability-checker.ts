@@ -221,7 +221,8 @@ export class DurabilityChecker {
   #expectBeginning({ term, index, type }: Entry): void {
     const before = this.#last;
     this.#last = { term, index };
-    if (type === "empty") this.#begins(term, index);
+    // With a witness, a leader appends further empty entries.
+    if (type === "empty" && before?.term !== term) this.#begins(term, index);
     if (before?.index === index - 1 && before.term < term && type !== "empty")
       this.#violated(`has a log in which term ${term} begins with a ${type}`);
   }

@@ -14,12 +14,15 @@ import { HealingHost } from "./healing-host";
 import { QuorumChecker } from "./quorum-checker";
 import { SimulatedGateway } from "./simulated-gateway";
 import { SimulatedMember } from "./simulated-member";
+import { SimulatedWitness } from "./simulated-witness";
 
 export interface HealingClusterOptions {
   readonly seed: number;
   readonly voters: number;
   readonly perHourMax?: number;
   readonly placementOf?: (name: string) => Placement;
+  /** The address of `--witness`. */
+  readonly witness?: string;
 }
 
 export const SPARE_AFTER_MS = 8000;
@@ -38,6 +41,7 @@ export class HealingCluster {
   readonly time = new VirtualTime();
   readonly prng: Prng;
   readonly network: MemoryNetwork;
+  readonly witness: SimulatedWitness;
   readonly hosts: HealingHost[] = [];
   /** The names of the hosts whose next sync of the log takes hours. */
   readonly hangingDisks = new Set<string>();
@@ -64,11 +68,16 @@ export class HealingCluster {
     this.size = options.voters;
     this.prng = seededPrng(options.seed);
     this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: this.prng });
+    this.witness = new SimulatedWitness(time, this.prng);
     const founders = {
       ...NO_MEMBERS,
       incoming: Array.from({ length: options.voters }, () => this.#drawId()),
     };
-    this.#commits = new CommitChecker(founders, (id) => this.#members.find((member) => member.id === id));
+    this.#commits = new CommitChecker(
+      founders,
+      (id) => this.#members.find((member) => member.id === id),
+      (object) => this.witness.claimOf(object),
+    );
     this.#quorums = new QuorumChecker({ now, subjects, commits: this.#commits });
     this.#observer = new ClusterObserver(now, this.#commits, this.#quorums);
     for (const [at, id] of founders.incoming.entries()) {
@@ -166,12 +175,35 @@ export class HealingCluster {
       throw new HistoryViolation(`${missing.size} of ${this.#acknowledged.size} acknowledged keys are lost`);
   }
 
-  #write(key: string): void {
+  /** Resolves with the milliseconds until a new write was acknowledged. Like a client, it repeats one that fails. */
+  async timeToWrite(): Promise<number> {
+    const since = this.time.now();
+    let at: number | undefined;
+    await this.until("a write", () => {
+      this.#write(`key${this.time.now()}t`, () => (at ??= this.time.now()));
+      return at !== undefined;
+    });
+    return at! - since;
+  }
+
+  /** Reads the newest acknowledged key. The checkers see whether its leader had a quorum, and the key must be there. */
+  read(): void {
+    const key = [...this.#acknowledged].at(-1);
+    if (key === undefined) return;
+    const bytes = etcdserverpb.RangeRequest.encode({ key: utf8(key) }).finish();
+    this.#gateway.read({ kind: "range", bytes }, (outcome) => {
+      if (outcome.kind === "ok" && etcdserverpb.RangeResponse.decode(outcome.bytes).kvs.length === 0)
+        throw new HistoryViolation(`a read misses the acknowledged ${key}`);
+    });
+  }
+
+  #write(key: string, acknowledged?: () => void): void {
     const bytes = etcdserverpb.PutRequest.encode({ key: utf8(key), value: utf8("v") }).finish();
-    this.#gateway.write(
-      { kind: "put", bytes },
-      ({ kind }) => void (kind === "ok" && this.#acknowledged.add(key)),
-    );
+    this.#gateway.write({ kind: "put", bytes }, ({ kind }) => {
+      if (kind !== "ok") return;
+      this.#acknowledged.add(key);
+      acknowledged?.();
+    });
   }
 
   #drawId(): MemberId {
@@ -179,7 +211,7 @@ export class HealingCluster {
   }
 
   #newMember(name: string, memberId: MemberId, configuration: Configuration): SimulatedMember {
-    const { seed, perHourMax = 100 } = this.options;
+    const { seed, witness, perHourMax = 100 } = this.options;
     const { hangingDisks } = this;
     const logSpeed = {
       ...SPEED,
@@ -198,6 +230,7 @@ export class HealingCluster {
         quota: { quotaBytes: Infinity, alarmClearing: "auto" },
         healing: { spareAfterMs: SPARE_AFTER_MS, perHourMax },
         ...(this.options.placementOf && { placement: this.options.placementOf(name) }),
+        ...(witness !== undefined && { witness: { address: witness, access: this.witness.accessOf(name) } }),
       },
       {
         ...{ time: this.time, prng: this.prng, network: this.network, subjects: this.subjects },

@@ -3,6 +3,7 @@ import type { StateMachineOptions } from "@quorate/state-machine";
 import type { QuotaOptions } from "../../services/raft-node/src/space/space-alarm";
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { Placement } from "../../services/raft-node/src/sites/placements";
+import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 import type { LaneSpeed } from "./slow-lane";
 import type { SmallLimits } from "./small-limits";
 
@@ -45,6 +46,8 @@ export interface SimulatedMemberOptions {
   readonly healing?: { readonly spareAfterMs: number; readonly perHourMax: number };
   /** Default: no site, and the usual priority. */
   readonly placement?: Placement;
+  /** Default: no witness. */
+  readonly witness?: { readonly address: string; readonly access: WitnessAccess };
   readonly strictAnchor: boolean;
   /** Default: as in production. */
   readonly limits?: SmallLimits;

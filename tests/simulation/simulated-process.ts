@@ -32,6 +32,7 @@ import { CommitIndexChecker } from "./commit-index-checker";
 import type { DurabilityChecker } from "./durability-checker";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 
+const NO_WITNESS = { open: () => Promise.reject(new Error("there is no store")), drawName: () => "" };
 const TICK_MS = 100;
 
 export interface SimulatedProcessOptions extends SimulatedMemberOptions {
@@ -284,6 +285,7 @@ export class SimulatedProcess {
         },
         autoHeal: options.healing !== undefined,
         placement: options.placement,
+        witness: options.witness?.address,
         healing: options.healing ?? { spareAfterMs: 60_000, perHourMax: 3 },
         publishBytesMax: limits.raft.appendBytesMax,
         autoCompaction: options.autoCompaction,
@@ -309,6 +311,7 @@ export class SimulatedProcess {
         metrics: () => "",
         machine: () => ({ memoryBytes: 0, settings: {} }),
         waits: waitHistograms(),
+        witness: options.witness?.access ?? NO_WITNESS,
         logWriter: [observer, this.#leases, this.#commitIndex, durability, this.#proposals].reduce<
           ActorRef<LogWriterMessage>
         >((lane, watch) => watch.logWriter(lane), this.#lanes.log),

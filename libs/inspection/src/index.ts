@@ -16,4 +16,5 @@ export * from "./sites";
 export * from "./timeline";
 export * from "./usage";
 export * from "./watchers";
+export * from "./witness";
 export { shownRole, type ShownRole } from "./shown-role";

@@ -143,6 +143,29 @@ export interface MachineFacts {
   readonly histories?: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[] | undefined;
   /** Data that this member has set aside, with writes that the cluster lacks. Missing from earlier builds. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
+  /** Only at a voter of a cluster with a witness. */
+  readonly witness?: WitnessFacts | undefined;
+}
+
+/** What one voter knows about the witness. */
+export interface WitnessFacts {
+  /** That of the store. */
+  readonly address: string;
+  /**
+   * - "open": either half of the voters could claim the object.
+   * - "claimed": one half has done so, and needs no other voter.
+   * - "changing": the object is open, but not all voters know it yet.
+   * - "missing", "unknown": the store doesn't have the object, or doesn't answer.
+   * - "none": the voters have no object yet.
+   * - "idle": an odd number of voters needs none.
+   */
+  readonly state: "open" | "claimed" | "changing" | "missing" | "unknown" | "none" | "idle";
+  /** The address of the object. */
+  readonly object?: string | undefined;
+  /** The ids of the voters that have claimed it, in hexadecimal. */
+  readonly half?: readonly string[] | undefined;
+  /** Why this voter can't use the store. */
+  readonly failure?: string | undefined;
 }
 
 /** How the store of a member fills. */

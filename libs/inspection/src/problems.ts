@@ -31,6 +31,7 @@ import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
 import { linkProblem, reserveOf } from "./reserve";
 import { isShownAsVoter } from "./shown-role";
+import { witnessOf, witnessProblem } from "./witness";
 
 /** A good disk syncs within 10 ms nearly always. */
 const SYNC_MS_MAX = 25;
@@ -92,6 +93,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
       .map((member) => memberProblem(member, situation, overview.time)),
     linkProblem(members),
+    witnessProblem(members),
     ...machineProblems(overview),
     versionProblem(members),
     ...fullQuotaProblems(details?.quotas ?? []),
@@ -117,7 +119,12 @@ export function situationOf({ members }: Overview): Situation {
 
 /** A member that answers keeps the leader in office, also while it acknowledges no writes. */
 function hasMajority(members: readonly MemberOverview[]): boolean {
-  return reserveOf(members.map(({ role, state }) => ({ role, state: state && {} }))).spare >= 0;
+  return (
+    reserveOf(
+      members.map(({ id, role, state }) => ({ id, role, state: state && {} })),
+      witnessOf(members),
+    ).spare >= 0
+  );
 }
 
 /** Returns the way out if a voter that has never started costs the majority. */

@@ -2,12 +2,15 @@ import { spareVotersOverLinks } from "@quorate/quorum";
 import type { Problem } from "./advice";
 import type { MachineFacts, MemberOverview, MemberState } from "./overview";
 import { isShownAsVoter } from "./shown-role";
+import { witnessOf } from "./witness";
 
 /** The facts about a member that decide whether it counts for a majority. */
 export type Participant = Pick<MemberOverview, "role" | "absence"> & {
   readonly id?: string;
   readonly state?:
-    | (Pick<MemberState, "fault"> & { readonly machine?: Pick<MachineFacts, "unreached"> | undefined })
+    | (Pick<MemberState, "fault"> & {
+        readonly machine?: Pick<MachineFacts, "unreached" | "witness"> | undefined;
+      })
     | undefined;
 };
 
@@ -32,11 +35,18 @@ export function canTalk(one: Participant, other: Participant): boolean {
   return !misses(one, other) || !misses(other, one);
 }
 
-/** Counts the voters that are up and can talk to each other. Every "survives the loss of" comes from here. */
-export function reserveOf(members: readonly Participant[]): Reserve {
+/**
+ * Counts the voters that are up and can talk to each other. Every "survives the loss of" comes from here.
+ *
+ * @param witness Needed if `members` leaves out what some of them have answered.
+ */
+export function reserveOf(members: readonly Participant[], witness = witnessOf(members)): Reserve {
   const voters = members.filter(isShownAsVoter);
   const up = voters.filter(isUp);
-  const spare = spareVotersOverLinks(up, voters.length, canTalk);
+  // With an open witness any half is enough, which is the majority of one voter less.
+  const byCount = spareVotersOverLinks(up, voters.length - Number(witness?.state === "open"), canTalk);
+  const hasHalf = witness?.half?.every((id) => up.some((voter) => voter.id === id)) === true;
+  const spare = hasHalf ? Math.max(0, byCount) : byCount;
   // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
   const isAtRisk = up.length < voters.length || (spare === 0 && voters.length > 1);
   const state = spare < 0 ? "error" : isAtRisk ? "warning" : "ok";

@@ -2,6 +2,7 @@ import { numberText } from "./amounts";
 import type { MemberOverview } from "./overview";
 import { isUp, reserveOf } from "./reserve";
 import { isShownAsVoter } from "./shown-role";
+import { witnessOf } from "./witness";
 
 /** The members that `--site` puts in one place. */
 export interface SiteOverview {
@@ -34,7 +35,7 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
       name,
       members: at(name).map((member) => member.name),
       down: at(name).flatMap((member) => (isUp(member) ? [] : member.name)),
-      isLossSurvived: reserveOf(left).spare >= 0,
+      isLossSurvived: reserveOf(left, witnessOf(members)).spare >= 0,
       ...(standbys.length > 0 && !at(name).some(isShownAsVoter) && { standby: { lag: fullest?.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = at(name).flatMap(({ state }) =>

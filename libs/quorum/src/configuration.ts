@@ -34,3 +34,14 @@ export function roleIn<Id>({ learners }: Pick<Configuration<Id>, "learners">, me
   const isListed: Omit<ByRole<boolean>, "voter"> = { learner: learners.includes(member) };
   return (Object.keys(isListed) as (keyof typeof isListed)[]).find((role) => isListed[role]) ?? "voter";
 }
+
+/** Returns only the objects that are set, for copying them into another configuration. An empty address stands for none. */
+export function objectsOf({
+  incomingObject,
+  outgoingObject,
+}: Partial<Record<"incomingObject" | "outgoingObject", string | null | undefined>>): Pick<
+  VoterSets<never>,
+  "incomingObject" | "outgoingObject"
+> {
+  return { ...(incomingObject && { incomingObject }), ...(outgoingObject && { outgoingObject }) };
+}

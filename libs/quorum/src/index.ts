@@ -1,5 +1,13 @@
-export { isVoter, membersOf, roleIn, votersOf, type Configuration, type VoterSets } from "./configuration";
+export {
+  isVoter,
+  membersOf,
+  objectsOf,
+  roleIn,
+  votersOf,
+  type Configuration,
+  type VoterSets,
+} from "./configuration";
 export { isHalf, isMajority, includesMajority, majorityOf, spareVoters } from "./majority";
 export { hasVote, isLearnerRole, roleOfLearnerFlag, type ByRole, type MemberRole } from "./member-role";
-export { isQuorum, quorumValue, voteResult, type Claims, type VoteResult } from "./quorum";
+export { couldBeQuorum, isQuorum, quorumValue, voteResult, type Claims, type VoteResult } from "./quorum";
 export { spareVotersOverLinks } from "./links";

@@ -52,6 +52,18 @@ export function isQuorum<Id>(
   return voteResult(configuration, counts, claims) === "won";
 }
 
+/** Whether the members that count are a quorum, or would be one if they got the claims that they need. */
+export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
+  const suffices = (voters: readonly Id[], object: string | undefined): boolean =>
+    voters.length === 0 ||
+    voters.filter((voter) => counts(voter)).length >=
+      majorityOf(voters.length - Number(object !== undefined));
+  return (
+    suffices(configuration.incoming, configuration.incomingObject) &&
+    suffices(configuration.outgoing, configuration.outgoingObject)
+  );
+}
+
 function claimOf<Id>(object: string | undefined, claims: Claims<Id> | undefined): readonly Id[] | undefined {
   return object === undefined ? undefined : claims?.get(object);
 }

@@ -1,3 +1,4 @@
+import type { Claims } from "@quorate/quorum";
 import type { Progress } from "./tracker/peer";
 import type { Configuration, EntryId, LogIndex, MemberId, ObjectState, Role, Term } from "./types";
 
@@ -36,6 +37,10 @@ export interface RaftStatus {
 export interface WitnessStatus {
   /** The object of the incoming voters, if they have one. */
   readonly object: ObjectState["kind"] | undefined;
+  /** The claims that count for this leader. */
+  readonly claims: Claims<MemberId>;
+  /** The members that have announced their stop. They may still seem active. */
+  readonly stopping: readonly MemberId[];
   /**
    * Every voter would start with the current voters and object after a crash. So earlier objects can be deleted, and an open object
    * means that either half may be lost, if the other one can apply entries. The leader's core doesn't know of held members.

@@ -1,6 +1,6 @@
 import { afterPrefix, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import { mayPut } from "@quorate/mvcc";
-import { isQuorum } from "@quorate/quorum";
+import { couldBeQuorum } from "@quorate/quorum";
 import { SINCE } from "./cluster-version";
 import type { Membership } from "./membership/membership";
 import type { Alarm, AlarmError, AlarmRequest, AlarmsResponse, AlarmType, Command } from "./types";
@@ -104,7 +104,7 @@ export class Alarms {
 /**
  * True if the damaged members are known and a majority of sound ones is left. Damaged members are fenced and take no part, so
  * writes are as safe as if these members were down. An alarm without a member id says that no majority agrees on the state. Removed
- * members don't count.
+ * members don't count. With a witness, a sound half is enough.
  */
 function isMajoritySound(
   corrupt: readonly Alarm[],
@@ -114,7 +114,7 @@ function isMajoritySound(
   const isNamed = (id: bigint): boolean => corrupt.some(({ memberId }) => memberId === id);
   const isKnown = ({ memberId }: Alarm): boolean =>
     members.some(({ id }) => id === memberId) || removed.some((id) => id === memberId);
-  return corrupt.every(isKnown) && isQuorum(configuration, (id) => !isNamed(id));
+  return corrupt.every(isKnown) && couldBeQuorum(configuration, (id) => !isNamed(id));
 }
 
 /** As in etcd, a put counts even if it makes a value smaller, and a transaction if it contains a put anywhere. */

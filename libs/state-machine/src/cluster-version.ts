@@ -13,9 +13,9 @@
 export const CLUSTER_VERSION_FIRST = 1;
 
 /** The highest version that this build can apply. */
-export const CLUSTER_VERSION_MAX = 10;
+export const CLUSTER_VERSION_MAX = 11;
 
-/** A cluster without a standby rises only to this version, so that its members can still go back to an earlier release. */
+/** A cluster without a standby or a witness rises only to this version, so that its members can still go back to an earlier release. */
 export const CLUSTER_VERSION_USUAL = 9;
 
 /** A member works only beside builds that can apply at least this version. Stored data may have any version. */
@@ -56,6 +56,8 @@ export const SINCE = {
   traces: 9,
   /** Sites and standbys in the membership, with switches and failovers. */
   standbys: 10,
+  /** The witness and its objects in the membership. */
+  witness: 11,
 } as const;
 
 /**

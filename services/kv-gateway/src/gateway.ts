@@ -8,6 +8,7 @@ import type { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { listEntriesMax } from "@quorate/protocol";
 import { SiteApi } from "./api/cluster/site-api";
+import { WitnessApi } from "./api/cluster/witness-api";
 import type { RequestAudit } from "./middleware/audit/request-audit";
 import { AuthView } from "./middleware/auth/auth-view";
 import { guardedMethod } from "./middleware/auth/guards";
@@ -113,6 +114,7 @@ export class Gateway {
   readonly maintenance: MaintenanceApi;
   readonly membership: MembershipApi;
   readonly sites: SiteApi;
+  readonly witness: WitnessApi;
   readonly snapshots: SnapshotApi;
   readonly alarm: ApiMethod;
   readonly quotas: QuotaApi;
@@ -261,6 +263,7 @@ export class Gateway {
     this.alarm = alarmMethod(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
     this.sites = new SiteApi(options, calls, routing, clock);
+    this.witness = new WitnessApi(calls, routing.leaderRequests, clock);
     this.watch = newWatchApi(options, dependencies, routing, guard, this.activity);
 
     const store = new RecipeStore({ ...recipeServices(this, audit), clock });

@@ -18,6 +18,7 @@ import { restoreCommand } from "./admin/restore/restore-command";
 import { undeleteCommand } from "./admin/restore/undelete-command";
 import { siteCommand } from "./admin/sites/site-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
+import { witnessCommand } from "./admin/witness/witness-command";
 import { devProgram } from "./dev/dev-program";
 import { kvCommands } from "./etcdctl-commands";
 import { programOf } from "./program-of";
@@ -36,6 +37,7 @@ export function quorateProgram(): Command {
     restoreCommand(),
     recoverCommand(),
     siteCommand(),
+    witnessCommand(),
     undeleteCommand(),
     doctorCommand(),
     topCommand(),

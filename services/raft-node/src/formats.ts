@@ -2,6 +2,7 @@ import { RECOVERY_FORMAT, ADMISSION_FORMAT, FOUNDING_FORMAT, RECORD_FORMAT } fro
 import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
+import { WITNESS_FORMAT } from "@quorate/witness";
 import { TIMELINE_FORMAT } from "./timeline/timeline-file";
 
 /**
@@ -53,6 +54,8 @@ export const FORMATS = {
   prepared: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
   recovery: RECOVERY_FORMAT,
+  /** An object of the witness, outside the data directory. One of another format counts as missing. */
+  witness: WITNESS_FORMAT,
   /** The rules for applying entries. Replicated: see `cluster-version.ts` of the state machine. */
   clusterVersion: CLUSTER_VERSION_MAX,
 } as const;

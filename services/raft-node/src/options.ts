@@ -22,6 +22,7 @@ import type { Lineage, RequestedRole } from "@quorate/lifecycle";
 import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
+import { addressProblem } from "@quorate/witness";
 import { DEFAULT_LEADER_PRIORITY } from "./sites/placements";
 import type { AlarmClearing } from "./space/space-alarm";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
@@ -75,6 +76,7 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly site?: string | undefined;
   readonly leaderPriority: number;
   readonly standby: boolean;
+  readonly witness?: string | undefined;
   /** What this member asks to be if the cluster has no member of its name. Default: "return". */
   readonly requestedRole?: RequestedRole | undefined;
   readonly brokerWaitMs: number;
@@ -173,6 +175,11 @@ export const NODE_SETTINGS = {
     description:
       "A leader hands over to a voter with a higher priority that has kept up for a while. 0: as soon as it can. Elections don't change",
     default: DEFAULT_LEADER_PRIORITY,
+  },
+  witness: {
+    schema: text().optional(),
+    description:
+      "Lets an even number of voters go on after the loss of half of them: s3://BUCKET/PREFIX, or file:///DIRECTORY that all voters share. The leader's value counts, until the cluster has a witness or `quorate witness` changes it",
   },
   ...DIRECT_SETTINGS,
   ...MEMORY_SETTINGS,
@@ -363,6 +370,8 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Nod
 export function checkNodeSettings(settings: NodeSettings): string[] {
   const isTime = typeof everyMsOf(settings.autoHealAfter) === "number";
   const problems = isTime ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
+  const witnessProblem = settings.witness === undefined ? undefined : addressProblem(settings.witness);
+  if (witnessProblem !== undefined) problems.push(`--witness: ${witnessProblem}`);
   if (autoCompactionOf(settings) !== "invalid") return problems;
   return [
     ...problems,

@@ -1,7 +1,7 @@
 import { hexId, type ActorRef } from "@quorate/base";
 import { precedesFailover } from "@quorate/lifecycle";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
-import type { Membership } from "@quorate/state-machine";
+import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
@@ -43,6 +43,7 @@ import type { RelayServer } from "./messages/relay-server";
 import { Healer, type HealerOptions } from "./healing/healer";
 import type { Placement } from "./sites/placements";
 import { RemovalCheck } from "./healing/removal-check";
+import { NodeWitness, type NodeWitnessDependencies } from "./witness/node-witness";
 import { NodeParts, type NodePart, type NodeReport, type HearingAllReports } from "./node-parts";
 
 export interface RaftNodeOptions extends ConsensusOptions {
@@ -65,6 +66,8 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly autoHeal: boolean;
   /** Default: no site, and the usual priority. */
   readonly placement?: Placement | undefined;
+  /** The address of `--witness`. */
+  readonly witness?: string | undefined;
   /** `undefined`: only clients compact. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** Shown in its status until the next start. */
@@ -82,6 +85,7 @@ export interface RaftNodeDependencies
       | "lessor"
       | "quota"
       | "snapshots"
+      | "askWitness"
       | "toldRemoved"
       | "integrity"
       | "stateReplaced"
@@ -89,6 +93,7 @@ export interface RaftNodeDependencies
       | "membershipApplied"
     >,
     Pick<SiteOrdersDependencies, "failover">,
+    Pick<NodeWitnessDependencies, "witness">,
     Pick<NodeServerDependencies, "machine" | "waits"> {
   /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
@@ -148,6 +153,7 @@ export class RaftNode {
   readonly #versionRaise: ClusterVersionRaise;
   readonly #healer: Healer;
   readonly #sites: SiteOrders;
+  readonly #witness: NodeWitness;
   readonly #removalCheck: RemovalCheck | undefined;
   readonly #corruption: CorruptionMonitor;
   readonly #hashCheck: HashCheck;
@@ -246,7 +252,10 @@ export class RaftNode {
         raft,
         status: () => view().raft,
         heard: (member) => peers.clusterVersionMaxOf(member),
-        hasStandby: () => this.#healer.hasHeardStandby,
+        needed: () => {
+          if (this.#witness.changes.needsVersion) return SINCE.witness;
+          return this.#healer.hasHeardStandby ? SINCE.standbys : CLUSTER_VERSION_USUAL;
+        },
         membership,
       },
     );
@@ -278,6 +287,15 @@ export class RaftNode {
     this.#sites = new SiteOrders(
       { clusterId, mark: options.lineage?.mark },
       { ...dependencies, raft, view, isWorking: () => this.isServing && this.#applyFailures.heldIndex === 0 },
+    );
+    this.#witness = new NodeWitness(
+      {
+        memberId,
+        cluster: { clusterId, mark: options.lineage?.mark },
+        electionTimeoutMs,
+        address: options.witness,
+      },
+      { ...dependencies, raft, status: () => view().raft },
     );
     if (options.autoHeal) {
       const receivedBytesOf = (member: MemberId): number => peers.traffic.of(member).receivedBytes;
@@ -352,6 +370,15 @@ export class RaftNode {
     return this.#consensus.handOver(withinMs);
   }
 
+  /** Hands over before an orderly stop. With a witness it also waits until the others can serve without this member. */
+  prepareStop(handOverMs: number): Promise<void> {
+    return this.#witness.leave(() => this.handOver(handOverMs));
+  }
+
+  get witness(): Pick<NodeWitness, "facts" | "awaitsRenewal"> {
+    return this.#witness;
+  }
+
   /** Asks whether the brokers know no way to another member. See `PeerLink.probe`. */
   probe(member: MemberId, withinMs: number, settled: (isAbsent: boolean) => void): void {
     this.#consensus.peers.probe(member, withinMs, settled);
@@ -422,6 +449,7 @@ export class RaftNode {
     const { raft, position, databaseBytes, condition } = this.#consensus.view();
     const { quotaBytes } = this.options.quota;
     const { identity, incarnation } = this.dependencies.start;
+    const witness = this.#witness.facts;
     return {
       clusterId: identity.clusterId,
       memberId: identity.memberId,
@@ -454,6 +482,8 @@ export class RaftNode {
       voidedRequests: this.#applyFailures.voidedRequests,
       // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
+      ...(witness !== undefined && { witness: witness.state }),
+      ...(witness?.object !== undefined && { witnessObject: witness.object }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
     };
   }
@@ -544,6 +574,7 @@ export class RaftNode {
         membershipApplied: (membership) => this.#sites.membershipApplied(membership),
         reports: { applied: ({ position }) => this.#sites.applied(position) },
       },
+      this.#witness,
       { stop: () => this.#removalCheck?.close(), tick: () => this.#removalCheck?.tick() },
       {
         tick: () => this.#applyFailures.tick(),
@@ -624,6 +655,7 @@ export class RaftNode {
       lessor: this.#lessor,
       quota: this.#quota,
       snapshots: this.#fetcher,
+      askWitness: (object, claim) => void this.#witness.answers.ask(object, claim),
       toldRemoved: (by) => this.#removalHandshake.told(by),
       integrity: {
         note: () => {
@@ -692,8 +724,10 @@ export class RaftNode {
           absences: this.#healer.absences,
           sites: this.#healer.sites,
           standbys: this.standbys,
+          witness: this.#witness.facts,
         }),
         takeSiteOrder: (order) => this.#sites.take(order),
+        takeWitnessOrder: (address) => this.#witness.changes.take(address),
         leaderChosen: (member) => this.#healer.leaderChosen(member),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import {
@@ -25,6 +26,7 @@ import {
   processFacts,
 } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
+import { openWitnessStore } from "@quorate/witness";
 import { listMembers } from "./answers/results";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
 import { endOf } from "./log/log-end";
@@ -186,6 +188,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     meters,
     counts: () => node.counts,
     standbys: () => node.standbys,
+    witness: () => node.witness.facts,
     roundTrips,
     waits,
     disk,
@@ -323,7 +326,7 @@ function runningNode(
     const isLeader = (): boolean => node.status().leader === memberId;
     const isOnlyVoter = node.status().members.filter(hasVote).length <= 1;
     const hasLed = isLeader() && !isOnlyVoter;
-    await node.handOver(handOverMs(options));
+    await node.prepareStop(handOverMs(options));
     if (hasLed && isLeader()) logger.warn("nobody has taken the leadership over in time");
     else if (hasLed) logger.info("handed the leadership over", { term: node.status().term });
     await owned.disposeAsync();
@@ -332,7 +335,13 @@ function runningNode(
     incarnation: node.status().incarnation,
     readiness: nodeReadiness(
       { memberId, ...READY },
-      { status: () => node.status(), isServing: () => node.isServing, transport, subjects },
+      {
+        status: () => node.status(),
+        isServing: () => node.isServing,
+        awaitsRenewal: () => node.witness.awaitsRenewal,
+        transport,
+        subjects,
+      },
     ),
     diskCheck: {
       name: "disk",
@@ -394,6 +403,10 @@ function createNode(
     outdated,
     rolledBack,
     damaged: (why) => damaged({ part: "state", why }),
+    witness: {
+      open: (address) => openWitnessStore(address, (text) => logger.warn(text)),
+      drawName: () => randomBytes(16).toString("hex"),
+    },
   });
 }
 
@@ -427,6 +440,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
       leaderPriority: options.leaderPriority,
       isStandby: options.standby,
     },
+    witness: options.witness,
     lineage: options.lineage,
     healing: {
       spareAfterMs: parseDurationMs(options.autoHealAfter)!,

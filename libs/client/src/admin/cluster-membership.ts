@@ -124,6 +124,22 @@ export class ClusterMembership {
     return this.#moveVotes("sitefailover", choice, options);
   }
 
+  /**
+   * Sets the witness, or moves it. The members first test the store, which takes some seconds with S3.
+   *
+   * @param address `s3://BUCKET/PREFIX` or `file:///DIRECTORY`, as the members reach it.
+   */
+  async setWitness(address: string, options: CallOptions = {}): Promise<void> {
+    const request = quorate.api.v1.SetWitnessRequest.encode({ address }).finish();
+    return this.#ask({ service: "cluster", method: "witnessset" }, request, options, () => undefined);
+  }
+
+  /** Removes the witness. Afterwards the cluster needs a majority again. */
+  async removeWitness(options: CallOptions = {}): Promise<void> {
+    const request = quorate.api.v1.RemoveWitnessRequest.encode({}).finish();
+    return this.#ask({ service: "cluster", method: "witnessremove" }, request, options, () => undefined);
+  }
+
   #moveVotes(method: string, choice: SiteChoice, options: CallOptions): Promise<SiteMove> {
     // A typo would turn a rehearsal into a failover.
     checkNames("a site", choice, ["site", "dryRun", "source"]);

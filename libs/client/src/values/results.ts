@@ -89,6 +89,8 @@ export interface MemberStatus {
   readonly errors: readonly string[];
   /** The ids, in hex, of the members that this one reaches without a broker. `undefined`: none. */
   readonly directPeers?: readonly string[];
+  /** What this voter knows about the object of the witness, such as "open" or "claimed". `undefined`: there is no witness. */
+  readonly witness?: string;
 }
 
 /** An active alarm. */
@@ -183,6 +185,7 @@ export function memberStatus(response: etcdserverpb.StatusResponse.$Properties):
     isLearner: response.isLearner ?? false,
     errors: [...(response.errors ?? [])],
     ...(response.quorateVersion && { build: response.quorateVersion }),
+    ...(response.witness && { witness: response.witness }),
     ...(directPeers.length > 0 && { directPeers: directPeers.map((id) => hexId(unsignedId(id))) }),
   });
 }

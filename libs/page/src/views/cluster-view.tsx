@@ -6,6 +6,8 @@ import {
   sitesOf,
   sizeText,
   siteMembersText,
+  witnessOf,
+  witnessText,
   type ClusterEvent,
   type MemberOverview,
   type Overview,
@@ -45,6 +47,7 @@ export function ClusterView({
   const { members, details, time } = overview;
   const problems = problemsOf(overview);
   const sites = sitesOf(members);
+  const witness = witnessOf(members);
   return (
     <>
       {problems.length > 0 && (
@@ -72,6 +75,13 @@ export function ClusterView({
           empty="No member has answered yet."
         />
       </Card>
+      {witness && (
+        <Card title="Witness">
+          <p>
+            <b>{witness.address}</b>: {witnessText(witness, members)}.
+          </p>
+        </Card>
+      )}
       {sites.length > 0 && (
         <Card title="Sites">
           <Table

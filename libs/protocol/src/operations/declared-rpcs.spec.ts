@@ -41,6 +41,7 @@ describe("declaredRpcs", () => {
       "quorate.api.v1.Quotas",
       "quorate.api.v1.Sites",
       "quorate.api.v1.Tokens",
+      "quorate.api.v1.Witness",
       "v3electionpb.Election",
       "v3lockpb.Lock",
     ]);

@@ -72,6 +72,9 @@ const ROWS = {
     isStrict: true,
     logs: { site: "site", dryRun: "dryRun" },
   },
+  // The address isn't logged, because one that is refused may hold credentials.
+  "quorate.api.v1.Witness/Set": { permission: "root", audit: "admin", subject: "cluster.witnessset" },
+  "quorate.api.v1.Witness/Remove": { permission: "root", audit: "admin", subject: "cluster.witnessremove" },
 
   "etcdserverpb.Maintenance/Alarm": { permission: "root-to-change", audit: "admin" },
   "etcdserverpb.Maintenance/Status": { permission: "health", audit: "read", isForClients: true },

@@ -1,4 +1,4 @@
-import type { ByRole } from "@quorate/quorum";
+import { objectsOf, type ByRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "../types";
 
 /**
@@ -71,12 +71,7 @@ export function changeConfiguration(
 }
 
 function withObjects(members: Configuration, incomingObject?: string, outgoingObject?: string): ChangeResult {
-  const configuration = {
-    ...members,
-    ...(incomingObject !== undefined && { incomingObject }),
-    ...(outgoingObject !== undefined && { outgoingObject }),
-  };
-  return { ok: true, configuration };
+  return { ok: true, configuration: { ...members, ...objectsOf({ incomingObject, outgoingObject }) } };
 }
 
 function changeMembers(configuration: Configuration, change: ConfigurationChange): ChangeResult {

@@ -57,6 +57,8 @@ export class WitnessKeeper {
     const proof = this.#proof;
     return {
       object,
+      claims: new Map(witness.claims),
+      stopping: [...this.#stoppingUntil].flatMap(([member, until]) => (this.#now < until ? member : [])),
       isChangeFinished: proof !== undefined && incoming.every((voter) => this.#stored(voter) >= proof),
       isRenewalDue:
         !isJoint(configuration) && (object === "missing" || this.#ticksKeptUp >= witness.renewalTicks),

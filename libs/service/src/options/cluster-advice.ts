@@ -12,9 +12,9 @@ export interface Advice {
 const VOTERS_MAX = 7;
 
 /** @param voters Number of members without learners. */
-export function voterCountAdvice(voters: number): Advice | undefined {
+export function voterCountAdvice(voters: number, hasWitness = false): Advice | undefined {
   const mayBeLost = spareVoters(voters, voters);
-  if (voters > 1 && voters % 2 === 0)
+  if (voters > 1 && voters % 2 === 0 && !hasWitness)
     return {
       text:
         `${voters} voters survive the loss of ${mayBeLost}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and one machine more can ` +

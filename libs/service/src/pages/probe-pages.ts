@@ -24,7 +24,7 @@ export function probePages(probe: Probe, checks: readonly HealthCheck[], registr
 /** Returns etcd's older page `/health`. @param verdict Checks the health for one request. */
 export function healthPage(
   registry: MetricRegistry,
-  verdict: (query: URLSearchParams, tell: (reason: string | undefined) => void) => void,
+  verdict: (query: URLSearchParams, tell: (reason: string | undefined, warning?: string) => void) => void,
 ): Page {
   const success = registry.counter(
     "etcd_server_health_success",
@@ -37,9 +37,9 @@ export function healthPage(
   return [
     "/health",
     (request, response) =>
-      verdict(queryOf(request), (reason) => {
+      verdict(queryOf(request), (reason, warning = "") => {
         (reason === undefined ? success : failures).value += 1;
-        const body = { health: reason === undefined ? "true" : "false", reason: reason ?? "" };
+        const body = { health: reason === undefined ? "true" : "false", reason: reason ?? warning };
         answerJson(response, reason === undefined ? 200 : 503, utf8(JSON.stringify(body)));
       }),
   ];

@@ -28,6 +28,8 @@ import {
 const REMEMBERED_CHANGES = 64;
 /** More than the highest `--auto-heal-limit`. A replaced member that is no longer among them can't come back by itself. */
 const REMEMBERED_DEPARTURES = 512;
+/** An object is deleted within seconds, unless a voter or the store is down. */
+const REMEMBERED_OBJECTS = 4;
 
 export type MembershipResult =
   | { readonly ok: true; readonly membership: Membership }
@@ -80,6 +82,8 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
       return switchVoters(membership, change.voters);
     case "failover":
       return failOver(membership, change);
+    case "witness":
+      return setWitness(membership, change);
     case "update": {
       const member = find(membership, change.id);
       if (member === undefined) return failed("member-not-found");
@@ -99,7 +103,10 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
     case "leave-joint":
       // Two leaders may both add this entry. The second one has no effect.
       if (!isJoint(membership.configuration)) return { ok: true, membership };
-      return reconfigured(membership, { ...change, staying: standbysOf(membership).map(({ id }) => id) });
+      return reconfigured(withFormerObject(membership), {
+        ...change,
+        staying: standbysOf(membership).map(({ id }) => id),
+      });
     default:
       return assertNever(change);
   }
@@ -121,7 +128,11 @@ function found(
 }
 
 /** The survivor becomes the only voter. All unfinished changes are dropped. */
-function refound(membership: Membership, clusterId: bigint, member: ClusterMember): MembershipResult {
+function refound(
+  { witness: _ofFormerCluster, ...membership }: Membership,
+  clusterId: bigint,
+  member: ClusterMember,
+): MembershipResult {
   const survivor = find(membership, member.id) ?? member;
   const others = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   return {
@@ -197,12 +208,32 @@ function switchVoters(membership: Membership, voters: readonly MemberId[]): Memb
   return reconfigured({ ...membership, members }, { kind: "switch", voters });
 }
 
+function setWitness(
+  membership: Membership,
+  { address, object }: Extract<MembershipChange, { kind: "witness" }>,
+): MembershipResult {
+  const { incoming, incomingObject } = membership.configuration;
+  const changed = {
+    ...membership,
+    witness: { address, formerObjects: membership.witness?.formerObjects ?? [] },
+  };
+  if ((incomingObject ?? object) === undefined) return { ok: true, membership: changed };
+  return reconfigured(changed, { kind: "switch", voters: incoming }, object);
+}
+
+function withFormerObject(membership: Membership): Membership {
+  const { witness, configuration } = membership;
+  if (witness === undefined || configuration.outgoingObject === undefined) return membership;
+  const formerObjects = [...witness.formerObjects, configuration.outgoingObject].slice(-REMEMBERED_OBJECTS);
+  return { ...membership, witness: { ...witness, formerObjects } };
+}
+
 /**
  * One member becomes the only voter, so that the failover is decided on one disk. Healing gives the others of its site their votes as they
  * follow. The voters of other sites stay listed as standbys, which is the place that they get if they return.
  */
 function failOver(
-  membership: Membership,
+  { witness: _ofFormerCluster, ...membership }: Membership,
   { clusterId, id }: Extract<SiteChange, { kind: "failover" }>,
 ): MembershipResult {
   const source = find(membership, id);
@@ -262,8 +293,12 @@ function asVoter({ standing: _standing, replaces: _replaces, ...member }: Cluste
 }
 
 /** Changes the voters. Members that are not in the new configuration are removed. */
-function reconfigured(membership: Membership, change: ConfigurationChange): MembershipResult {
-  const result = changeConfiguration(membership.configuration, change);
+function reconfigured(
+  membership: Membership,
+  change: ConfigurationChange,
+  object?: string,
+): MembershipResult {
+  const result = changeConfiguration(membership.configuration, change, object);
   if (!result.ok) return failed(ERRORS[result.error]);
   const { configuration } = result;
   const staying = new Set(membersOf(configuration));

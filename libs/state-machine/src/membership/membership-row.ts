@@ -1,8 +1,15 @@
 import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
-import type { MemberId } from "@quorate/raft";
+import { objectsOf } from "@quorate/quorum";
+import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateBatch, StateView } from "../columns";
 import { assertApplicable, assertKnownFormat, CLUSTER_VERSION_FIRST } from "../cluster-version";
-import { UNFOUNDED, type ClusterMember, type Departure, type Membership } from "./membership";
+import {
+  UNFOUNDED,
+  type ClusterMember,
+  type Departure,
+  type Membership,
+  type WitnessSetting,
+} from "./membership";
 
 /*
  * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would
@@ -29,6 +36,7 @@ interface Row {
   readonly learners: readonly string[];
   readonly changes: readonly string[];
   readonly departures?: readonly (Omit<Departure, "id"> & { readonly id: string })[];
+  readonly witness?: WitnessSetting & Pick<Configuration, "incomingObject" | "outgoingObject">;
 }
 
 /**
@@ -50,7 +58,8 @@ export function storeMembership(batch: StateBatch, membership: Membership): void
 
 /** @param membership Must be founded. */
 export function encodeMembership(membership: Membership): Uint8Array {
-  const { clusterId, clusterVersion, members, removed, configuration, changes, departures } = membership;
+  const { clusterId, clusterVersion, members, removed, configuration, changes, departures, witness } =
+    membership;
   const isFirst = clusterVersion === CLUSTER_VERSION_FIRST;
   const row: Row = {
     format: isFirst ? FORMAT_WITHOUT_VERSION : FORMAT,
@@ -76,6 +85,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
     ...(departures && {
       departures: departures.map(({ id, name, why, at }) => ({ id: hexId(id), name, why, at })),
     }),
+    ...(witness && { witness: { ...settingOf(witness), ...objectsOf(configuration) } }),
   };
   return utf8(JSON.stringify(row));
 }
@@ -97,10 +107,16 @@ export function decodeMembership(bytes: Uint8Array): Membership {
       incoming: row.incoming.map(memberId),
       outgoing: row.outgoing.map(memberId),
       learners: row.learners.map(memberId),
+      ...objectsOf(row.witness ?? {}),
     },
     changes: row.changes.map(parseHexId),
     ...(row.departures && { departures: row.departures.map((one) => ({ ...one, id: memberId(one.id) })) }),
+    ...(row.witness && { witness: settingOf(row.witness) }),
   };
+}
+
+function settingOf({ address, formerObjects }: WitnessSetting): WitnessSetting {
+  return { address, formerObjects };
 }
 
 function memberId(text: string): MemberId {

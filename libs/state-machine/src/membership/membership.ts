@@ -52,6 +52,16 @@ export interface Membership {
   readonly changes: readonly bigint[];
   /** The newest ones, oldest first. They limit how often a member is replaced, and say who may come back. */
   readonly departures?: readonly Departure[];
+  /** Missing until a witness is set, and after a restore or a failover. See `SINCE.witness`. */
+  readonly witness?: WitnessSetting;
+}
+
+/** What the membership holds about the witness, beside the objects in its configuration. */
+export interface WitnessSetting {
+  /** The store for new objects. Empty: an operator has removed the witness, and `--witness` doesn't bring it back. */
+  readonly address: string;
+  /** The newest objects that the voters have given up, oldest first. Any leader may be the one that can delete them. */
+  readonly formerObjects: readonly string[];
 }
 
 /** The membership of a store before the founding. */
@@ -109,6 +119,11 @@ export type MembershipChange =
   | { readonly kind: "refound"; readonly clusterId: bigint; readonly member: ClusterMember }
   | HealingChange
   | SiteChange
+  /**
+   * Sets the store of the witness, and gives the voters `object` in place of the one that they have. No other change brings an object, so
+   * new voters begin without one. Finished when "leave-joint" is applied.
+   */
+  | { readonly kind: "witness"; readonly address: string; readonly object?: string }
   /** Added by the leader when every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
   /** Added by the leader to end a joint configuration. */

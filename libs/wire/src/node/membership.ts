@@ -23,6 +23,8 @@ export interface MembershipChangeRequest {
   readonly order:
     | { readonly kind: "change"; readonly request: MembershipRequest }
     | { readonly kind: "move-leader"; readonly to: MemberId }
+    /** An empty address removes the witness. */
+    | { readonly kind: "witness"; readonly address: string }
     | SiteOrder;
   /** True: change the membership even if too few members of the result would answer. */
   readonly skipHealthCheck: boolean;
@@ -45,6 +47,8 @@ export function decodeMembershipEntry(payload: Uint8Array): MembershipRequest {
 
 export function encodeMembershipOrder({ order, skipHealthCheck }: MembershipChangeRequest): Uint8Array {
   if (order.kind === "site") return wire.MembershipRequest.encode({ site: order, skipHealthCheck }).finish();
+  if (order.kind === "witness")
+    return wire.MembershipRequest.encode({ witness: order.address, skipHealthCheck }).finish();
   return wire.MembershipRequest.encode(
     order.kind === "change"
       ? { change: wireEntry(order.request), skipHealthCheck }
@@ -54,7 +58,7 @@ export function encodeMembershipOrder({ order, skipHealthCheck }: MembershipChan
 
 /** @throws {DecodeError} */
 export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeRequest {
-  const { change, moveLeader, site, skipHealthCheck } = decodeMessage(
+  const { change, moveLeader, site, witness, skipHealthCheck } = decodeMessage(
     "MembershipRequest",
     wire.MembershipRequest,
     bytes,
@@ -62,6 +66,7 @@ export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeReques
   if (change) return { order: { kind: "change", request: entryOf(change) }, skipHealthCheck };
   if (moveLeader != null)
     return { order: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
+  if (witness != null) return { order: { kind: "witness", address: witness }, skipHealthCheck };
   if (site) {
     const [isFailover, dryRun] = [site.isFailover === true, site.dryRun === true];
     return {
@@ -148,6 +153,8 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       return { switchVoters: { voters: change.voters.map(wireId) } };
     case "failover":
       return { failOver: { clusterId: wireId(change.clusterId), id: wireId(change.id), at: change.at } };
+    case "witness":
+      return { witness: { address: change.address, object: change.object ?? null } };
     case "update":
       return { update: { id: wireId(change.id), peerUrls: [...change.peerUrls] } };
     case "publish":
@@ -208,6 +215,10 @@ function changeOf(entry: WireEntry): MembershipChange {
   if (failOver) {
     const clusterId = unsignedId(failOver.clusterId ?? 0);
     return { kind: "failover", clusterId, id: memberId(failOver.id), at: counterOf(failOver.at, "at") };
+  }
+  if (entry.witness) {
+    const { address, object } = entry.witness;
+    return { kind: "witness", address: address ?? "", ...(object ? { object } : {}) };
   }
   if (update) return { kind: "update", id: memberId(update.id), peerUrls: update.peerUrls ?? [] };
   if (publish) {

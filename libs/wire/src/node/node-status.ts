@@ -62,6 +62,9 @@ export interface NodeStatus {
   readonly voidedRequests: number;
   /** What healing does or waits for, as a text for people. Only a leader has one. */
   readonly healing?: string;
+  /** The `state` and `object` of its `WitnessFacts`. */
+  readonly witness?: string;
+  readonly witnessObject?: string;
   /** Fields of the answer to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
 }
@@ -146,6 +149,8 @@ export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
     voidedRequests: counterOf(message.voidedRequests, "voided_requests"),
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
     ...(message.healing !== "" && { healing: message.healing }),
+    ...(message.witness !== "" && { witness: message.witness }),
+    ...(message.witnessObject !== "" && { witnessObject: message.witnessObject }),
   };
 }
 

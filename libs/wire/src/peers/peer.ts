@@ -9,6 +9,7 @@ import {
   wireId,
   type WireInt64,
 } from "@quorate/protocol";
+import { objectsOf } from "@quorate/quorum";
 import type {
   AppendMessage,
   AppendResponse,
@@ -280,6 +281,7 @@ function encodeInstallSnapshot(message: InstallSnapshotMessage): quorate.raft.v1
       incoming: incoming.map(wireId),
       outgoing: outgoing.map(wireId),
       learners: learners.map(wireId),
+      ...objectsOf(snapshot.configuration),
     },
   };
 }
@@ -305,6 +307,7 @@ function decodeConfiguration(wire: quorate.raft.v1.Configuration.$Properties): C
     incoming: members(wire.incoming),
     outgoing: members(wire.outgoing),
     learners: members(wire.learners),
+    ...objectsOf(wire),
   };
 }
 

@@ -86,6 +86,7 @@ const STATUS = {
   "transfer-failed": [GrpcCode.UNKNOWN, "etcdserver: request timed out, leader transfer took too long"],
   "no-space": [GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"],
   "site-refused": [GrpcCode.FAILED_PRECONDITION, DETAIL],
+  "witness-refused": [GrpcCode.FAILED_PRECONDITION, DETAIL],
   "quota-exceeded": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
   "quota-not-found": [GrpcCode.NOT_FOUND, DETAIL],
   "quota-invalid": [GrpcCode.INVALID_ARGUMENT, DETAIL],

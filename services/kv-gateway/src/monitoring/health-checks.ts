@@ -19,6 +19,8 @@ import { definite, statusOf } from "../call/request-failure";
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
 
+type OverallVerdict = (reason: string | undefined, warning?: string) => void;
+
 /** What the member in the same process adds to `/livez`. */
 export interface MemberLife {
   readonly checks: readonly HealthCheck[];
@@ -37,8 +39,8 @@ export interface HealthChecksDependencies {
   readonly directory: Pick<MemberDirectory, "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: StopNotice;
-  /** Reads the active alarms; none if no member answers in time. */
-  readonly alarms: (tell: (active: readonly AlarmName[]) => void) => void;
+  /** Reads the active alarms; none if no member answers in time. `warning` is for people, and fails no check. */
+  readonly alarms: (tell: (active: readonly AlarmName[], warning?: string) => void) => void;
 }
 
 /** The read of the health checks. The key need not exist. */
@@ -86,7 +88,7 @@ export class HealthChecks {
    * @param exclude Alarms to ignore.
    * @param serializable True: no leader is needed.
    */
-  overall(exclude: readonly AlarmName[], serializable: boolean, verdict: HealthVerdict): void {
+  overall(exclude: readonly AlarmName[], serializable: boolean, verdict: OverallVerdict): void {
     const { stopNotice, clusterCheck } = this.dependencies;
     if (stopNotice.isStopping) return verdict("STOPPING");
     // Probes of liveness ask with `serializable`, and a restart doesn't end the other cluster.
@@ -96,8 +98,8 @@ export class HealthChecks {
     );
   }
 
-  #ownCluster(exclude: readonly AlarmName[], serializable: boolean, verdict: HealthVerdict): void {
-    this.dependencies.alarms((active) => {
+  #ownCluster(exclude: readonly AlarmName[], serializable: boolean, verdict: OverallVerdict): void {
+    this.dependencies.alarms((active, warning) => {
       const alarm = active.find((name) => !exclude.includes(name));
       if (alarm !== undefined) return verdict(`ALARM ${alarm}`);
       if (!serializable && this.dependencies.tracker.leader === undefined) return verdict("RAFT NO LEADER");
@@ -105,8 +107,8 @@ export class HealthChecks {
         const { watchCheck } = this.dependencies;
         if (fault !== undefined) return verdict(`RANGE ERROR:${fault}`);
         // Probes of liveness ask with `serializable`, and a restart brings no fan-out back.
-        if (serializable || watchCheck === undefined) return verdict(undefined);
-        watchCheck.run((reason) => verdict(reason && `WATCH ERROR:${reason}`));
+        if (serializable || watchCheck === undefined) return verdict(undefined, warning);
+        watchCheck.run((reason) => verdict(reason && `WATCH ERROR:${reason}`, warning));
       });
     });
   }

@@ -40,6 +40,8 @@ export const HANDLERS: Readonly<Record<OperationName, Handler>> = {
   "etcdserverpb.Cluster/MemberPromote": { call: ({ membership }) => membership.memberPromote },
   "quorate.api.v1.Sites/Switch": { call: ({ sites }) => sites.switch },
   "quorate.api.v1.Sites/Failover": { call: ({ sites }) => sites.failover },
+  "quorate.api.v1.Witness/Set": { call: ({ witness }) => witness.set },
+  "quorate.api.v1.Witness/Remove": { call: ({ witness }) => witness.remove },
 
   "etcdserverpb.Maintenance/Alarm": { call: ({ alarm }) => alarm },
   "etcdserverpb.Maintenance/Status": { call: ({ maintenance }) => maintenance.status },

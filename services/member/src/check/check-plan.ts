@@ -61,6 +61,8 @@ export interface CheckPlan {
   readonly startsBroker: boolean;
   /** `undefined` if the options don't tell. */
   readonly voters: number | undefined;
+  /** The address of `--witness`. */
+  readonly witness?: string | undefined;
   /** The cluster, which may run already. */
   readonly cluster: { readonly name: string; readonly natsUrl: readonly string[] };
 }
@@ -127,6 +129,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
     peers: startsBroker ? { urls: settings.givenPeers, options } : undefined,
     startsBroker,
     voters: initialCluster === undefined ? 1 : parseInitialCluster(initialCluster).length,
+    witness: options.witness,
     cluster: { name: cluster, natsUrl: settings.natsUrl },
   };
 }
@@ -137,6 +140,7 @@ export function planOfNode(options: NodeOptions): CheckPlan {
     ...planOfService("raft-node", options),
     data: { dir: dataDir, nodeDir: dataDir, quotaBytes, member: undefined },
     voters: initialCluster.length > 0 ? initialCluster.length : undefined,
+    witness: options.witness,
   };
 }
 

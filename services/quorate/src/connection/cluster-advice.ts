@@ -6,6 +6,8 @@ import {
   sitesOf,
   situationOf,
   versionProblem,
+  witnessProblem,
+  type Overview,
   type SiteOverview,
 } from "@quorate/inspection";
 import { independentBrokers } from "@quorate/transport-nats";
@@ -25,14 +27,15 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
   const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_MS }).catch(() => undefined);
   if (overview !== undefined && situationOf(overview).hasLeader)
     return cutOffProblem(overview.members.filter(({ role }) => role === "leader"));
-  const { text, remedy } = (overview && majorityProblem(overview)) ?? noLeaderProblem();
+  const { text, remedy } =
+    (overview && (majorityProblem(overview) ?? lostClaimProblem(overview))) ?? noLeaderProblem();
   return { text, remedy: `${remedy} ${WITHOUT_LEADER}` };
 }
 
 /** Returns the hints and the sites for the status of a cluster. The list of members is only known while there is a leader. */
 export async function statusRemarks(
   client: Pick<QuorateClient, "members" | "inspection">,
-  status: Pick<MemberStatus, "leaderId">,
+  status: Pick<MemberStatus, "leaderId" | "witness">,
   reached: ReachedCluster,
 ): Promise<{ readonly advice: Advice[]; readonly sites: SiteOverview[] }> {
   if (status.leaderId === 0n) return { advice: [await leaderlessAdvice(client)], sites: [] };
@@ -41,7 +44,11 @@ export async function statusRemarks(
     client.inspection.overview({ timeoutMs: VERSIONS_MS }).catch(() => undefined),
   ]);
   const versions = overview && versionProblem(overview.members);
-  const advice = [...(await clusterAdvice(members, reached)), ...(versions ? [versions] : [])];
+  const witness = overview && witnessProblem(overview.members);
+  const advice = [
+    ...(await clusterAdvice(members, reached, status)),
+    ...[versions, witness].filter((one) => one !== undefined),
+  ];
   return { advice, sites: sitesOf(overview?.members ?? []) };
 }
 
@@ -52,11 +59,19 @@ export async function statusRemarks(
 export async function clusterAdvice(
   members: readonly Pick<Member, "isLearner">[],
   { servers, isDevelopment }: ReachedCluster,
+  { witness }: Pick<MemberStatus, "witness"> = {},
 ): Promise<Advice[]> {
   const voters = members.filter(({ isLearner }) => !isLearner).length;
   const brokers = isDevelopment ? undefined : await independentBrokers(servers, BROKER_ANSWER_MS);
   return [
-    voterCountAdvice(voters),
+    voterCountAdvice(voters, witness !== undefined),
     brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),
   ].filter((advice) => advice !== undefined);
+}
+
+function lostClaimProblem({ members }: Overview): Advice | undefined {
+  const problem = witnessProblem(members);
+  return problem?.state === "error"
+    ? { ...problem, text: `the witness stops this member: ${problem.text}` }
+    : undefined;
 }

@@ -1,3 +1,4 @@
+import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { cronFault } from "@quorate/backup-agent";
 import { maxOf, messageOf } from "@quorate/base";
@@ -8,7 +9,7 @@ import { NATS_PORTS } from "@quorate/member";
 import { openDataDirectory, readTopology } from "./data-directory";
 import { runDetached, reportStart } from "./detach";
 import { prepareDevBroker } from "./dev-broker";
-import { parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
+import { ownWitnessIn, parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
 import {
   findNatsServer,
   findProgram,
@@ -45,6 +46,7 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   await checkClientUrls(options.clientUrls);
   const natsServer = await checkBroker(options.natsUrl);
   const topology = openDataDirectory(options);
+  if (flags.witness === true) mkdirSync(ownWitnessIn(options.dataDir), { recursive: true });
   if (options.detach) console.log(await runDetached(options));
   else await supervise({ ...options, cluster: topology.cluster }, natsServer, flags.supervised ?? false);
 }
@@ -132,7 +134,15 @@ async function supervise(
       ready: (processes) => {
         ports[Symbol.dispose]();
         const hasEtcdctl = findProgram("etcdctl") !== undefined;
-        const text = summary({ cluster, dataDir, clientUrls, processes, detached: supervised, hasEtcdctl });
+        const text = summary({
+          cluster,
+          dataDir,
+          clientUrls,
+          processes,
+          detached: supervised,
+          hasEtcdctl,
+          hasWitness: "witness" in options.nodeFlags,
+        });
         if (supervised) reportStart({ kind: "ready", text });
         else console.log(`\n${text}\n`);
       },

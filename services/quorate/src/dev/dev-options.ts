@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/protocol";
 import { ConfigurationError } from "@quorate/service";
 import { usageError } from "../terminal/command-error";
@@ -29,6 +30,7 @@ export interface DevFlags {
   readonly memoryLimit?: string;
   readonly corruptCheckTime?: string;
   readonly scrubInterval?: string;
+  readonly witness?: string | true;
   readonly backupTarget?: string;
   readonly backupSchedule?: string;
   readonly fresh?: boolean;
@@ -133,6 +135,11 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
   };
 }
 
+/** The directory of `--witness` without an address. */
+export function ownWitnessIn(dataDir: string): string {
+  return resolve(dataDir, "witness");
+}
+
 function autoHealOf({ autoHeal = true }: DevFlags): boolean {
   if (autoHeal === true || autoHeal === "on" || autoHeal === "off") return autoHeal !== "off";
   throw usageError(`--auto-heal is on or off, not "${autoHeal}".`);
@@ -153,6 +160,10 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
     "memory-limit": flags.memoryLimit,
     "corrupt-check-time": flags.corruptCheckTime,
     "scrub-interval": flags.scrubInterval,
+    witness:
+      flags.witness === true
+        ? pathToFileURL(ownWitnessIn(flags.dataDir ?? DATA_DIR_DEFAULT)).href
+        : flags.witness,
   }).filter((flag): flag is [string, string] => flag[1] !== undefined);
   try {
     parseNodeOptions([...ANY_MEMBER, ...given.map(([flag, value]) => `--${flag}=${value}`)], {});

@@ -26,6 +26,10 @@ export function devProgram(): Command {
     .option("--members <count>", "raft-nodes (3)")
     .option("--gateways <count>", "kv-gateways, which serve clients (1)")
     .option("--fanouts <count>", "watch-fanouts, which deliver changes to watchers (1)")
+    .option(
+      "--witness [address]",
+      "with --members 2 or 4: go on after the loss of half of them (a folder in --data-dir)",
+    )
     .option("--backup-target <url>", "run a backup agent that stores backups in this directory, or s3://…")
     .option("--backup-schedule <cron>", "when the agent makes an incremental backup (*/5 * * * *)")
     .option("--event-subjects <on|off>", "also publish each change as a plain NATS message (on)")

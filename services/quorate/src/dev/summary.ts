@@ -20,6 +20,7 @@ export interface SummaryOptions {
   readonly clientUrls: readonly string[];
   readonly processes: readonly ClusterProcess[];
   readonly detached: boolean;
+  readonly hasWitness?: boolean;
   /** Whether the user has etcdctl. */
   readonly hasEtcdctl: boolean;
 }
@@ -29,7 +30,10 @@ export function summary(options: SummaryOptions): string {
   const { cluster, dataDir, clientUrls, processes, detached, hasEtcdctl } = options;
   const folder = shownPath(dataDir);
   const endpoints = clientUrls.map((url) => new URL(url).host).join(",");
-  const advice = voterCountAdvice(processes.filter(({ service }) => service === "raft-node").length);
+  const advice = voterCountAdvice(
+    processes.filter(({ service }) => service === "raft-node").length,
+    options.hasWitness,
+  );
   return [
     `Cluster "${cluster}" is ready. Its data is in ${folder}, its logs in ${folder}/logs.`,
     processTable(processes),

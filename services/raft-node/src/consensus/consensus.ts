@@ -60,6 +60,7 @@ export interface ConsensusDependencies
     Pick<
       RaftActorDependencies,
       | "snapshots"
+      | "askWitness"
       | "stateReplaced"
       | "repaired"
       | "logWriter"

@@ -24,6 +24,7 @@ const VERSION_NEEDED: Partial<Record<MembershipRequest["change"]["kind"], number
   displace: SINCE.healing,
   leave: SINCE.healing,
   switch: SINCE.standbys,
+  witness: SINCE.witness,
 };
 
 /** The leader's own proposals need no answer. */
@@ -87,8 +88,9 @@ export class MembershipChanges {
     view: LeadershipView,
   ): void {
     if (order.kind === "move-leader") return this.#moveLeader(order.to, requester, view);
-    // `SiteOrders` answers these.
-    if (order.kind === "site") return requester.answer(refusal("malformed", view));
+    // `SiteOrders` and `WitnessChanges` answer these.
+    if (order.kind === "site" || order.kind === "witness")
+      return requester.answer(refusal("malformed", view));
     const { change } = order.request;
     // Only the leader itself proposes these. "refound" and "failover" are written into the log of a stopped member.
     if (
@@ -179,13 +181,17 @@ function failure(code: LeaderRefusal): Uint8Array {
  * @returns `undefined` if this member does not lead, or no voter can take over.
  */
 export function transferTarget(
-  { role, peers, configuration }: Pick<RaftStatus, "role" | "peers" | "configuration">,
+  { role, peers, configuration, witness }: Pick<RaftStatus, "role" | "peers" | "configuration" | "witness">,
   synced: LogIndex,
 ): MemberId | undefined {
   if (role !== "leader") return undefined;
   const candidates = peers.filter(
     ({ member, active, state, match }) =>
-      active && state !== "snapshot" && match >= synced && configuration.incoming.includes(member),
+      active &&
+      state !== "snapshot" &&
+      match >= synced &&
+      configuration.incoming.includes(member) &&
+      witness?.stopping.includes(member) !== true,
   );
   return candidates.sort((a, b) => b.match - a.match)[0]?.member;
 }

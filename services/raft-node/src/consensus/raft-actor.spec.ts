@@ -77,6 +77,7 @@ class Bench {
         clock,
         peers: { send: () => undefined },
         snapshots: { fetch: () => undefined, discard: () => undefined },
+        askWitness: () => undefined,
         stateReplaced: () => undefined,
         lossNoticed: () => undefined,
         repaired: () => undefined,

@@ -1,5 +1,14 @@
-import { assertNever, invariant, type Actor, type ActorRef, type Clock } from "@quorate/base";
-import type { Configuration, EntryId, Envelope, LogIndex, Raft, RaftEffect, Term } from "@quorate/raft";
+import { assertNever, type Actor, type ActorRef, type Clock } from "@quorate/base";
+import type {
+  Configuration,
+  EntryId,
+  Envelope,
+  LogIndex,
+  MemberId,
+  Raft,
+  RaftEffect,
+  Term,
+} from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
 import type { TraceContext } from "@quorate/service";
 import { DiskStall } from "./disk-stall";
@@ -35,6 +44,8 @@ export interface RaftActorDependencies {
     fetch(effect: Extract<RaftEffect, { kind: "fetch-snapshot" }>): void;
     discard(transfer: number): void;
   };
+  /** The answer comes as the message `witness-answered`. */
+  readonly askWitness: (object: string, claim: readonly MemberId[] | undefined) => void;
   /** A snapshot has replaced the state. */
   readonly stateReplaced: (position: AppliedPosition) => void;
   /** The leader knows of entries that this member's log has lost. */
@@ -136,6 +147,8 @@ export class RaftActor implements Actor<RaftMessage> {
       case "unreachable":
       case "leader-lost":
       case "campaign":
+      case "witness-answered":
+      case "member-stops":
       case "fetched":
       case "compacted":
       case "snapshot-closed":
@@ -360,7 +373,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "repaired":
         return this.dependencies.repaired(effect.last);
       case "ask-witness":
-        return invariant(false, "no stored membership has a witness");
+        return this.dependencies.askWitness(effect.object, effect.claim);
       case "transfer-ended":
         return this.#membershipChanges.transferEnded(effect.id, effect.outcome);
       default:

@@ -38,15 +38,16 @@ export function judgeReconfiguration(
   if (step.kind === "add-voter" && configuration.incoming.length === 1) return undefined;
   if (step.kind === "remove" && !isVoter(configuration, step.member)) return undefined;
 
-  const { memberId, peers } = status;
+  const { memberId, peers, witness } = status;
   const peerOf = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
   const isStarted = (id: MemberId): boolean =>
     id === memberId || started.includes(id) || (peerOf(id)?.match ?? 0) > 0;
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(peerOf(id));
-  if (!isQuorum(result.configuration, isStarted)) return "not-enough-started";
-  // The removal of a member that does not answer can only help.
-  if (step.kind === "remove" && !isActive(step.member)) return undefined;
-  return isQuorum(result.configuration, isActive) ? undefined : "unhealthy-cluster";
+  if (!isQuorum(result.configuration, isStarted, witness?.claims)) return "not-enough-started";
+  // The removal of a member that does not answer can only help, unless the others lose their witness by it.
+  if (step.kind === "remove" && !isActive(step.member) && configuration.incomingObject === undefined)
+    return undefined;
+  return isQuorum(result.configuration, isActive, witness?.claims) ? undefined : "unhealthy-cluster";
 }
 
 function isLaggingLearner(id: MemberId, { configuration, peers, last }: RaftStatus): boolean {

@@ -5,8 +5,8 @@ import { isJoint, type MemberId, type RaftStatus, type Term } from "@quorate/raf
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
-import { decodeNodeAnswer, type Subjects } from "@quorate/wire";
-import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import type { Subjects } from "@quorate/wire";
+import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { DEFAULT_LEADER_PRIORITY, Placements, type Placement } from "../sites/placements";
 import { PreferredLeader } from "../sites/preferred-leader";
 import { askMember } from "./ask-leader";
@@ -371,6 +371,7 @@ export class Healer {
       copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacks },
       healthOf: (member) => this.#record.healthOf(member),
       siteOf: (member) => this.#placements.siteOf(member),
+      claims: view().raft.witness?.claims,
       isDisputed: this.#isAlarmed(0n),
       now: this.dependencies.wallClock(),
       limits: this.#limits,
@@ -399,17 +400,13 @@ export class Healer {
     if (change.kind === "raise-version")
       return raft.tell({ kind: "raise-cluster-version", version: change.version });
     this.#isProposing = true;
-    const answer = (bytes: Uint8Array): void => {
-      this.#isProposing = false;
-      const result = decodeNodeAnswer(bytes);
-      if (result.kind !== "results" || result.results[0]?.ok !== true) return;
-      logger.warn(`healing: ${text}`);
-      this.dependencies.timeline?.healed(text);
-    };
-    const order = {
-      order: { kind: "change", request: { changeId: 0n, change } },
-      skipHealthCheck: false,
-    } as const;
-    raft.tell({ kind: "membership", order, requester: { answer, span: undefined } });
+    raft.tell(
+      ownChange(change, (isApplied) => {
+        this.#isProposing = false;
+        if (!isApplied) return;
+        logger.warn(`healing: ${text}`);
+        this.dependencies.timeline?.healed(text);
+      }),
+    );
   }
 }

@@ -29,8 +29,8 @@ export class ClusterVersionRaise {
       readonly status: () => LeaderStatus;
       /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
       readonly heard: (member: MemberId) => number | undefined;
-      /** Whether a learner runs with `--standby`. Default: no. */
-      readonly hasStandby?: () => boolean;
+      /** Returns the version that the cluster's features need. Default: the usual one. */
+      readonly needed?: () => number;
       /** As of the applied state. */
       readonly membership: Membership;
     },
@@ -48,7 +48,7 @@ export class ClusterVersionRaise {
     const { founded, clusterVersion, configuration } = this.#membership;
     const wanted = Math.min(
       this.options.clusterVersionMax,
-      this.dependencies.hasStandby?.() === true ? Infinity : CLUSTER_VERSION_USUAL,
+      this.dependencies.needed?.() ?? CLUSTER_VERSION_USUAL,
     );
     if (!founded || clusterVersion >= wanted) return;
     const { role, established, peers } = status();

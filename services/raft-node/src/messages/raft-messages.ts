@@ -1,11 +1,12 @@
-import type { LogIndex, MemberId, Message, Role, Term, RaftStatus } from "@quorate/raft";
+import type { LogIndex, MemberId, Message, Role, Term, RaftInput, RaftStatus } from "@quorate/raft";
 import {
+  decodeNodeAnswer,
   encodeCommandBatch,
   type AnswerAs,
   type MembershipChangeRequest,
   type RawCommand,
 } from "@quorate/wire";
-import type { AppliedPosition, StoreCondition } from "@quorate/state-machine";
+import type { AppliedPosition, MembershipChange, StoreCondition } from "@quorate/state-machine";
 import type { RequestSteps } from "../meters/request-span";
 import type {
   AnswerPartsReport,
@@ -28,6 +29,7 @@ export type RaftMessage =
   /** Results of the LeaderLossDetector: the leader of a term is lost, and this member must campaign. */
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
   | { readonly kind: "campaign"; readonly term: Term }
+  | Extract<RaftInput, { kind: "witness-answered" | "member-stops" }>
   /** `data` becomes the payload of a log entry, so it must not share memory with the receive buffer. */
   | {
       readonly kind: "propose";
@@ -121,4 +123,20 @@ export interface NodeView {
   readonly position: AppliedPosition;
   readonly databaseBytes: number;
   readonly condition: StoreCondition;
+}
+
+/** Returns the message that proposes a change of the membership for this member itself. `settled` is called like `Requester.answer`. */
+export function ownChange(
+  change: MembershipChange,
+  settled: (isApplied: boolean, answer: Uint8Array) => void,
+): RaftMessage {
+  const answer = (bytes: Uint8Array): void => {
+    const result = decodeNodeAnswer(bytes);
+    settled(result.kind === "results" && result.results[0]?.ok === true, bytes);
+  };
+  const order = {
+    order: { kind: "change", request: { changeId: 0n, change } },
+    skipHealthCheck: false,
+  } as const;
+  return { kind: "membership", order, requester: { answer, span: undefined } };
 }

@@ -1,3 +1,4 @@
+import type { WitnessFacts } from "@quorate/inspection";
 import type { MetricRegistry, Sample } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { PeerCounts } from "../meters/peer-traffic";
@@ -13,6 +14,7 @@ export interface NodeMetricsDependencies {
   readonly meters: ThreadMeters;
   readonly counts: () => NodeCounts;
   readonly standbys: () => SiteOrders["standbys"];
+  readonly witness: () => WitnessFacts | undefined;
   readonly roundTrips: RoundTrips;
   readonly waits: WaitHistograms;
 }
@@ -23,7 +25,7 @@ export interface NodeMetricsDependencies {
 export function registerNodeMetrics(
   registry: MetricRegistry,
   { memberId }: { readonly memberId: MemberId },
-  { meters, counts, standbys, roundTrips, waits, disk }: NodeMetricsDependencies,
+  { meters, counts, standbys, witness, roundTrips, waits, disk }: NodeMetricsDependencies,
 ): void {
   for (const [step, histogram] of Object.entries(waits))
     registry.show(
@@ -170,6 +172,24 @@ export function registerNodeMetrics(
     "quorate_standby_lag_revisions",
     "Revisions that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
     lags("revisions"),
+  );
+  const ofWitness = (holds: (facts: WitnessFacts) => boolean) => (): number | undefined => {
+    const facts = witness();
+    return facts === undefined || facts.state === "idle" ? undefined : Number(holds(facts));
+  };
+  registry.observe(
+    "gauge",
+    "quorate_witness_claimed",
+    "1 while half of the voters serve alone, so that new writes may be only on their disks. Only with a witness.",
+    ofWitness(({ state }) => state === "claimed"),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_witness_available",
+    "1 if this voter can read its object of the witness. Only with a witness.",
+    ofWitness(
+      ({ state, failure }) => failure === undefined && ["open", "changing", "claimed"].includes(state),
+    ),
   );
   roundTrips.showIn(registry);
 }

@@ -39,6 +39,7 @@ function build(startedIn = 2) {
       raft: { tell: (message) => told.push(message) },
       lessor: { handle: () => undefined },
       takeSiteOrder: () => Promise.reject(new Error("not used here")),
+      takeWitnessOrder: () => Promise.reject(new Error("not used here")),
       tracer: NO_TRACER,
       status: () => ({ term: 4, leader: undefined }) as NodeStatus,
       directPeers: () => [],

@@ -53,6 +53,8 @@ export interface NodeServerDependencies {
   readonly leaderChosen?: (member: MemberId) => void;
   /** Returns the answer to a switch or a failover. */
   readonly takeSiteOrder: (order: SiteOrder) => Promise<Uint8Array>;
+  /** Returns the answer to an order that sets or removes the witness. */
+  readonly takeWitnessOrder: (address: string) => Promise<Uint8Array>;
   /** See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];
   /** Returns this member's metrics as text. */
@@ -191,6 +193,8 @@ export class NodeServer {
     if (order === undefined) return requester.answer(malformed());
     if (order.order.kind === "site")
       return void this.dependencies.takeSiteOrder(order.order).then(requester.answer);
+    if (order.order.kind === "witness")
+      return void this.dependencies.takeWitnessOrder(order.order.address).then(requester.answer);
     if (order.order.kind === "move-leader") this.dependencies.leaderChosen?.(order.order.to);
     this.dependencies.raft.tell({ kind: "membership", order, requester });
   }
@@ -199,8 +203,9 @@ export class NodeServer {
     const { transport, status, directPeers } = this.dependencies;
     const answer = this.#answer(tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
     if (reply === undefined) return;
-    const statusResponse = { directPeers: directPeers().map(wireId) };
-    transport.publish(reply, encodeQuestionAnswer({ ...status(), statusResponse }, answer));
+    const own = status();
+    const statusResponse = { directPeers: directPeers().map(wireId), witness: own.witness ?? null };
+    transport.publish(reply, encodeQuestionAnswer({ ...own, statusResponse }, answer));
   }
 
   #answer(question: NodeQuestion): QuestionAnswer {

@@ -6,7 +6,6 @@ import { SINCE, standbysOf, type AppliedPosition, type Membership } from "@quora
 import { ID, jsonWithIds } from "@quorate/storage";
 import { answerTo, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
 import {
-  decodeNodeAnswer,
   encodeSiteResult,
   type SiteOrder,
   type SitePlan,
@@ -16,7 +15,7 @@ import {
 import * as z from "zod";
 import { answerWith, refusal } from "../messages/node-answers";
 import { parsedJson } from "../messages/parsed-json";
-import type { NodeView, RaftMessage } from "../messages/raft-messages";
+import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { FailoverAgreements } from "./failover-agreements";
 import { judgeFailover, judgeSwitch, type SiteReport } from "./site-rules";
 import { StandbyLag } from "./standby-lag";
@@ -151,21 +150,14 @@ export class SiteOrders {
     const recentIndex = this.#lag.indexAt(clock.now() - LAG_MS_MAX);
     const plan = judgeSwitch(site, await this.#survey(), recentIndex);
     if ("refusal" in plan || plan.change === undefined || dryRun) return encoded(plan);
-    const order = {
-      order: { kind: "change", request: { changeId: 0n, change: plan.change } },
-      skipHealthCheck: false,
-    } as const;
-    return await new Promise((resolve) => {
-      const answer = (bytes: Uint8Array): void => {
-        const result = decodeNodeAnswer(bytes);
-        resolve(
-          result.kind === "results" && result.results[0]?.ok === true
-            ? encoded(plan)
-            : Uint8Array.from(bytes),
-        );
-      };
-      raft.tell({ kind: "membership", order, requester: { answer, span: undefined } });
-    });
+    const { change } = plan;
+    return await new Promise((resolve) =>
+      raft.tell(
+        ownChange(change, (isApplied, answer) =>
+          resolve(isApplied ? encoded(plan) : Uint8Array.from(answer)),
+        ),
+      ),
+    );
   }
 
   async #failOver(order: SiteOrder): Promise<SitePlan | SiteRefusal> {

@@ -133,6 +133,8 @@ export class SnapshotStaging {
 }
 
 function isSameConfiguration(one: Configuration, other: Configuration): boolean {
+  if (one.incomingObject !== other.incomingObject || one.outgoingObject !== other.outgoingObject)
+    return false;
   return (["incoming", "outgoing", "learners"] as const).every(
     (list) =>
       one[list].length === other[list].length && one[list].every((member, at) => member === other[list][at]),

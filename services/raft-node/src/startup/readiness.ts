@@ -30,6 +30,8 @@ export function nodeReadiness(
     readonly status: () => Pick<NodeStatus, "leader" | "appliedIndex" | "commitIndex">;
     /** Whether it answers clients, which needs a complete log and state. */
     readonly isServing: () => boolean;
+    /** See `NodeWitness`. Default: no. */
+    readonly awaitsRenewal?: () => boolean;
     readonly transport: Pick<Transport, "status" | "request">;
     readonly subjects: Pick<Subjects, "node">;
   },
@@ -45,7 +47,10 @@ export function nodeReadiness(
     target ??= committed;
     hasCaughtUp ||= appliedIndex >= target;
     const lag = committed - appliedIndex;
-    return !hasCaughtUp || lag > lagEntriesMax ? `${lag} entries behind the leader` : undefined;
+    if (!hasCaughtUp || lag > lagEntriesMax) return `${lag} entries behind the leader`;
+    return dependencies.awaitsRenewal?.() === true
+      ? "it counts again once the leader has renewed the witness"
+      : undefined;
   };
   const caughtUp: HealthCheck = {
     name: "caught_up",

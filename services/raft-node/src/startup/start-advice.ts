@@ -18,14 +18,17 @@ const BROKER_ANSWER_MS = 2000;
  * member from serving.
  */
 export async function startAdvice(
-  options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes"> & { readonly autoHeal?: boolean },
-  status: Pick<NodeStatus, "members" | "dbSizeBytes">,
+  options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes" | "witness"> & {
+    readonly autoHeal?: boolean;
+  },
+  status: Pick<NodeStatus, "members" | "dbSizeBytes" | "witness">,
 ): Promise<Advice[]> {
   const voters = status.members.filter(hasVote).length;
   const brokers = await independentBrokers(options.natsUrl, BROKER_ANSWER_MS);
+  const hasWitness = (options.witness ?? status.witness) !== undefined;
   const found = [
-    voterCountAdvice(voters),
-    options.autoHeal === true ? healingAdvice(voters) : undefined,
+    voterCountAdvice(voters, hasWitness),
+    options.autoHeal === true && !hasWitness ? healingAdvice(voters) : undefined,
     brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),
     ...diskAdvice(options, status.dbSizeBytes),
   ];

@@ -66,17 +66,28 @@ const BODY_BYTES_PER_MESSAGE_BYTE = 2;
  * Returns the alarms that make a gateway unhealthy. The alarm of a damaged member doesn't, while a majority of sound members is left: that
  * member has stopped itself, and the others serve clients. Otherwise one damaged member would put all gateways out of service.
  */
-function alarmsOfCluster({ alarms, members }: NodeStatus): NodeStatus["alarms"] {
+function alarmsOfCluster({ alarms, members, witnessObject }: NodeStatus): NodeStatus["alarms"] {
   const named = members.filter(({ id }) =>
     alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id),
   );
   const voters = members.filter(hasVote).length;
-  const isMajoritySound = isMajority(voters - named.length, voters);
+  // The witness counts like one more voter.
+  const witnesses = Number(witnessObject !== undefined);
+  const isMajoritySound = isMajority(voters - named.length + witnesses, voters + witnesses);
   return alarms.filter(
     ({ type, memberId }) =>
       type !== "corrupt" || !isMajoritySound || named.every(({ id }) => id !== memberId),
   );
 }
+
+const NO_RESERVE = "NO RESERVE: the witness can't be used";
+/** What `/health` says although the cluster is healthy, by the state of the witness. */
+const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
+  claimed: "NO RESERVE: half of the voters serve alone, and new writes may be only on their disks",
+  missing: NO_RESERVE,
+  unknown: NO_RESERVE,
+  none: NO_RESERVE,
+};
 
 export interface HttpApi {
   /** Serves etcd's JSON paths and all pages. */
@@ -107,7 +118,9 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
       const member = homeMember ?? gateway.tracker.leader?.member;
       if (member === undefined) return tell([]);
       gateway.queries.status(member, NODE_ANSWER_MS, (status) => {
-        tell(status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]));
+        const active =
+          status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]);
+        tell(active, WITNESS_WARNINGS[status?.witness ?? ""]);
       });
     },
   });

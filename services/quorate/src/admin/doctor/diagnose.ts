@@ -13,6 +13,8 @@ import {
   type MemberOverview,
   type Overview,
   shownRole,
+  witnessOf,
+  witnessText,
 } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
@@ -60,6 +62,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
   const overview = { ...told, members };
   // Without an overview, a member that doctor can't ask may well be running.
   const judged = members.filter(({ state, isUnstarted }) => state !== undefined || isUnstarted);
+  const witness = witnessOf(members);
   const findings = [
     majorityFinding(overview, facts),
     ...(facts.overview
@@ -68,6 +71,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
     ...facts.members.flatMap(clientAddressFindings),
     // A topology that can't lose a site is the operator's choice, so it is no warning.
     ...sitesOf(members).map((site) => ok(`site ${site.name}`, siteText(site))),
+    ...(witness ? [ok("witness", `${witness.address}: ${witnessText(witness, members)}`)] : []),
     ...members.flatMap(wellFindings),
     ...backupFindings(facts),
     ...facts.shape.map((advice) => warning("members", advice)),
@@ -124,7 +128,8 @@ function majorityFinding(overview: Overview, facts: ClusterFacts): Finding {
     spare < 0
       ? `only ${count}, so writes wait`
       : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more`;
-  const whileAllAreUp = voters > 2 ? "Repair the network between the voters." : "Add a third voter.";
+  const forTwo = witnessOf(overview.members) ? "First see to the witness." : "Add a third voter.";
+  const whileAllAreUp = voters > 2 ? "Repair the network between the voters." : forTwo;
   const remedy = up === voters ? whileAllAreUp : "First see to the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }

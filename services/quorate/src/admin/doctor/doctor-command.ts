@@ -116,7 +116,7 @@ async function examine(
   const [alarms, backups, shape] = await Promise.all([
     overview ? [] : client.alarms(),
     overview?.details?.backups ?? backupsOf(flags, reached),
-    clusterAdvice(listed, reached),
+    clusterAdvice(listed, reached, survey.status),
   ]);
   const urls = members.flatMap(({ member, silence }) => (silence === undefined ? member.clientUrls : []));
   const [clocks, certificates] = await Promise.all([

@@ -42,6 +42,7 @@ import type { OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
 import { findBackups, type BackupFlags } from "./find-backups";
 import { holderOf, survey, surveyLines } from "./survey";
+import { witnessLines } from "./witness-lines";
 import { shellWord } from "../../terminal/command-name";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
@@ -120,6 +121,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
     `It goes on at revision ${order.revision}. All earlier ones count as compacted, so watchers and caches read anew.`,
     "The other members set their data aside and join it. Nothing is deleted.",
     ...lossLines(chosen, found),
+    ...(await witnessLines(chosen, found)),
   );
   if (found.members.some(({ isStandby }) => isStandby))
     say(

@@ -34,6 +34,7 @@ export async function readStopped(
       named({ ...member, role: roleIn(configuration, member.id), isStandby: member.standing === "standby" }),
     ),
     ...(configuration.outgoing.length > 0 && { joint: configuration }),
+    witnessObject: configuration.incomingObject,
   };
 }
 

@@ -61,8 +61,11 @@ export async function survey(
   const setAside: SurveyAnswer[] = [];
   for (const folder of folders) pushAll(setAside, await readSetAside(folder));
   // The newest list of members is that of data in use.
-  const { members = [], joint } =
-    fullestWithMembers(found) ?? fullestWithMembers(backups) ?? fullestWithMembers(setAside) ?? {};
+  const {
+    members = [],
+    joint,
+    witnessObject,
+  } = fullestWithMembers(found) ?? fullestWithMembers(backups) ?? fullestWithMembers(setAside) ?? {};
   // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
   const isFound = (member: KnownMember): boolean =>
     found.some((finding) => idOf(finding) === member.id) ||
@@ -82,6 +85,7 @@ export async function survey(
   return {
     members,
     joint,
+    witnessObject,
     copies: withOwnNames(answers.flatMap(({ copy }) => copy ?? [])),
     gaps: [...answers.flatMap(({ gap }) => gap ?? []), ...replaced, ...empty],
     running: found.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
@@ -228,6 +232,7 @@ function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string
     copy,
     members,
     joint: status.joint,
+    witnessObject: status.witnessObject,
     isRunning: !status.repairing,
     hasLeader: status.leader !== undefined,
   };

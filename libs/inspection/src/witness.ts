@@ -1,0 +1,79 @@
+import type { Problem } from "./advice";
+import type { MemberOverview, WitnessFacts } from "./overview";
+import { isShownAsVoter } from "./shown-role";
+
+/** The witness, as all voters that answer see it together. */
+export interface WitnessOverview extends Pick<WitnessFacts, "address" | "state" | "half"> {
+  /** Why voters can't use it, one text for each. */
+  readonly faults: readonly string[];
+}
+
+/** The facts about a member that tell of the witness. */
+export interface WitnessReporter extends Pick<MemberOverview, "role"> {
+  readonly name?: string;
+  readonly state?:
+    { readonly machine?: { readonly witness?: WitnessFacts | undefined } | undefined } | undefined;
+}
+
+/** The witness is "open" only if every voter that answers has found the same open object. `undefined`: the cluster has none. */
+export function witnessOf(members: readonly WitnessReporter[]): WitnessOverview | undefined {
+  const reports = members
+    .filter(isShownAsVoter)
+    .flatMap(({ name, role, state }) =>
+      state?.machine?.witness ? { name, role, ...state.machine.witness } : [],
+    );
+  const main = reports.find(({ role }) => role === "leader") ?? reports[0];
+  if (main === undefined) return undefined;
+  const same = reports.filter(({ object }) => object === main.object);
+  const faults = same.flatMap(({ name, state, failure }) => {
+    const why = failure ?? (state === "missing" ? "its object is missing" : undefined);
+    return why === undefined ? [] : `${name}: ${why}`;
+  });
+  const { state, half } =
+    same.find((one) => one.state === "claimed") ?? same.find((one) => one.state !== "open") ?? main;
+  return {
+    address: main.address,
+    state: state === "open" && same.length < reports.length ? "changing" : state,
+    half,
+    faults,
+  };
+}
+
+/** Says in one line what the witness is good for now. */
+export function witnessText(
+  { state, half = [], faults }: WitnessOverview,
+  members: readonly MemberOverview[],
+): string {
+  const names = members.flatMap(({ id, name }) => (half.includes(id) ? name : [])).join(" and ");
+  const [serves, disks] = half.length === 1 ? ["serves", "one disk"] : ["serve", "their disks only"];
+  if (state === "claimed") return `${names} ${serves} alone, so new writes may be on ${disks}`;
+  if (state === "idle") return "it is idle, because the number of voters is odd";
+  if (state === "open") return "either half of the voters may be lost";
+  if (faults.length === 0) return "the voters are getting a new object, and have no reserve until then";
+  return `it can't be used, so the cluster has no reserve (${faults.join("; ")})`;
+}
+
+export function witnessProblem(members: readonly MemberOverview[]): Problem | undefined {
+  const witness = witnessOf(members);
+  if (witness === undefined || witness.state === "open" || witness.state === "idle") return undefined;
+  const { address, half, faults } = witness;
+  const problem = { subject: "witness", state: "warning", text: witnessText(witness, members) } as const;
+  const repair = `Check that each voter can reach ${address}, or move the witness with \`quorate witness set\`.`;
+  if (half === undefined) return { ...problem, remedy: faults.length > 0 ? repair : "Wait a few seconds." };
+  const silent = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
+  const lost = silent.filter(({ id }) => half.includes(id)).map(({ name }) => name);
+  if (lost.length > 0)
+    return {
+      subject: "witness",
+      state: "error",
+      text: `${lost.join(" and ")} has claimed it, and may have writes that no running member has, so the others don't take over`,
+      remedy: `Start ${lost.join(" and ")}, or repair the way there. If its data are lost, \`quorate recover\` says what that costs.`,
+    };
+  const next =
+    faults.length > 0
+      ? `${repair} (${faults.join("; ")})`
+      : silent.length > 0
+        ? "Bring the other voters back, or replace them."
+        : "The others count again once they have kept up for a while, at most a minute.";
+  return { ...problem, remedy: `If this half fails too, the other one does not take over. ${next}` };
+}

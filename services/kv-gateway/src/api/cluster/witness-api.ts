@@ -1,0 +1,50 @@
+import { EMPTY_BYTES, textOf, type Clock } from "@quorate/base";
+import { decodeMessage, quorate } from "@quorate/protocol";
+import type { ApiMethod } from "../../call/api-method";
+import { definite } from "../../call/request-failure";
+import type { CallOutcome } from "../../call/routed-call";
+import type { LeaderRequests } from "../../routing/leader-requests";
+import type { ApiCalls } from "../api-calls";
+
+const { SetWitnessRequest } = quorate.api.v1;
+
+/** Longer than the leader's test of a store may take. The usual timeout of requests would be too short for a far store. */
+const ORDER_MS = 90_000;
+
+/** Passes changes of the witness to the leader. */
+export class WitnessApi {
+  constructor(
+    private readonly calls: ApiCalls,
+    private readonly leaderRequests: LeaderRequests,
+    private readonly clock: Clock,
+  ) {}
+
+  readonly set: ApiMethod = (bytes, context, done) =>
+    this.calls.checked(context, done, () => {
+      const { address } = decodeMessage("SetWitnessRequest", SetWitnessRequest, bytes);
+      // To the leader, an empty address means a removal.
+      if (address === "") return done(refused("the address of the witness is missing"));
+      this.#order(address, context.timeoutMs, done);
+    });
+
+  readonly remove: ApiMethod = (_bytes, context, done) =>
+    this.calls.checked(context, done, () => this.#order("", context.timeoutMs, done));
+
+  #order(address: string, timeoutMs: number, done: (outcome: CallOutcome) => void): void {
+    const deadline = this.clock.now() + Math.min(timeoutMs, ORDER_MS);
+    this.leaderRequests.send(
+      { order: { kind: "witness", address }, skipHealthCheck: false },
+      { deadline },
+      (outcome) => {
+        if (outcome.kind === "failed") return done(outcome);
+        done(
+          outcome.bytes.length === 0 ? { kind: "ok", bytes: EMPTY_BYTES } : refused(textOf(outcome.bytes)),
+        );
+      },
+    );
+  }
+}
+
+function refused(why: string): CallOutcome {
+  return { kind: "failed", failure: definite("witness-refused", why) };
+}

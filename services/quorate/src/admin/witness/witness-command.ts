@@ -1,0 +1,84 @@
+import { pause, printable, systemClock } from "@quorate/base";
+import type { QuorateClient } from "@quorate/client";
+import { witnessOf, witnessProblem, witnessText, type Overview } from "@quorate/inspection";
+import { Command } from "commander";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { parseOutputFormat, textLines } from "../../output/output-format";
+
+/** The test of a store may take a minute. */
+const CHANGE_MS = 90_000;
+/** All voters learn of a change and read the new object within some round trips. */
+const SETTLE_MS = 5000;
+const POLL_MS = 100;
+
+/** `quorate witness`: shows, sets, moves and removes the witness. */
+export function witnessCommand(): Command {
+  return (
+    new Command("witness")
+      .description("show or change the witness, which lets half of an even number of voters go on")
+      // A wrong format must be refused before anything is changed.
+      .hook("preAction", (_witness, command) => void parseOutputFormat(command.opts<OutputFlags>().writeOut))
+      .addCommand(
+        clusterCommand("show").description("show the witness, and whether it gives a reserve").action(show),
+        {
+          isDefault: true,
+        },
+      )
+      .addCommand(
+        clusterCommand("set")
+          .alias("move")
+          .description("test a store with all voters, and set the witness or move it there")
+          .argument("<address>", "s3://BUCKET/PREFIX or file:///DIRECTORY, as the members reach it")
+          .action((address: string, flags: OutputFlags) =>
+            change(flags, ({ membership }, timeoutMs) => membership.setWitness(address, { timeoutMs })),
+          ),
+      )
+      .addCommand(
+        clusterCommand("remove")
+          .description("go on without a witness, so that writes need a majority again")
+          .action((flags: OutputFlags) =>
+            change(flags, ({ membership }, timeoutMs) => membership.removeWitness({ timeoutMs })),
+          ),
+      )
+  );
+}
+
+async function show(flags: OutputFlags): Promise<void> {
+  print(
+    await withClient({ ...flags, healthIsEnough: true }, ({ inspection }) => inspection.overview()),
+    flags,
+  );
+}
+
+async function change(
+  flags: OutputFlags,
+  order: (client: QuorateClient, timeoutMs: number) => Promise<void>,
+): Promise<void> {
+  const overview = await withClient(flags, async (client) => {
+    // Without a leader, the order would wait for its whole time.
+    await client.members();
+    await order(client, CHANGE_MS);
+    for (const deadline = systemClock.now() + SETTLE_MS; ; await pause(POLL_MS)) {
+      const found = await client.inspection.overview();
+      const { state, faults = [] } = witnessOf(found.members) ?? {};
+      const isChanging = (state === "changing" || state === "unknown") && faults.length === 0;
+      if (!isChanging || systemClock.now() >= deadline) return found;
+    }
+  });
+  print(overview, flags);
+}
+
+function print({ members }: Overview, { writeOut }: OutputFlags): void {
+  const witness = witnessOf(members);
+  if (writeOut === "json") return void process.stdout.write(`${JSON.stringify(witness ?? {})}\n`);
+  const problem = witnessProblem(members);
+  const lines =
+    witness === undefined
+      ? ["The cluster has no witness."]
+      : [
+          `The witness is ${witness.address}: ${problem?.text ?? witnessText(witness, members)}.`,
+          problem?.remedy ?? [],
+        ].flat();
+  process.stdout.write(textLines(lines.map(printable)));
+}

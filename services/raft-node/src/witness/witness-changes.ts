@@ -1,0 +1,223 @@
+import { backOffMs, hexId, messageOf, pause, utf8, type ActorRef, type Clock } from "@quorate/base";
+import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
+import type { Logger } from "@quorate/service";
+import { SINCE, type Membership, type MembershipChange } from "@quorate/state-machine";
+import { addressProblem, objectAddress, testStore, UnfitStoreError, type Contender } from "@quorate/witness";
+import { answerWith, refusal } from "../messages/node-answers";
+import { ownChange, type RaftMessage } from "../messages/raft-messages";
+import { nameOf } from "../timeline/membership-events";
+import type { WitnessMessages } from "./witness-messages";
+import { mayRemoveWitness, planWitness, votersThatAreUp, type WitnessPlan } from "./witness-rules";
+import { REQUEST_MS, type WitnessStores } from "./witness-stores";
+
+export interface WitnessChangesDependencies {
+  readonly raft: ActorRef<RaftMessage>;
+  readonly status: () => RaftStatus;
+  readonly membership: () => Membership;
+  readonly stores: WitnessStores;
+  readonly messages: Pick<WitnessMessages, "ask">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Returns a text of letters and digits that no member has drawn before. */
+  readonly drawName: () => string;
+}
+
+/** "busy": nothing has failed, but the members or their leader are changing. */
+type Outcome = "done" | "busy" | { readonly failure: string };
+
+const TEST_MS = 60_000;
+/** How long the leader waits for its own entries to be applied. */
+const APPLY_MS = 3000;
+const POLL_MS = 50;
+/** A test costs some hundred requests, so it is repeated more slowly than a renewal. */
+const PAUSES = { renewal: { firstMs: 500, maxMs: 10_000 }, test: { firstMs: 1000, maxMs: 60_000 } };
+
+/** Sets, moves, renews and removes the witness while this member leads, one change at a time. */
+export class WitnessChanges {
+  /** Why the last change that nobody has ordered has failed. */
+  failure: string | undefined;
+  /** Set once a store has passed its test. The cluster version doesn't rise earlier, because that can't be undone. */
+  needsVersion = false;
+  #running: { readonly address: string; readonly outcome: Promise<Outcome> } | undefined;
+  /** The store and the voters of the last test that has passed, while their change isn't done. */
+  #tested: string | undefined;
+  #failures = 0;
+  #nextAttemptAt = -Infinity;
+
+  /** @param given The address of `--witness`. It counts until the cluster has a setting of its own. */
+  constructor(
+    private readonly given: string | undefined,
+    private readonly dependencies: WitnessChangesDependencies,
+  ) {}
+
+  /** Empty: none. */
+  get address(): string {
+    return this.dependencies.membership().witness?.address ?? this.given ?? "";
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== undefined;
+  }
+
+  /** Begins the change that is due, if any. See {@link planWitness} for `isHurried`. */
+  tick(isHurried = false): void {
+    const { status, membership, clock } = this.dependencies;
+    const { address } = this;
+    if (address === "" || this.isRunning) return;
+    const plan = this.#isSettled()
+      ? planWitness(address, membership(), status().witness, isHurried)
+      : undefined;
+    if (plan === undefined) this.failure = undefined;
+    else if (clock.now() >= this.#nextAttemptAt) void this.#begin(plan);
+  }
+
+  /** Carries out an operator's order. @returns The answer for the gateway, which repeats an order that Raft would refuse now. */
+  async take(address: string): Promise<Uint8Array> {
+    const outcome = await this.#outcomeOf(address);
+    if (outcome === "busy") {
+      const status = this.dependencies.status();
+      return refusal(status.role === "leader" ? "configuration-pending" : "not-leader", status);
+    }
+    return answerWith([{ ok: true, bytes: utf8(outcome === "done" ? "" : outcome.failure) }]);
+  }
+
+  async #outcomeOf(address: string): Promise<Outcome> {
+    const { status, membership } = this.dependencies;
+    const failure = address === "" ? undefined : addressProblem(address);
+    if (failure !== undefined) return { failure };
+    if (this.#running?.address === address) return await this.#running.outcome;
+    if (this.isRunning || !this.#isSettled()) return "busy";
+    const plan = planWitness(address, membership(), status().witness);
+    if (plan === undefined) return "done";
+    if (address === "" && !mayRemoveWitness(status()))
+      return {
+        failure:
+          "without the witness, the voters that are up would be no majority. Start or remove the others first",
+      };
+    return await this.#begin(plan);
+  }
+
+  #isSettled(): boolean {
+    const { role, established, transferee } = this.dependencies.status();
+    const { founded, configuration } = this.dependencies.membership();
+    return role === "leader" && established && transferee === undefined && founded && !isJoint(configuration);
+  }
+
+  #begin(plan: WitnessPlan): Promise<Outcome> {
+    const isOwn = plan.address === this.address;
+    const outcome = this.#change(plan)
+      .catch((error: unknown) => {
+        if (isOwn) this.#failed(plan, error);
+        return { failure: messageOf(error) };
+      })
+      .finally(() => (this.#running = undefined));
+    this.#running = { address: plan.address, outcome };
+    return outcome;
+  }
+
+  #failed({ address, needsTest }: WitnessPlan, error: unknown): void {
+    const { clock, logger } = this.dependencies;
+    const why = messageOf(error);
+    if (this.failure === undefined)
+      logger.warn("can't give the voters an object of the witness", { address, why });
+    this.failure = why;
+    this.#failures += 1;
+    // A store that fails only some races would pass one of many tests.
+    const pauseMs =
+      error instanceof UnfitStoreError
+        ? Infinity
+        : backOffMs(PAUSES[needsTest ? "test" : "renewal"], this.#failures);
+    this.#nextAttemptAt = clock.now() + pauseMs;
+  }
+
+  async #change({ address, needsTest, needsObject }: WitnessPlan): Promise<Outcome> {
+    const { membership, logger } = this.dependencies;
+    const use = (): string => `${address} ${membership().configuration.incoming.join()}`;
+    const planned = use();
+    if (needsTest && this.#tested !== planned) {
+      await this.#test(address);
+      this.#tested = planned;
+    }
+    await this.#raiseVersion();
+    const object = needsObject ? await this.#create(address) : undefined;
+    const change = { kind: "witness", address, ...(object && { object }) } as const;
+    const outcome = use() === planned ? await this.#propose(change) : "refused";
+    // After an unknown outcome the object stays. A joint configuration with a missing object would need a majority to end.
+    if (outcome === "refused" && object !== undefined)
+      this.dependencies.stores.delete(object).catch(() => undefined);
+    if (outcome !== "applied") return "busy";
+    logger.info(
+      address === "" ? "the witness is removed" : needsTest ? "the witness is set" : "the witness is renewed",
+      { address },
+    );
+    this.failure = this.#tested = undefined;
+    this.#failures = 0;
+    this.#nextAttemptAt = -Infinity;
+    return "done";
+  }
+
+  #test(address: string): Promise<void> {
+    const { stores, status } = this.dependencies;
+    const contenders = votersThatAreUp(status()).map((voter) => this.#contender(voter, address));
+    const prefix = `${this.#newName()}-test`;
+    return stores.use(address, (store, signal) => testStore(store, prefix, contenders, signal), TEST_MS);
+  }
+
+  #contender(voter: MemberId, address: string): Contender {
+    const { messages, membership } = this.dependencies;
+    const name = nameOf(membership(), voter);
+    return {
+      name,
+      contend: async (object, halves) => {
+        const question = { kind: "witness-race", object: objectAddress(address, object), halves } as const;
+        const answer = await messages.ask(voter, question, REQUEST_MS + 1000);
+        if (answer?.contest !== undefined) return answer.contest;
+        throw new Error(
+          answer === undefined
+            ? `${name} takes no part in the test of the store. It has stopped, or runs an earlier build`
+            : `${name} can't use the store: ${answer.failure}`,
+        );
+      },
+    };
+  }
+
+  async #raiseVersion(): Promise<void> {
+    const { membership, clock } = this.dependencies;
+    this.needsVersion = true;
+    for (let waitedMs = 0; membership().clusterVersion < SINCE.witness; waitedMs += POLL_MS) {
+      this.needsVersion = waitedMs < APPLY_MS;
+      if (!this.needsVersion)
+        throw new Error("all members must run for the first witness, and none of them an earlier build");
+      await pause(POLL_MS, clock);
+    }
+  }
+
+  async #create(address: string): Promise<string> {
+    const name = this.#newName();
+    await this.dependencies.stores.use(address, async (store, signal) => {
+      // Only the read tells: a request that was repeated finds its own object.
+      await store.create(name, signal);
+      if ((await store.read(name, signal)).kind !== "open")
+        throw new Error("the store doesn't return an object that was just created");
+    });
+    return objectAddress(address, name);
+  }
+
+  #newName(): string {
+    const { membership, drawName } = this.dependencies;
+    return `quorate-witness-${hexId(membership().clusterId)}-${drawName()}`;
+  }
+
+  #propose(change: MembershipChange): Promise<"applied" | "refused" | "unknown"> {
+    const { raft, clock } = this.dependencies;
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(APPLY_MS, () => resolve("unknown"));
+      raft.tell(
+        ownChange(change, (isApplied) => {
+          timer.cancel();
+          resolve(isApplied ? "applied" : "refused");
+        }),
+      );
+    });
+  }
+}

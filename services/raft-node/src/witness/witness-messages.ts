@@ -1,0 +1,78 @@
+import { utf8 } from "@quorate/base";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import type { MemberId } from "@quorate/raft";
+import { ID, jsonWithIds } from "@quorate/storage";
+import { answerTo, type Subscription, type Transport } from "@quorate/transport";
+import type { Subjects } from "@quorate/wire";
+import * as z from "zod";
+import { parsedJson } from "../messages/parsed-json";
+
+const QUESTION = z.discriminatedUnion("kind", [
+  /** Asks a voter to race for an object of a test. */
+  z.object({ kind: z.literal("witness-race"), object: z.string(), halves: z.array(ID).readonly() }),
+  /** Tells the leader that a voter is about to stop. */
+  z.object({ kind: z.literal("witness-stop"), member: ID.transform((id) => id as MemberId) }),
+]);
+const ENVELOPE = z.object({
+  cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
+  question: QUESTION,
+});
+
+const ANSWER = z.object({
+  contest: z.object({ isMissing: z.boolean(), winners: z.array(ID).readonly() }).optional(),
+  failure: z.string().optional(),
+  mayStop: z.boolean().optional(),
+});
+
+export type WitnessQuestion = z.infer<typeof QUESTION>;
+export type WitnessAnswer = z.infer<typeof ANSWER>;
+
+/** Carries the questions about the witness, as JSON on `Subjects.founding`, where only members may publish. */
+export class WitnessMessages {
+  #subscription: Subscription | undefined;
+
+  constructor(
+    private readonly options: { readonly memberId: MemberId; readonly cluster: ClusterIdentity },
+    private readonly dependencies: {
+      readonly transport: Transport;
+      readonly subjects: Subjects;
+      /** Never rejects. */
+      readonly answer: (question: WitnessQuestion) => Promise<WitnessAnswer>;
+    },
+  ) {}
+
+  open(): void {
+    const { transport, subjects, answer } = this.dependencies;
+    this.#subscription = transport.subscribe(
+      subjects.founding(this.options.memberId),
+      ({ payload, reply }) => {
+        const asked = parsedJson(payload, ENVELOPE);
+        if (reply === undefined || asked === undefined || !isSameCluster(asked.cluster, this.options.cluster))
+          return;
+        void answer(asked.question).then((given) => transport.publish(reply, utf8(jsonWithIds(given))));
+      },
+    );
+  }
+
+  close(): void {
+    this.#subscription?.unsubscribe();
+  }
+
+  /** @returns `undefined` without an answer, as from an earlier build. */
+  async ask(
+    member: MemberId,
+    question: WitnessQuestion,
+    withinMs: number,
+  ): Promise<WitnessAnswer | undefined> {
+    const { transport, subjects, answer } = this.dependencies;
+    const { memberId, cluster } = this.options;
+    if (member === memberId) return await answer(question);
+    const payload = await answerTo(
+      transport,
+      subjects.founding(member),
+      utf8(jsonWithIds({ cluster, question })),
+      withinMs,
+    );
+    return payload && parsedJson(payload, ANSWER);
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * Decides when the voters get a new object of the witness, and when a voter may stop without pausing writes. The rules are pure. None of them
+ * can lose data, because Raft is safe with any new object and with none (`docs/internals/witness.md`). They only keep the cluster available.
+ */
+import { couldBeQuorum, includesMajority, isQuorum } from "@quorate/quorum";
+import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
+import type { Membership } from "@quorate/state-machine";
+import { splitObjectAddress } from "@quorate/witness";
+
+export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
+
+export interface WitnessPlan {
+  /** Empty: the witness is removed. */
+  readonly address: string;
+  /** The voters have not used this store together yet. */
+  readonly needsTest: boolean;
+  readonly needsObject: boolean;
+}
+
+/**
+ * Returns the change after which the voters use the store at `address`, with an object that either half could claim.
+ *
+ * @param isHurried A claim ends now, and not only once the other half has kept up for a while.
+ */
+export function planWitness(
+  address: string,
+  { witness: setting, configuration }: Pick<Membership, "witness" | "configuration">,
+  status: LeaderStatus["witness"],
+  isHurried = false,
+): WitnessPlan | undefined {
+  const { incoming, incomingObject } = configuration;
+  const needsObject = address !== "" && incoming.length % 2 === 0;
+  const hasObject = incomingObject !== undefined && splitObjectAddress(incomingObject).store === address;
+  if (address !== (setting?.address ?? "") || needsObject !== hasObject)
+    return { address, needsTest: address !== "", needsObject };
+  const isRenewed = hasObject && (isHurried || status?.isRenewalDue === true);
+  return isRenewed ? { address, needsTest: false, needsObject } : undefined;
+}
+
+/** Returns the voters that answer the leader, need no snapshot, and have not announced their stop. */
+export function votersThatAreUp({ memberId, configuration, peers, witness }: LeaderStatus): MemberId[] {
+  // A new leader calls every member active at first, so only an acknowledged entry counts.
+  const isUp = (id: MemberId): boolean =>
+    peers.some(
+      ({ member, active, state, match }) => member === id && active && match > 0 && state !== "snapshot",
+    );
+  return configuration.incoming.filter(
+    (id) => id === memberId || (isUp(id) && witness?.stopping.includes(id) !== true),
+  );
+}
+
+/** A half that serves alone would stop with the removal of its witness. */
+export function mayRemoveWitness(status: LeaderStatus): boolean {
+  const up = votersThatAreUp(status);
+  return includesMajority(status.configuration.incoming, (id) => up.includes(id));
+}
+
+/**
+ * Says what must happen before a voter stops.
+ *
+ * - "go": nothing, because the others go on without it, or because nothing would help them.
+ * - "renew": the others can't use the present object.
+ * - "wait": a change or a claim is under way.
+ *
+ * A leader that may go hands over, and then asks its successor, which claims for the rest.
+ */
+export function judgeStop(stopping: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
+  const { memberId, configuration, witness } = status;
+  const up = votersThatAreUp(status);
+  const stays = (id: MemberId): boolean => id !== stopping && up.includes(id);
+  if (witness === undefined || !couldBeQuorum(configuration, stays)) return "go";
+  if (isJoint(configuration)) return "wait";
+  if (isQuorum(configuration, stays, witness.claims)) return "go";
+  if (witness.object === "claimed" || witness.object === "missing") return "renew";
+  return stopping === memberId && witness.isChangeFinished ? "go" : "wait";
+}

@@ -1,0 +1,73 @@
+import type { Clock } from "@quorate/base";
+import { splitObjectAddress, type WitnessStore } from "@quorate/witness";
+
+export interface WitnessStoresDependencies {
+  readonly clock: Clock;
+  readonly open: (address: string) => Promise<WitnessStore>;
+}
+
+/** A request fails after this time. Raft doesn't wait so long, but asks again meanwhile. */
+export const REQUEST_MS = 10_000;
+/** Two stores are in use during a move. Others were mistyped, or have only old objects. */
+const STORES_MAX = 4;
+
+/** Keeps the stores of the witness open, and gives each use of them a deadline. */
+export class WitnessStores {
+  /** The one that was used last comes last. */
+  readonly #stores = new Map<string, Promise<WitnessStore>>();
+  #isClosed = false;
+
+  constructor(private readonly dependencies: WitnessStoresDependencies) {}
+
+  /** @throws The store can't be opened, `work` fails, or the time is over. */
+  use<T>(
+    address: string,
+    work: (store: WitnessStore, signal: AbortSignal) => Promise<T>,
+    withinMs = REQUEST_MS,
+  ): Promise<T> {
+    if (this.#isClosed) return Promise.reject(new Error("this member stops"));
+    const deadline = new AbortController();
+    // A call to a share that hangs can't be interrupted, so the deadline doesn't wait for it.
+    return new Promise((resolve, reject) => {
+      const timer = this.dependencies.clock.setTimer(withinMs, () => {
+        deadline.abort(new Error(`the store has not answered within ${withinMs / 1000} s`));
+        reject(deadline.signal.reason as Error);
+      });
+      void this.#store(address)
+        .then((store) => work(store, deadline.signal))
+        .then(resolve, reject)
+        .finally(() => timer.cancel());
+    });
+  }
+
+  delete(object: string): Promise<void> {
+    const { store: address, name } = splitObjectAddress(object);
+    return this.use(address, (store, signal) => store.delete(name, signal));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const address of this.#stores.keys()) this.#drop(address);
+  }
+
+  #store(address: string): Promise<WitnessStore> {
+    const store =
+      this.#stores.get(address) ??
+      this.dependencies.open(address).catch((error: unknown) => {
+        this.#stores.delete(address);
+        throw error;
+      });
+    this.#stores.delete(address);
+    this.#stores.set(address, store);
+    if (this.#stores.size > STORES_MAX) this.#drop(this.#stores.keys().next().value!);
+    return store;
+  }
+
+  #drop(address: string): void {
+    void this.#stores
+      .get(address)!
+      .then((store) => store[Symbol.asyncDispose]())
+      .catch(() => undefined);
+    this.#stores.delete(address);
+  }
+}

@@ -1,0 +1,222 @@
+// Goal: half of the voters go on with a witness, and nothing is lost whatever fails. Method: real members on virtual time.
+import { randomChance, randomInteger, randomPick, textOf } from "@quorate/base";
+import { decodeNodeAnswer, encodeMembershipOrder } from "@quorate/wire";
+import { HealingCluster } from "./healing-cluster";
+import type { HealingHost } from "./healing-host";
+
+const [STORE, OTHER_STORE] = ["file:///one", "file:///other"];
+const FIRST_SEED = Number(process.env["QUORATE_SEED"] ?? 1);
+const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 8) }, (_, at) => FIRST_SEED + at);
+
+const factsOf = ({ member }: HealingHost) => member?.node?.witness.facts;
+const followerOf = (cluster: HealingCluster): HealingHost =>
+  cluster.voters.find((host) => host !== cluster.leader)!;
+
+function untilProtected(cluster: HealingCluster): Promise<void> {
+  return cluster.until("an open object that all voters know", () => {
+    const object = cluster.membership?.configuration.incomingObject;
+    const isOpen = cluster.hosts
+      .map(factsOf)
+      .every((facts) => facts?.state === "open" && facts.object === object);
+    const { witness } = cluster;
+    const isUsable = witness.objects.includes(object!) && witness.claimOf(object!) === undefined;
+    return cluster.isWhole && cluster.leader !== undefined && isOpen && isUsable && witness.underWay === 0;
+  });
+}
+
+async function started(seed: number, voters = 2): Promise<HealingCluster> {
+  const cluster = new HealingCluster({ seed, voters, witness: STORE });
+  await untilProtected(cluster);
+  return cluster;
+}
+
+/** @returns Holds the reason of a refusal, or an empty text, once the leader has decided. */
+function order(cluster: HealingCluster, address: string): { answer?: string } {
+  const outcome: { answer?: string } = {};
+  const payload = encodeMembershipOrder({ order: { kind: "witness", address }, skipHealthCheck: false });
+  const subject = cluster.subjects.node(cluster.leader!.member!.id, "membership");
+  cluster.network
+    .connect(`operator${cluster.time.now()}`)
+    .request(subject, payload, { timeoutMs: 60_000 }, (result) => {
+      const answer = result.kind === "answer" ? decodeNodeAnswer(result.payload) : undefined;
+      if (answer?.kind === "results" && answer.results[0]?.ok === true)
+        outcome.answer = textOf(answer.results[0].bytes);
+    });
+  return outcome;
+}
+
+async function answerTo(cluster: HealingCluster, address: string): Promise<string | undefined> {
+  const outcome = order(cluster, address);
+  await cluster.until("the leader's answer", () => outcome.answer !== undefined);
+  return outcome.answer;
+}
+
+async function stop(cluster: HealingCluster, host: HealingHost): Promise<void> {
+  let isPrepared = false;
+  void host.member!.node!.prepareStop(2000).then(() => (isPrepared = true));
+  await cluster.until(`${host.name} to be ready for its stop`, () => isPrepared);
+  host.crash();
+}
+
+/** Faults that all end, on top of each other. Many come right after a change of the membership. */
+async function storm(cluster: HealingCluster): Promise<void> {
+  const { prng, hosts, network, witness } = cluster;
+  const some = (): HealingHost[] => hosts.filter(() => randomChance(prng, 0.5));
+  const faults = [
+    () => some().forEach((host) => host.crash()),
+    () => some().forEach((host) => host.start()),
+    () => some().forEach((host) => host.start()),
+    () => some().forEach(({ member }) => member?.pause()),
+    () => hosts.forEach(({ member }) => member?.resume()),
+    () => randomPick(prng, hosts).member?.hang(randomPick(prng, ["log", "state"] as const)),
+    () => void randomPick(prng, hosts).member?.node?.prepareStop(2000),
+    () => {
+      const [side, cut] = [some(), randomPick(prng, ["cut", "cutOneWay"] as const)];
+      for (const one of side)
+        for (const other of hosts) if (!side.includes(other)) network.faults[cut](one.name, other.name);
+    },
+    () => network.faults.clear(),
+    () =>
+      some().forEach(({ name }) =>
+        witness.faults.set(name, randomPick(prng, ["down", "slow", "lossy"] as const)),
+      ),
+    () => witness.faults.clear(),
+    () => randomChance(prng, 0.3) && witness.empty(),
+    () => cluster.leader && order(cluster, randomPick(prng, [STORE, OTHER_STORE])),
+  ];
+  for (let left = randomInteger(prng, 3, 14); left > 0; left -= 1) {
+    randomPick(prng, faults)();
+    const [{ membership }, isAimed] = [cluster, randomChance(prng, 0.5)];
+    const isHit = (): boolean => isAimed && cluster.membership !== membership;
+    for (let steps = randomPick(prng, [1, 20, 80, 160]); steps > 0 && !isHit(); steps -= 1) {
+      if (steps % 8 === 0) cluster.read();
+      await cluster.pass(50);
+    }
+  }
+  network.faults.clear();
+  witness.faults.clear();
+  for (const host of hosts) {
+    host.member?.resume();
+    for (const disk of ["log", "state"] as const) host.member?.unhang(disk);
+    host.start();
+  }
+}
+
+describe("a simulated cluster with a witness", () => {
+  it.each(SEEDS)(
+    "loses nothing in storms of faults, and replaces a half that has lost its disks (seed %i)",
+    async (seed) => {
+      const cluster = await started(seed, seed % 4 === 0 ? 4 : 2);
+      const { prng, hosts } = cluster;
+      for (let round = 0; round < 2; round += 1) {
+        await storm(cluster);
+        // A voter needs this long to notice a late claim, or an object that is gone.
+        await cluster.pass(12_000);
+        await untilProtected(cluster);
+        if (!randomChance(prng, 0.3)) continue;
+        const first = randomInteger(prng, 0, hosts.length / 2);
+        for (const host of hosts.slice(first, first + hosts.length / 2)) {
+          host.crash();
+          host.volume = {};
+          host.start();
+        }
+        await untilProtected(cluster);
+      }
+      await cluster.expectNothingLost();
+    },
+    120_000,
+  );
+
+  it.each([
+    ["follower", 2000],
+    ["leader", 5000],
+  ])("goes on after the death of its %s within %i ms, and takes it back", async (role, pauseMsMax) => {
+    const cluster = await started(1);
+    const victim = role === "leader" ? cluster.leader! : followerOf(cluster);
+    victim.crash();
+    expect(await cluster.timeToWrite()).toBeLessThan(pauseMsMax);
+    victim.start();
+    await cluster.pass(2000);
+    expect(victim.member!.node!.witness.awaitsRenewal).toBe(true);
+    await untilProtected(cluster);
+    expect(victim.member!.node!.witness.awaitsRenewal).toBe(false);
+    await cluster.pass(1000);
+    expect(cluster.witness.objects).toEqual([cluster.membership!.configuration.incomingObject]);
+    await cluster.expectNothingLost();
+  });
+
+  it("lets the other member wait if the one that has served alone dies too", async () => {
+    const cluster = await started(2);
+    const [first, second] = [followerOf(cluster), cluster.leader!];
+    first.crash();
+    await cluster.timeToWrite();
+    second.crash();
+    first.start();
+    await cluster.pass(20_000);
+    expect(cluster.leader).toBeUndefined();
+    expect(factsOf(first)).toMatchObject({ state: "claimed" });
+    second.start();
+    await untilProtected(cluster);
+    await cluster.expectNothingLost();
+  });
+
+  it("serves on while the store is down, and says so", async () => {
+    const cluster = await started(3);
+    for (const { name } of cluster.hosts) cluster.witness.faults.set(name, "down");
+    await cluster.pass(11_000);
+    expect(await cluster.timeToWrite()).toBeLessThan(100);
+    expect(factsOf(cluster.leader!)).toMatchObject({ state: "unknown", failure: "the store is down" });
+  });
+
+  it.each([2, 4])(
+    "of %i voters pauses no write for an election timeout while half after half restarts",
+    async (voters) => {
+      const cluster = await started(4, voters);
+      const halves = [cluster.hosts.slice(0, voters / 2), cluster.hosts.slice(voters / 2)];
+      // The next half doesn't wait for the renewal.
+      for (const half of [...halves, ...halves]) {
+        for (const host of half) await stop(cluster, host);
+        expect(await cluster.timeToWrite()).toBeLessThan(300);
+        for (const host of half) host.start();
+        await cluster.pass(1000);
+      }
+      await untilProtected(cluster);
+      await cluster.expectNothingLost();
+    },
+  );
+
+  it("moves its witness, and removes it only while a majority is up", async () => {
+    const cluster = await started(5);
+    expect(await answerTo(cluster, OTHER_STORE)).toBe("");
+    await untilProtected(cluster);
+    await cluster.pass(1000);
+    expect(cluster.witness.objects).toEqual([expect.stringContaining(OTHER_STORE)]);
+
+    const follower = followerOf(cluster);
+    follower.crash();
+    await cluster.timeToWrite();
+    expect(await answerTo(cluster, "")).toContain("no majority");
+    follower.start();
+    await untilProtected(cluster);
+    expect(await answerTo(cluster, "")).toBe("");
+    await cluster.pass(5000);
+    expect([cluster.witness.objects, factsOf(cluster.leader!)]).toEqual([[], undefined]);
+  });
+
+  it("refuses a store that one voter can't reach, and keeps the one that it has", async () => {
+    const cluster = await started(6);
+    const { name } = followerOf(cluster);
+    cluster.witness.faults.set(name, "down");
+    expect(await answerTo(cluster, OTHER_STORE)).toBe(`${name} can't use the store: the store is down`);
+    expect(cluster.witness.objects).toEqual([expect.stringContaining(STORE)]);
+  });
+
+  it("leaves the witness idle with three voters, and uses it once a fourth has joined", async () => {
+    const cluster = new HealingCluster({ seed: 7, voters: 3, witness: STORE });
+    await cluster.until("the witness", () => cluster.membership?.witness?.address === STORE);
+    expect([cluster.witness.objects, factsOf(cluster.leader!)?.state]).toEqual([[], "idle"]);
+    cluster.size = 4;
+    cluster.addHost("n4", "voter");
+    await untilProtected(cluster);
+  });
+});
