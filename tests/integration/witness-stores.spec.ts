@@ -39,6 +39,12 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     return Promise.all([open(`${places}`), open(`${places}`)]);
   });
 
+  it("takes an object without its marker for missing", async () => {
+    await put("unmarked/object.json", '{"format":1,"name":"object"}');
+    await using store = await open("unmarked");
+    expect(await store.read("object", NEVER)).toEqual({ kind: "missing" });
+  });
+
   it.each([
     ['{"format":1,"name":"object"}', { kind: "open" }],
     ['{"format":1,"name":"object","half":["a1"]}', { kind: "claimed", half: [0xa1n] }],

@@ -111,6 +111,7 @@ describe("two members with a witness", () => {
       expect(stdout).toMatch(
         /LOST: every write after revision \d+\. The witness says that m1 served alone since/,
       );
+      expect(readdirSync(second)).toEqual([]);
       await operator.write("m2");
       members.start("m1");
       await operator.untilWhole(BOTH);

@@ -49,7 +49,8 @@ export function witnessText(
   if (state === "claimed") return `${names} ${serves} alone, so new writes may be on ${disks}`;
   if (state === "idle") return "it is idle, because the number of voters is odd";
   if (state === "open") return "either half of the voters may be lost";
-  if (faults.length === 0) return "the voters are getting a new object, and have no reserve until then";
+  if (faults.length === 0)
+    return "not all voters have its new object yet, and it gives no reserve until then";
   return `it can't be used, so the cluster has no reserve (${faults.join("; ")})`;
 }
 
@@ -59,8 +60,18 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
   const { address, half, faults } = witness;
   const problem = { subject: "witness", state: "warning", text: witnessText(witness, members) } as const;
   const repair = `Check that each voter can reach ${address}, or move the witness with \`quorate witness set\`.`;
-  if (half === undefined) return { ...problem, remedy: faults.length > 0 ? repair : "Wait a few seconds." };
   const silent = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
+  const whileAllAnswer =
+    half === undefined
+      ? "Wait a few seconds."
+      : "The others count again once they have kept up, within a minute.";
+  const next =
+    faults.length > 0
+      ? repair
+      : silent.length > 0
+        ? "Bring the other voters back, or replace them."
+        : whileAllAnswer;
+  if (half === undefined) return { ...problem, remedy: next };
   const lost = silent.filter(({ id }) => half.includes(id)).map(({ name }) => name);
   if (lost.length > 0)
     return {
@@ -69,11 +80,6 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
       text: `${lost.join(" and ")} has claimed it, and may have writes that no running member has, so the others don't take over`,
       remedy: `Start ${lost.join(" and ")}, or repair the way there. If its data are lost, \`quorate recover\` says what that costs.`,
     };
-  const next =
-    faults.length > 0
-      ? `${repair} (${faults.join("; ")})`
-      : silent.length > 0
-        ? "Bring the other voters back, or replace them."
-        : "The others count again once they have kept up for a while, at most a minute.";
-  return { ...problem, remedy: `If this half fails too, the other one does not take over. ${next}` };
+  const text = [problem.text, ...faults].join("; ");
+  return { ...problem, text, remedy: `If this half fails too, the other one does not take over. ${next}` };
 }

@@ -67,8 +67,8 @@ export interface Survey {
   readonly members: readonly KnownMember[];
   /** Set while one voter replaces another. Then the cluster needs a majority of the voters before, and one of those after. */
   readonly joint?: VoterSets<bigint> | undefined;
-  /** The address of the voters' object of the witness, if they have one. */
-  readonly witnessObject?: string | undefined;
+  /** The addresses of the voters' objects of the witness. A joint configuration may have two. */
+  readonly witnessObjects?: readonly string[] | undefined;
   readonly copies: readonly FoundData[];
   readonly gaps: readonly Gap[];
   /** The ids of the members that run with their data. Names don't count: during a healing, a voter and a learner share one. */

@@ -109,6 +109,21 @@ describe("alarms", () => {
     expect(applied(state, put as Command)).toMatchObject([{ ok: isServed }]);
   });
 
+  it.each([
+    ["with a witness", { object: "store#object" }, true],
+    ["without one", {}, false],
+  ])("CORRUPT for one of two voters %s: is the other one enough?", (_what, object, isServed) => {
+    const state = founded(SINCE.witness);
+    for (const change of [
+      { kind: "remove", id: 3n as MemberId },
+      { kind: "witness", address: "store", ...object },
+      { kind: "leave-joint" },
+    ] as const)
+      applied(state, { kind: "membership", request: { changeId: 0n, change } });
+    applied(state, alarm("activate", "corrupt", 1n));
+    expect(applied(state, put as Command)).toMatchObject([{ ok: isServed }]);
+  });
+
   it("CORRUPT refuses all changes under earlier cluster versions", () => {
     const state = founded(SINCE.corruptByMember - 1);
     applied(state, alarm("activate", "corrupt", 1n));

@@ -2,3 +2,4 @@ export { addressProblem, objectAddress, splitObjectAddress } from "./addresses";
 export { openWitnessStore } from "./open-witness-store";
 export { contend, testStore, UnfitStoreError, type Contender, type Contest } from "./store-test";
 export { claimObject, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
+export { WITNESS_REQUEST_MS, WitnessStores } from "./witness-stores";

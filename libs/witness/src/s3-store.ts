@@ -67,11 +67,16 @@ export async function openS3Store(address: URL, warn?: (text: string) => void): 
       return await put(keyOf(name), { name }, { IfNoneMatch: "*" }, signal);
     },
     read: async (name, signal) => {
-      const { content, ETag, LastModified } = (await get(bucket, keyOf(name), signal)) ?? {};
-      if (content?.name !== name) return { kind: "missing" };
+      const [found, wasMarked] = await Promise.all([
+        get(bucket, keyOf(name), signal),
+        isMarked(name, signal),
+      ]);
+      const { content, ETag, LastModified } = found ?? {};
+      if (content?.name !== name || !wasMarked) return { kind: "missing" };
       // A write with an empty condition would be unconditional.
       if (!ETag) throw new Error(`${bucket.place} sends no ETag`);
       if (content.half === undefined) return { kind: "open", version: ETag };
+      // The first look at the marker may have come before the claim.
       if (!(await isMarked(name, signal))) return { kind: "missing" };
       return { kind: "claimed", half: content.half.map(parseHexId), claimedAt: LastModified?.getTime() };
     },

@@ -42,7 +42,8 @@ describe("the formats of this build", () => {
       prepared: 1,
       recovery: 1,
       timeline: 1,
-      clusterVersion: 10,
+      witness: 1,
+      clusterVersion: 11,
     });
   });
 });

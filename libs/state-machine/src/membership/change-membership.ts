@@ -128,17 +128,13 @@ function found(
 }
 
 /** The survivor becomes the only voter. All unfinished changes are dropped. */
-function refound(
-  { witness: _ofFormerCluster, ...membership }: Membership,
-  clusterId: bigint,
-  member: ClusterMember,
-): MembershipResult {
+function refound(membership: Membership, clusterId: bigint, member: ClusterMember): MembershipResult {
   const survivor = find(membership, member.id) ?? member;
   const others = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   return {
     ok: true,
     membership: {
-      ...membership,
+      ...withoutWitness(membership),
       founded: true,
       clusterId,
       members: [asVoter(survivor)],
@@ -221,6 +217,17 @@ function setWitness(
   return reconfigured(changed, { kind: "switch", voters: incoming }, object);
 }
 
+/** The new cluster deletes the objects of the one that it replaces. Half of the former voters could otherwise claim one, and serve old data. */
+function withoutWitness(membership: Membership): Membership {
+  const { witness, configuration } = membership;
+  if (witness === undefined) return membership;
+  const objects = [...witness.formerObjects, configuration.outgoingObject, configuration.incomingObject];
+  return {
+    ...membership,
+    witness: { formerObjects: objects.filter((object) => object !== undefined).slice(-REMEMBERED_OBJECTS) },
+  };
+}
+
 function withFormerObject(membership: Membership): Membership {
   const { witness, configuration } = membership;
   if (witness === undefined || configuration.outgoingObject === undefined) return membership;
@@ -233,7 +240,7 @@ function withFormerObject(membership: Membership): Membership {
  * follow. The voters of other sites stay listed as standbys, which is the place that they get if they return.
  */
 function failOver(
-  { witness: _ofFormerCluster, ...membership }: Membership,
+  membership: Membership,
   { clusterId, id }: Extract<SiteChange, { kind: "failover" }>,
 ): MembershipResult {
   const source = find(membership, id);
@@ -249,7 +256,7 @@ function failOver(
   return {
     ok: true,
     membership: {
-      ...membership,
+      ...withoutWitness(membership),
       clusterId,
       members: byId([asVoter(source), ...learners]),
       removed: idsInOrder([...membership.removed, ...leaving.map((member) => member.id)]),

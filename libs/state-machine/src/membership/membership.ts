@@ -52,14 +52,17 @@ export interface Membership {
   readonly changes: readonly bigint[];
   /** The newest ones, oldest first. They limit how often a member is replaced, and say who may come back. */
   readonly departures?: readonly Departure[];
-  /** Missing until a witness is set, and after a restore or a failover. See `SINCE.witness`. */
+  /** Missing until a witness is set, and after a restore. See `SINCE.witness`. */
   readonly witness?: WitnessSetting;
 }
 
 /** What the membership holds about the witness, beside the objects in its configuration. */
 export interface WitnessSetting {
-  /** The store for new objects. Empty: an operator has removed the witness, and `--witness` doesn't bring it back. */
-  readonly address: string;
+  /**
+   * The store for new objects. Empty: an operator has removed the witness, and `--witness` doesn't bring it back. `undefined`: the cluster
+   * was forced or has failed over, and `--witness` decides anew.
+   */
+  readonly address?: string | undefined;
   /** The newest objects that the voters have given up, oldest first. Any leader may be the one that can delete them. */
   readonly formerObjects: readonly string[];
 }

@@ -39,6 +39,10 @@ const change: fc.Arbitrary<Exclude<MembershipChange, { kind: "leave-joint" }>> =
   }),
   fc.record({ kind: fc.constantFrom("promote" as const, "remove" as const), id }),
   fc.record({ kind: kind("replace"), id, by: member }),
+  fc.record(
+    { kind: kind("witness"), address: fc.string(), object: fc.string({ minLength: 1 }) },
+    { requiredKeys: ["kind", "address"] },
+  ),
   fc.record({ kind: kind("update"), id, peerUrls: urls }),
   fc.record({ kind: kind("refound"), clusterId: identity, member }),
   fc.record({ kind: kind("publish"), id, name: fc.string(), clientUrls: urls, clusterVersionMax: fc.nat() }),
@@ -71,6 +75,7 @@ describe("membership messages", () => {
     const order: fc.Arbitrary<MembershipChangeRequest["order"]> = fc.oneof(
       fc.record({ kind: kind("change"), request }),
       fc.record({ kind: kind("move-leader"), to: id }),
+      fc.record({ kind: kind("witness"), address: fc.string() }),
     );
     fc.assert(
       fc.property(fc.record({ order, skipHealthCheck: fc.boolean() }), (sent) => {

@@ -72,7 +72,16 @@ const message: fc.Arbitrary<Message> = fc.oneof(
       term,
       index,
       chain: uint32,
-      configuration: fc.record({ incoming: memberIds, outgoing: memberIds, learners: memberIds }),
+      configuration: fc.record(
+        {
+          incoming: memberIds,
+          outgoing: memberIds,
+          learners: memberIds,
+          incomingObject: fc.string({ minLength: 1 }),
+          outgoingObject: fc.string({ minLength: 1 }),
+        },
+        { requiredKeys: ["incoming", "outgoing", "learners"] },
+      ),
     }),
   }),
   fc.record({ kind: kind("timeout-now"), term }),

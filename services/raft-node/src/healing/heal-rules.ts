@@ -15,14 +15,14 @@
  *    again before, it stays.
  *
  * A *spare* is a learner that waits to take the place of any voter that stays silent. No step is taken unless a majority of the voters is
- * healthy and has equal hashes, or the half that has claimed the witness.
+ * healthy and has equal hashes, or half of them with a witness.
  *
  * The rules are pure: the leader tells them what it knows, and proposes the step that they return. The progress of a healing is stored in
  * the replicated membership, not in the leader's memory. So a new leader continues it, and only starts the waiting times again.
  */
 import { hexId } from "@quorate/base";
 import { compareCopies, type Copy, type Verdict } from "@quorate/lifecycle";
-import { isMajority, isQuorum, type Claims } from "@quorate/quorum";
+import { couldBeQuorum, isMajority } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
   isLearner,
@@ -70,8 +70,6 @@ export interface Situation {
   readonly healthOf: (member: MemberId) => MemberHealth;
   /** Default: no site is known. */
   readonly siteOf?: (member: MemberId) => string | undefined;
-  /** Those of the witness. Default: none. */
-  readonly claims?: Claims<MemberId> | undefined;
   /** Members differ, and no majority agrees. */
   readonly isDisputed: boolean;
   /** In milliseconds since 1970. */
@@ -480,7 +478,7 @@ function obstacle(situation: Situation): Wait | undefined {
   if (isJoint(configuration)) return wait("another change of the members is not finished");
   if (situation.isDisputed) return wait("the members' data differ, and no majority agrees");
   // The new voters have no object at first. They need none, because a healthy half and one healthy successor are a majority.
-  if (isQuorum(configuration, (id) => situation.healthOf(id).isHealthy, situation.claims)) return undefined;
+  if (couldBeQuorum(configuration, (id) => situation.healthOf(id).isHealthy)) return undefined;
   return withoutMajority(configuration.incoming, situation);
 }
 

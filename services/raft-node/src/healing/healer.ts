@@ -371,7 +371,6 @@ export class Healer {
       copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacks },
       healthOf: (member) => this.#record.healthOf(member),
       siteOf: (member) => this.#placements.siteOf(member),
-      claims: view().raft.witness?.claims,
       isDisputed: this.#isAlarmed(0n),
       now: this.dependencies.wallClock(),
       limits: this.#limits,

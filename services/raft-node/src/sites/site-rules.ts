@@ -123,6 +123,9 @@ export function judgeFailover(
       `Warning: these members of the site don't answer, and may have newer writes: ${namesOf(missing)}. Start them first if you can.`,
     reports.some(({ abandoned = [] }) => abandoned.length > 0) &&
       "Warning: an earlier failover was ordered here. If it serves behind a broken link, this one replaces it, and its writes are set aside.",
+    membership.configuration.incomingObject !== undefined &&
+      "Warning: this cluster has a witness, so half of its voters take over by themselves. If this site has not, the other one has probably " +
+        "claimed the witness, and has served alone since. `quorate witness` tells.",
     ...lossNotes(source, survey),
     "The revision jumps, and all earlier ones count as compacted, so watchers and caches read anew. Users must log in again.",
     "If the other site still runs, both sites take writes and give out locks until it hears of the failover. It then sets its writes aside.",

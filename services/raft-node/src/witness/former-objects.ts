@@ -1,6 +1,6 @@
 import { backOffMs, messageOf, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/service";
-import type { WitnessStores } from "./witness-stores";
+import type { WitnessStores } from "@quorate/witness";
 
 /** The attempts last for about ten minutes. A store that the witness has left may be gone for good. */
 const ATTEMPTS_MAX = 10;

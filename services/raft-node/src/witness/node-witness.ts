@@ -1,19 +1,19 @@
 import { hexId, messageOf, pause, type ActorRef, type Clock } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lifecycle";
+import { isVoter } from "@quorate/quorum";
 import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { contend, splitObjectAddress, type WitnessStore } from "@quorate/witness";
+import { contend, WitnessStores, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
 import { FormerObjects } from "./former-objects";
 import { WitnessAnswers } from "./witness-answers";
 import { WitnessChanges } from "./witness-changes";
 import { WitnessMessages, type WitnessAnswer, type WitnessQuestion } from "./witness-messages";
 import { judgeStop } from "./witness-rules";
-import { WitnessStores } from "./witness-stores";
 
 export interface NodeWitnessOptions {
   readonly memberId: MemberId;
@@ -56,7 +56,7 @@ export class NodeWitness {
   readonly #messages: WitnessMessages;
   readonly #formerObjects: FormerObjects;
   #membership: Membership;
-  #awaitsRenewalUntil: number;
+  #awaitsRenewalUntil: number | undefined;
 
   constructor(
     private readonly options: NodeWitnessOptions,
@@ -78,39 +78,51 @@ export class NodeWitness {
       stores,
     });
     this.#formerObjects = new FormerObjects({ ...dependencies, stores });
-    this.#awaitsRenewalUntil = clock.now() + RENEWAL_TIMEOUTS * options.electionTimeoutMs;
   }
 
   /** `undefined` without a witness, and at a member without a vote. */
   get facts(): WitnessFacts | undefined {
     const { address, failure: changeFailure } = this.changes;
-    const { incoming, incomingObject: object } = this.#membership.configuration;
-    if (address === "" || !incoming.includes(this.options.memberId)) return undefined;
-    if (object === undefined)
-      return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
+    const { configuration } = this.#membership;
+    if (address === "" || !isVoter(configuration, this.options.memberId)) return undefined;
     const { witness: leading } = this.dependencies.status();
-    const { object: found, failure = changeFailure } = this.answers.seen(object) ?? {};
-    const half = leading?.claims.get(object) ?? (found?.kind === "claimed" ? found.half : undefined);
-    if (half !== undefined) return { address, object, state: "claimed", half: half.map(hexId), failure };
+    const { incoming, incomingObject, outgoingObject } = configuration;
+    // A half that has claimed the outgoing object serves alone until the change has ended.
+    for (const object of [outgoingObject, incomingObject].filter((one) => one !== undefined)) {
+      const { object: found, failure = changeFailure } = this.answers.seen(object) ?? {};
+      const half = leading?.claims.get(object) ?? (found?.kind === "claimed" ? found.half : undefined);
+      if (half !== undefined) return { address, object, state: "claimed", half: half.map(hexId), failure };
+    }
+    if (incomingObject === undefined)
+      return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
+    const { object: found, failure = changeFailure } = this.answers.seen(incomingObject) ?? {};
     const state = found === undefined || failure !== undefined ? "unknown" : found.kind;
-    return {
-      address,
-      object,
-      state: state === "open" && leading?.isChangeFinished === false ? "changing" : state,
-      failure,
-    };
+    const isChanging = state === "open" && (isJoint(configuration) || leading?.isChangeFinished === false);
+    return { address, object: incomingObject, state: isChanging ? "changing" : state, failure };
   }
 
-  /** Whether the other half still serves without this member, which has just started. A rolling update must not stop that half yet. */
+  /** Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not stop the other half then. */
   get awaitsRenewal(): boolean {
-    const { configuration } = this.#membership;
     const { facts } = this;
-    const isLeftOut = facts?.half?.includes(hexId(this.options.memberId)) === false;
-    const isUnsettled = facts?.state === "unknown" || facts?.state === "changing" || isJoint(configuration);
+    if (!this.#isInUse || facts === undefined) {
+      // A member that is ready stays so. Only a learner has its first vote still to come.
+      if (isVoter(this.#membership.configuration, this.options.memberId))
+        this.#awaitsRenewalUntil = -Infinity;
+      return false;
+    }
+    const isLeftOut = facts.half?.includes(hexId(this.options.memberId)) === false;
+    const isAwaited = isLeftOut || ["unknown", "changing", "none"].includes(facts.state);
+    const now = this.dependencies.clock.now();
+    this.#awaitsRenewalUntil ??= now + RENEWAL_TIMEOUTS * this.options.electionTimeoutMs;
     // A store that is down would keep this member from ever being ready.
-    if (facts?.object === undefined || facts.failure !== undefined || !(isLeftOut || isUnsettled))
-      this.#awaitsRenewalUntil = -Infinity;
-    return this.dependencies.clock.now() < this.#awaitsRenewalUntil;
+    if (!isAwaited || facts.failure !== undefined) this.#awaitsRenewalUntil = -Infinity;
+    return now < this.#awaitsRenewalUntil;
+  }
+
+  /** Whether the voters have an object, or are about to get one. */
+  get #isInUse(): boolean {
+    const { witness, configuration } = this.#membership;
+    return (witness?.address ?? "") !== "" && configuration.incoming.length % 2 === 0;
   }
 
   start(): void {
@@ -125,13 +137,16 @@ export class NodeWitness {
 
   stop(): void {
     this.#messages.close();
-    this.#stores.close();
+    this.#stores[Symbol.dispose]();
   }
 
   tick(): void {
     this.changes.tick();
     const { witness } = this.#membership;
-    if (witness !== undefined && this.dependencies.status().witness?.isChangeFinished === true)
+    if (witness === undefined) return;
+    const { role, witness: leading } = this.dependencies.status();
+    // Without an address, all of them belong to a cluster that this one has replaced.
+    if (witness.address === undefined ? role === "leader" : leading?.isChangeFinished === true)
       this.#formerObjects.delete(witness.formerObjects);
   }
 
@@ -153,7 +168,7 @@ export class NodeWitness {
     const { clock, status } = this.dependencies;
     const { memberId: member, electionTimeoutMs } = this.options;
     const deadline = clock.now() + STOP_TIMEOUTS * electionTimeoutMs;
-    while (this.facts?.object !== undefined && clock.now() < deadline) {
+    while (this.#isInUse && this.facts !== undefined && clock.now() < deadline) {
       const { leader } = status();
       if (leader === undefined) return;
       const answer = await this.#messages.ask(leader, { kind: "witness-stop", member }, electionTimeoutMs);
@@ -164,9 +179,8 @@ export class NodeWitness {
 
   async #answer(question: WitnessQuestion): Promise<WitnessAnswer> {
     if (question.kind === "witness-stop") return { mayStop: this.#mayStop(question.member) };
-    const { store: address, name } = splitObjectAddress(question.object);
     return await this.#stores
-      .use(address, (store, signal) => contend(store, name, question.halves, signal))
+      .at(question.object, (store, name, signal) => contend(store, name, question.halves, signal))
       .then(
         (contest) => ({ contest }),
         (error: unknown) => ({ failure: messageOf(error) }),
@@ -178,7 +192,7 @@ export class NodeWitness {
     if (status.role !== "leader" || !status.established) return false;
     if (member !== status.memberId) this.dependencies.raft.tell({ kind: "member-stops", member });
     const verdict = judgeStop(member, status);
-    if (verdict === "renew") this.changes.tick(true);
+    this.changes.tick(verdict === "renew");
     return verdict === "go" && !this.changes.isRunning;
   }
 }

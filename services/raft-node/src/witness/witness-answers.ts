@@ -1,9 +1,8 @@
 import { hexId, messageOf, type ActorRef } from "@quorate/base";
 import type { Configuration, MemberId, ObjectState } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import { claimObject, splitObjectAddress, type StoredObject } from "@quorate/witness";
+import { claimObject, type StoredObject, type WitnessStores } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
-import type { WitnessStores } from "./witness-stores";
 
 /** What this member has last heard of an object. */
 export interface Seen {
@@ -40,10 +39,9 @@ export class WitnessAnswers {
   /** Carries out the effect `ask-witness`. */
   async ask(object: string, half: readonly MemberId[] | undefined): Promise<void> {
     const { stores, raft } = this.dependencies;
-    const { store: address, name } = splitObjectAddress(object);
     const request = (this.#requests += 1);
     const outcome: Omit<Seen, "request"> = await stores
-      .use(address, (store, signal) =>
+      .at(object, (store, name, signal) =>
         half ? claimObject(store, name, half, signal) : store.read(name, signal),
       )
       .then(
@@ -56,7 +54,8 @@ export class WitnessAnswers {
       state: (outcome.object ?? { kind: "unknown" }) as ObjectState,
     });
     const before = this.#seen.get(object);
-    if (request < (before?.request ?? 0) && outcome.object?.kind !== "claimed") return;
+    const isOvertaken = request < (before?.request ?? 0) && outcome.object?.kind !== "claimed";
+    if (isOvertaken || (before?.object?.kind === "claimed" && outcome.object?.kind === "open")) return;
     this.#seen.set(object, { ...before, ...outcome, request });
     this.#log(object, before, outcome);
   }

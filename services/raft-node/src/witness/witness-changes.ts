@@ -2,13 +2,20 @@ import { backOffMs, hexId, messageOf, pause, utf8, type ActorRef, type Clock } f
 import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import { SINCE, type Membership, type MembershipChange } from "@quorate/state-machine";
-import { addressProblem, objectAddress, testStore, UnfitStoreError, type Contender } from "@quorate/witness";
+import {
+  addressProblem,
+  objectAddress,
+  testStore,
+  UnfitStoreError,
+  WITNESS_REQUEST_MS,
+  type Contender,
+  type WitnessStores,
+} from "@quorate/witness";
 import { answerWith, refusal } from "../messages/node-answers";
 import { ownChange, type RaftMessage } from "../messages/raft-messages";
 import { nameOf } from "../timeline/membership-events";
 import type { WitnessMessages } from "./witness-messages";
 import { mayRemoveWitness, planWitness, votersThatAreUp, type WitnessPlan } from "./witness-rules";
-import { REQUEST_MS, type WitnessStores } from "./witness-stores";
 
 export interface WitnessChangesDependencies {
   readonly raft: ActorRef<RaftMessage>;
@@ -41,6 +48,8 @@ export class WitnessChanges {
   #running: { readonly address: string; readonly outcome: Promise<Outcome> } | undefined;
   /** The store and the voters of the last test that has passed, while their change isn't done. */
   #tested: string | undefined;
+  /** A voter was down during the last test. It may be unable to write, so the next renewal tests again. */
+  #hasUntestedVoters = false;
   #failures = 0;
   #nextAttemptAt = -Infinity;
 
@@ -88,7 +97,13 @@ export class WitnessChanges {
     if (this.#running?.address === address) return await this.#running.outcome;
     if (this.isRunning || !this.#isSettled()) return "busy";
     const plan = planWitness(address, membership(), status().witness);
-    if (plan === undefined) return "done";
+    if (plan === undefined)
+      return address === this.address
+        ? "done"
+        : {
+            failure:
+              "the cluster has no witness, but its leader tries to set one. Start the members without --witness",
+          };
     if (address === "" && !mayRemoveWitness(status()))
       return {
         failure:
@@ -134,7 +149,7 @@ export class WitnessChanges {
     const { membership, logger } = this.dependencies;
     const use = (): string => `${address} ${membership().configuration.incoming.join()}`;
     const planned = use();
-    if (needsTest && this.#tested !== planned) {
+    if ((needsTest || this.#hasUntestedVoters) && address !== "" && this.#tested !== planned) {
       await this.#test(address);
       this.#tested = planned;
     }
@@ -156,11 +171,12 @@ export class WitnessChanges {
     return "done";
   }
 
-  #test(address: string): Promise<void> {
-    const { stores, status } = this.dependencies;
+  async #test(address: string): Promise<void> {
+    const { stores, status, membership } = this.dependencies;
     const contenders = votersThatAreUp(status()).map((voter) => this.#contender(voter, address));
     const prefix = `${this.#newName()}-test`;
-    return stores.use(address, (store, signal) => testStore(store, prefix, contenders, signal), TEST_MS);
+    await stores.use(address, (store, signal) => testStore(store, prefix, contenders, signal), TEST_MS);
+    this.#hasUntestedVoters = contenders.length < membership().configuration.incoming.length;
   }
 
   #contender(voter: MemberId, address: string): Contender {
@@ -170,7 +186,7 @@ export class WitnessChanges {
       name,
       contend: async (object, halves) => {
         const question = { kind: "witness-race", object: objectAddress(address, object), halves } as const;
-        const answer = await messages.ask(voter, question, REQUEST_MS + 1000);
+        const answer = await messages.ask(voter, question, WITNESS_REQUEST_MS + 1000);
         if (answer?.contest !== undefined) return answer.contest;
         throw new Error(
           answer === undefined

@@ -42,7 +42,7 @@ import type { OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
 import { findBackups, type BackupFlags } from "./find-backups";
 import { holderOf, survey, surveyLines } from "./survey";
-import { witnessLines } from "./witness-lines";
+import { deleteWitnessObjects, witnessLines } from "./witness-lines";
 import { shellWord } from "../../terminal/command-name";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
@@ -150,6 +150,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   else if (chosen.setAside === undefined) writeOrder(folder, order);
   else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
   await finish(folder, order, wasRunning);
+  say(...(await deleteWitnessObjects(found)));
 }
 
 function foldersOf(given: readonly string[] | undefined): string[] {

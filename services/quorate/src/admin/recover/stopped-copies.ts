@@ -10,7 +10,7 @@ import {
   replacedNodeDirectories,
   setAsideIn,
 } from "@quorate/member-folder";
-import { roleIn } from "@quorate/quorum";
+import { objectsOf, roleIn } from "@quorate/quorum";
 import { openMemberCopy } from "@quorate/raft-node";
 import { named, type SurveyAnswer } from "./survey-answer";
 
@@ -34,7 +34,7 @@ export async function readStopped(
       named({ ...member, role: roleIn(configuration, member.id), isStandby: member.standing === "standby" }),
     ),
     ...(configuration.outgoing.length > 0 && { joint: configuration }),
-    witnessObject: configuration.incomingObject,
+    witnessObjects: Object.values(objectsOf(configuration)),
   };
 }
 

@@ -7,7 +7,7 @@ export interface SurveyAnswer {
   readonly gap?: Gap;
   readonly members?: readonly KnownMember[];
   readonly joint?: Survey["joint"];
-  readonly witnessObject?: string | undefined;
+  readonly witnessObjects?: Survey["witnessObjects"];
   readonly isRunning?: boolean;
   readonly hasLeader?: boolean;
 }

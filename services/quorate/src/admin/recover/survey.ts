@@ -64,7 +64,7 @@ export async function survey(
   const {
     members = [],
     joint,
-    witnessObject,
+    witnessObjects,
   } = fullestWithMembers(found) ?? fullestWithMembers(backups) ?? fullestWithMembers(setAside) ?? {};
   // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
   const isFound = (member: KnownMember): boolean =>
@@ -85,7 +85,7 @@ export async function survey(
   return {
     members,
     joint,
-    witnessObject,
+    witnessObjects,
     copies: withOwnNames(answers.flatMap(({ copy }) => copy ?? [])),
     gaps: [...answers.flatMap(({ gap }) => gap ?? []), ...replaced, ...empty],
     running: found.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
@@ -232,7 +232,7 @@ function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string
     copy,
     members,
     joint: status.joint,
-    witnessObject: status.witnessObject,
+    witnessObjects: [status.witnessObject ?? []].flat(),
     isRunning: !status.repairing,
     hasLeader: status.leader !== undefined,
   };

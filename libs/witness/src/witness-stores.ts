@@ -1,5 +1,6 @@
 import type { Clock } from "@quorate/base";
-import { splitObjectAddress, type WitnessStore } from "@quorate/witness";
+import { splitObjectAddress } from "./addresses";
+import type { WitnessStore } from "./witness-store";
 
 export interface WitnessStoresDependencies {
   readonly clock: Clock;
@@ -7,12 +8,12 @@ export interface WitnessStoresDependencies {
 }
 
 /** A request fails after this time. Raft doesn't wait so long, but asks again meanwhile. */
-export const REQUEST_MS = 10_000;
+export const WITNESS_REQUEST_MS = 10_000;
 /** Two stores are in use during a move. Others were mistyped, or have only old objects. */
 const STORES_MAX = 4;
 
 /** Keeps the stores of the witness open, and gives each use of them a deadline. */
-export class WitnessStores {
+export class WitnessStores implements Disposable {
   /** The one that was used last comes last. */
   readonly #stores = new Map<string, Promise<WitnessStore>>();
   #isClosed = false;
@@ -23,7 +24,7 @@ export class WitnessStores {
   use<T>(
     address: string,
     work: (store: WitnessStore, signal: AbortSignal) => Promise<T>,
-    withinMs = REQUEST_MS,
+    withinMs = WITNESS_REQUEST_MS,
   ): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("this member stops"));
     const deadline = new AbortController();
@@ -40,12 +41,20 @@ export class WitnessStores {
     });
   }
 
-  delete(object: string): Promise<void> {
+  /** Like {@link use}, for the store of one object. */
+  at<T>(
+    object: string,
+    work: (store: WitnessStore, name: string, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     const { store: address, name } = splitObjectAddress(object);
-    return this.use(address, (store, signal) => store.delete(name, signal));
+    return this.use(address, (store, signal) => work(store, name, signal));
   }
 
-  close(): void {
+  delete(object: string): Promise<void> {
+    return this.at(object, (store, name, signal) => store.delete(name, signal));
+  }
+
+  [Symbol.dispose](): void {
     this.#isClosed = true;
     for (const address of this.#stores.keys()) this.#drop(address);
   }

@@ -1,0 +1,49 @@
+import type { MemberOverview, MemberState, WitnessFacts } from "./overview";
+import { reserveOf } from "./reserve";
+import { sitesOf } from "./sites";
+import { witnessProblem } from "./witness";
+
+type Facts = Partial<WitnessFacts> | "down";
+
+/** m1 leads if it is up. The first half is in the west. */
+function voters(...all: Facts[]): MemberOverview[] {
+  return all.map((facts, at) => ({
+    ...{ id: `${at + 1}`, name: `m${at + 1}`, clientUrls: [], site: at < all.length / 2 ? "west" : "east" },
+    role: at === 0 && facts !== "down" ? "leader" : "follower",
+    state:
+      facts === "down"
+        ? undefined
+        : ({
+            machine: { witness: { address: "s3://b", object: "new", state: "open", ...facts } },
+          } as MemberState),
+  }));
+}
+
+const CLAIMED: Facts = { state: "claimed", half: ["1"] };
+
+describe("the reserve of a cluster with a witness", () => {
+  it.each<[Facts[], number, RegExp | undefined]>([
+    [[{}, {}], 1, undefined],
+    [[{}, {}, {}, {}], 2, undefined],
+    [[{ state: "idle" }, { state: "idle" }, { state: "idle" }], 1, undefined],
+    [[CLAIMED, "down"], 0, /^m1 serves alone, so new writes may be on one disk$/],
+    [[{}, CLAIMED], 0, /^m1 serves alone/],
+    [["down", CLAIMED], -1, /^m1 has claimed it/],
+    [[{}, { state: "unknown", failure: "refused" }], 0, /no reserve \(m2: refused\)/],
+    [[{}, { state: "missing" }], 0, /m2: its object is missing/],
+    [[{ state: "changing" }, {}], 0, /no reserve until then/],
+    [[{}, { object: "old" }], 0, /no reserve until then/],
+  ])("is for %j the loss of %i", (facts, spare, text) => {
+    const members = voters(...facts);
+    expect(reserveOf(members).spare).toBe(spare);
+    expect(witnessProblem(members)?.text).toEqual(text && expect.stringMatching(text));
+  });
+
+  it("covers either site of two, and after a claim only the other one", () => {
+    const survived = (...facts: Facts[]): string[] =>
+      sitesOf(voters(...facts)).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));
+    expect(survived({}, {}, {}, {})).toEqual(["east", "west"]);
+    expect(survived({ state: "changing" }, {}, {}, {})).toEqual([]);
+    expect(survived({ state: "claimed", half: ["1", "2"] }, {}, {}, {})).toEqual(["east"]);
+  });
+});
