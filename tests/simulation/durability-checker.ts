@@ -67,6 +67,7 @@ export class DurabilityChecker {
       /** Called when the member writes a change of the voters to its log. */
       readonly changeWritten: () => void;
     },
+    private readonly hasWitness: boolean,
   ) {}
 
   /** Its last campaign. */
@@ -222,7 +223,7 @@ export class DurabilityChecker {
     const before = this.#last;
     this.#last = { term, index };
     // With a witness, a leader appends further empty entries.
-    if (type === "empty" && before?.term !== term) this.#begins(term, index);
+    if (type === "empty" && !(this.hasWitness && before?.term === term)) this.#begins(term, index);
     if (before?.index === index - 1 && before.term < term && type !== "empty")
       this.#violated(`has a log in which term ${term} begins with a ${type}`);
   }

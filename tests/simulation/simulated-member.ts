@@ -320,11 +320,17 @@ export class SimulatedMember implements CheckedMember {
   #newDurabilityChecker(): DurabilityChecker {
     const { voted, committed } = this.dependencies;
     const anchored = this.options.strictAnchor ? () => this.disks.anchored : undefined;
-    return new DurabilityChecker(this, this.disks.log, anchored, {
-      voted: (...vote) => voted?.(this, ...vote),
-      committed: (entry) => committed?.(this, entry),
-      changeWritten: () => this.changeListeners.forEach((listener) => listener()),
-    });
+    return new DurabilityChecker(
+      this,
+      this.disks.log,
+      anchored,
+      {
+        voted: (...vote) => voted?.(this, ...vote),
+        committed: (entry) => committed?.(this, entry),
+        changeWritten: () => this.changeListeners.forEach((listener) => listener()),
+      },
+      this.options.witness !== undefined,
+    );
   }
 
   #boot(): void {

@@ -131,10 +131,15 @@ function found(
 function refound(membership: Membership, clusterId: bigint, member: ClusterMember): MembershipResult {
   const survivor = find(membership, member.id) ?? member;
   const others = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
+  const replacing = withoutWitness(membership);
+  // Data at another address may be a copy for staging, whose original still needs its objects.
+  const mayBeCopy =
+    survivor.peerUrls.length > 0 && !survivor.peerUrls.some((url) => member.peerUrls.includes(url));
   return {
     ok: true,
     membership: {
-      ...withoutWitness(membership),
+      ...replacing,
+      ...(mayBeCopy && replacing.witness && { witness: { formerObjects: [] } }),
       founded: true,
       clusterId,
       members: [asVoter(survivor)],

@@ -61,6 +61,15 @@ describe("the witness in the membership", () => {
     expect(Object.keys(configuration).sort()).toEqual(["incoming", "learners", "outgoing"]);
   });
 
+  it.each([
+    ["http://a", ["first"]],
+    ["http://staging", []],
+  ])("leaves a member that is forced at %s the objects %j to delete", (url, formerObjects) => {
+    const listed = after(PROTECTED, { kind: "update", id: a.id, peerUrls: ["http://a"] });
+    const forced = after(listed, { kind: "refound", clusterId: 8n, member: { ...a, peerUrls: [url] } });
+    expect(forced.witness).toEqual({ formerObjects });
+  });
+
   it("leaves a restored cluster nothing, because its original may live", () => {
     const restored = foundedMembership(PROTECTED, {
       clusterId: 8n,
