@@ -1,6 +1,7 @@
 import { invariant } from "@quorate/base";
 import { statusOf } from "../../services/kv-gateway/src/call/request-failure";
 import type { CallOutcome } from "../../services/kv-gateway/src/call/routed-call";
+import { BACKGROUND_WORK_DEFAULTS } from "../../services/raft-node/src/apply/background-work";
 import { answerOf, type Outcome, type Subject } from "../compatibility/outcome";
 import type { KvRequest } from "../compatibility/request-generator";
 import { etcdMethods } from "../harness/etcd-client";
@@ -11,8 +12,8 @@ const ANSWER_MS_MAX = 20_000;
 const MIB = 1024 * 1024;
 
 /**
- * Three members and a gateway in this process, on virtual time and with the cache sizes of production. Much faster than
- * real processes. A member that would end throws.
+ * Three members and a gateway in this process, on virtual time and with the cache sizes and the pace of compaction of production. Much
+ * faster than real processes. A member that would end throws.
  */
 export function simulatedSubject(seed: number): Subject {
   const slice = { sliceBytesMax: MIB, largeSliceBytesMax: 2 * MIB, sliceRowsMax: 1000 };
@@ -21,6 +22,7 @@ export function simulatedSubject(seed: number): Subject {
     cacheBytesMax: 32 * MIB,
     snapshotChunkBytes: MIB / 2,
     slice,
+    background: BACKGROUND_WORK_DEFAULTS,
   });
   let elected: Promise<void> | undefined;
   return async (request) => {

@@ -1,5 +1,6 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateMachineOptions } from "@quorate/state-machine";
+import type { BackgroundWorkOptions } from "../../services/raft-node/src/apply/background-work";
 import type { QuotaOptions } from "../../services/raft-node/src/space/space-alarm";
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { Placement } from "../../services/raft-node/src/sites/placements";
@@ -48,6 +49,8 @@ export interface SimulatedMemberOptions {
   readonly placement?: Placement;
   /** Default: no witness. */
   readonly witness?: { readonly address: string; readonly access: WitnessAccess };
+  /** Default: so slow that faults hit a compaction or a hash in the middle. */
+  readonly background?: BackgroundWorkOptions;
   readonly strictAnchor: boolean;
   /** Default: as in production. */
   readonly limits?: SmallLimits;

@@ -224,7 +224,7 @@ export class SimulatedProcess {
       {
         clusterId,
         memberId,
-        background: { stepWork: 10, stepPauseMs: 10 },
+        background: this.options.background ?? { stepWork: 10, stepPauseMs: 10 },
         syncEntries: Math.min(50, logKeepEntries),
         syncBytes: 100_000,
         ...slice,
