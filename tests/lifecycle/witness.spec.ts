@@ -45,6 +45,11 @@ describe("two members with a witness", () => {
       members.start("m1");
       await untilProtected(cluster);
       await operator.until("the former objects to be deleted", () => readdirSync(store.path).length === 1);
+
+      await succeed(operator, "m2", "witness", "remove");
+      await operator.until("a warning of the flag", () =>
+        members.logOf("m2").includes("--witness has no effect"),
+      );
     },
     TEST_MS,
   );
@@ -87,7 +92,10 @@ describe("two members with a witness", () => {
       await cluster.found();
       expect(await succeed(operator, "m2", "witness")).toBe("The cluster has no witness.\n");
       const mistyped = await operator.quorate("m2", "witness", "set", `file://${first}`);
-      expect(mistyped).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("ENOENT") as string });
+      expect(mistyped).toMatchObject({
+        exitCode: 1,
+        stderr: expect.stringContaining("doesn't exist") as string,
+      });
       expect((await operator.quorate("m2", "status")).stdout).toContain("+quorate.9");
       for (const path of [first, second]) mkdirSync(path);
       expect(await succeed(operator, "m2", "witness", "set", `file://${first}`)).toContain(

@@ -39,6 +39,11 @@ describe("the reserve of a cluster with a witness", () => {
     expect(witnessProblem(members)?.text).toEqual(text && expect.stringMatching(text));
   });
 
+  it("is not to be mended by a move while no member leads", () => {
+    expect(witnessProblem(voters({}, { state: "missing" }))?.remedy).toContain("witness set");
+    expect(witnessProblem(voters("down", { state: "missing" }))?.remedy).toContain("start the other voters");
+  });
+
   it("covers either site of two, and after a claim only the other one", () => {
     const survived = (...facts: Facts[]): string[] =>
       sitesOf(voters(...facts)).flatMap(({ name, isLossSurvived }) => (isLossSurvived ? name : []));

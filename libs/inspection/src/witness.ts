@@ -50,27 +50,20 @@ export function witnessText(
   if (state === "idle") return "it is idle, because the number of voters is odd";
   if (state === "open") return "either half of the voters may be lost";
   if (faults.length === 0)
-    return "not all voters have its new object yet, and it gives no reserve until then";
-  return `it can't be used, so the cluster has no reserve (${faults.join("; ")})`;
+    return "not all voters have the witness's new object yet, and there is no reserve until then";
+  return `the witness can't be used, so the cluster has no reserve (${faults.join("; ")})`;
 }
 
 export function witnessProblem(members: readonly MemberOverview[]): Problem | undefined {
   const witness = witnessOf(members);
   if (witness === undefined || witness.state === "open" || witness.state === "idle") return undefined;
-  const { address, half, faults } = witness;
+  const { half, faults } = witness;
   const problem = { subject: "witness", state: "warning", text: witnessText(witness, members) } as const;
-  const repair = `Check that each voter can reach ${address}, or move the witness with \`quorate witness set\`.`;
   const silent = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
-  const whileAllAnswer =
-    half === undefined
-      ? "Wait a few seconds."
-      : "The others count again once they have kept up, within a minute.";
-  const next =
-    faults.length > 0
-      ? repair
-      : silent.length > 0
-        ? "Bring the other voters back, or replace them."
-        : whileAllAnswer;
+  const next = nextStep(witness, {
+    hasLeader: members.some(({ role }) => role === "leader"),
+    isSilent: silent.length > 0,
+  });
   if (half === undefined) return { ...problem, remedy: next };
   const lost = silent.filter(({ id }) => half.includes(id)).map(({ name }) => name);
   if (lost.length > 0)
@@ -82,4 +75,19 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
     };
   const text = [problem.text, ...faults].join("; ");
   return { ...problem, text, remedy: `If this half fails too, the other one does not take over. ${next}` };
+}
+
+function nextStep(
+  { address, half, faults }: WitnessOverview,
+  { hasLeader, isSilent }: Record<"hasLeader" | "isSilent", boolean>,
+): string {
+  const reach = `Check that each voter can reach ${address}`;
+  // Only a leader can move the witness.
+  if (faults.length > 0 && !hasLeader)
+    return `${reach}, or start the other voters. If they and the object are lost, run \`quorate recover\`.`;
+  if (faults.length > 0) return `${reach}, or move the witness with \`quorate witness set\`.`;
+  if (isSilent) return "Bring the other voters back, or replace them.";
+  return half === undefined
+    ? "Wait a few seconds."
+    : "The others count again once they have kept up, within a minute.";
 }

@@ -31,7 +31,7 @@ describe("a directory of a witness", () => {
 
   it("is not created", async () => {
     await expect(new DirectoryStore(join(root, "mistyped")).create("object", NEVER)).rejects.toThrow(
-      "ENOENT",
+      "mistyped doesn't exist",
     );
   });
 

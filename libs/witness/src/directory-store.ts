@@ -25,6 +25,8 @@ export class DirectoryStore implements WitnessStore {
   create(name: string, signal: AbortSignal): Promise<boolean> {
     const folder = join(this.directory, name);
     return this.#inTurn(signal, async () => {
+      if (await failsWith("ENOENT", stat(this.directory)))
+        throw new Error(`the directory ${this.directory} doesn't exist`);
       if (await failsWith("EEXIST", mkdir(folder))) return false;
       await writeFile(join(folder, OPEN), "", { flag: "wx", flush: true });
       await syncDirectoryAsync(folder);

@@ -127,6 +127,10 @@ export class NodeWitness {
 
   start(): void {
     this.#messages.open();
+    this.#warnOfIgnoredFlag();
+  }
+
+  #warnOfIgnoredFlag(): void {
     const [given, stored] = [this.options.address, this.#membership.witness?.address];
     if (given !== undefined && stored !== undefined && given !== stored)
       this.dependencies.logger.warn("--witness has no effect, because the cluster has another setting", {
@@ -151,7 +155,9 @@ export class NodeWitness {
   }
 
   membershipApplied(membership: Membership): void {
+    const hasMoved = membership.witness?.address !== this.#membership.witness?.address;
     this.#membership = membership;
+    if (hasMoved) this.#warnOfIgnoredFlag();
     this.answers.configured(membership.configuration);
   }
 

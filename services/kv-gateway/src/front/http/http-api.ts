@@ -87,7 +87,7 @@ const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
   missing: NO_RESERVE,
   unknown: NO_RESERVE,
   none: NO_RESERVE,
-  changing: NO_RESERVE,
+  changing: "NO RESERVE: not all voters have the witness's new object yet",
 };
 
 export interface HttpApi {

@@ -77,7 +77,7 @@ function print({ members }: Overview, { writeOut }: OutputFlags): void {
     witness === undefined
       ? ["The cluster has no witness."]
       : [
-          `The witness is ${witness.address}: ${problem?.text ?? witnessText(witness, members)}.`,
+          `${witness.address}: ${problem?.text ?? witnessText(witness, members)}.`,
           problem?.remedy ?? [],
         ].flat();
   process.stdout.write(textLines(lines.map(printable)));
