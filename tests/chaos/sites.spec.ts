@@ -1,15 +1,14 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { randomInteger, seededPrng } from "@quorate/base";
 
-import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { leaderOf } from "../harness/member-states";
-import { describeWithNetwork, TestNetwork, type Host } from "../networks/test-network";
-import { KeptMembers } from "./healing/kept-members";
+import { describeWithNetwork, TestNetwork } from "../networks/test-network";
+import type { KeptMembers } from "./healing/kept-members";
 import { shuffled } from "./nemesis";
 import { judgeRound, type Play } from "./round";
+import { startSites, untilWritable, WITHIN_MS } from "./site-members";
 
-const WITHIN_MS = 120_000;
 /** From one election to the time after which the brokers have given up their routes. */
 const FAULT_MS = [3000, 9000] as const;
 
@@ -46,37 +45,6 @@ const FAULTS: Readonly<Record<string, (sites: Sites) => Promise<void>>> = {
   },
 };
 
-/** A majority that can talk must serve while the fault lasts. */
-async function untilWritable(cluster: KeptMembers, name: string): Promise<void> {
-  await eventually(`a write at ${name}`, { withinMs: WITHIN_MS, everyMs: 200 }, () =>
-    cluster.ask(name, (client) => client.put({ key: Buffer.from("harness/writable") })),
-  );
-}
-
-/** Clients call a member's own loopback address, so they stay with it when its site is cut off. */
-async function startSites(network: TestNetwork, subnet: string): Promise<KeptMembers> {
-  const plan = await MemberCluster.plan({ members: 3 });
-  const isIpv6 = subnet.includes(":");
-  const ipOf = (at: number): string => `${subnet}${at + 1}`;
-  const urlOf = (at: number): string => `http://${isIpv6 ? `[${ipOf(at)}]` : ipOf(at)}:2380`;
-  const founders = plan.founders.map((name, at) => `${name}=${urlOf(at)}`).join();
-  const hosts = new Map<string, Host>();
-  for (const [at, { name, address, natsUrl, flags, environment }] of plan.plans.entries()) {
-    await network.addSite(name, { delayMs: 10, rate: "10mbit" });
-    const host = await network.addHost(name, `${ipOf(at)}/${isIpv6 ? 64 : 24}`, name);
-    hosts.set(name, host);
-    // The same ports on both sides, because brokers tell their clients of each other.
-    for (const port of [address, natsUrl].map((url) => Number(url.split(":").at(-1))))
-      await host.forward(port, port);
-    const urls = ["--listen-peer-urls", "http://0.0.0.0:2380", "--initial-advertise-peer-urls", urlOf(at)];
-    plan.replan(name, {
-      environment,
-      flags: [...flags, ...urls, "--initial-cluster", founders, "--site", name],
-    });
-  }
-  return KeptMembers.keep(plan, (name, command) => hosts.get(name)!.inside(command));
-}
-
 async function play(seed: number, network: TestNetwork, cluster: KeptMembers, { loads, note }: Play) {
   const prng = seededPrng(seed);
   for (const [name, start] of shuffled(prng, Object.entries(FAULTS))) {
@@ -112,7 +80,7 @@ describeWithNetwork("three sites that are 40 ms apart", () => {
         { seed, command, seconds: 0, workloads: ["register", "list-append", "leases", "kubernetes"] },
         () => undefined,
         async () => {
-          const cluster = await startSites(network, subnet);
+          const cluster = await startSites(network, subnet, await MemberCluster.plan({ members: 3 }));
           return {
             cluster,
             ready: () => cluster.untilWhole(WITHIN_MS),

@@ -291,7 +291,8 @@ static void record_names(int fd, const struct file *file) {
   char id[ID_MAX], path[PATH_MAX + 128], new_path[PATH_MAX + 160], link[40];
   id_of(file->disk, file->inode, id);
   part_path(path, sizeof path, file->disk, "folders", id);
-  snprintf(new_path, sizeof new_path, "%s.new", path);
+  /* Several processes may share a disk, as the voters share the directory of a witness. */
+  snprintf(new_path, sizeof new_path, "%s.%d.new", path, (int)getpid());
   snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
   DIR *folder = opendir(link);
   FILE *list = fopen(new_path, "w");
