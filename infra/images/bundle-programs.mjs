@@ -40,7 +40,7 @@ const koffiBinding = {
 };
 
 /**
- * Writes two trees for the root of the image: `programs`, and `owned` with the data folder, which belongs to the user.
+ * Writes two trees for the root of the image: `programs`, and `owned` with the folders for volumes, which belong to the user.
  *
  * @param folder Empty or missing.
  */
@@ -69,7 +69,9 @@ export async function bundlePrograms(folder) {
   // By these names, `quorate` stands in for etcd's programs.
   for (const name of ["etcd", "etcdctl", "etcdutl"])
     symlinkSync(`/${PROGRAMS_FOLDER}/quorate.js`, join(commands, name));
-  mkdirSync(join(folder, "owned/data"), { recursive: true, mode: 0o700 });
+  // Docker gives a new volume the owner of the folder that it is mounted on.
+  for (const name of ["data", "witness"])
+    mkdirSync(join(folder, "owned", name), { recursive: true, mode: 0o700 });
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

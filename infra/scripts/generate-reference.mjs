@@ -293,6 +293,7 @@ function nodeMetrics() {
       meters,
       counts,
       standbys: () => ({ 2: { name: "m2" } }),
+      witness: () => ({ state: "open" }),
       roundTrips,
       waits: waitHistograms(),
       disk: { last: { freeBytes: 1, sizeBytes: 1 } },

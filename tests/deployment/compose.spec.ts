@@ -85,6 +85,22 @@ describe("compose files", () => {
       expect(environment?.["QUORATE_INITIAL_CLUSTER"]).toBe(founders.join());
   });
 
+  it.each(["m1", "m2"])("makes %s of the stacked file one of two founders with a witness", (name) => {
+    const { services, volumes } = readComposeFile("witness.yaml");
+    const [base, own] = [stacked.services[name]!, services[name]!];
+    expect(own).toMatchObject({
+      extends: { file: "stacked.yaml", service: name },
+      volumes: ["witness:/witness"],
+    });
+    expect(Object.keys(volumes!)).toEqual(["m1", "m2", "witness"]);
+    expect(
+      parseMemberOptions(programOf(base)!.flags, { ...base.environment, ...own.environment }),
+    ).toMatchObject({
+      options: { name, witness: "file:///witness", initialCluster: "m1=http://m1:2380,m2=http://m2:2380" },
+      warnings: [],
+    });
+  });
+
   it("connects the services of the external topology to every broker", () => {
     const brokers = Object.keys(external.services).filter((name) => /^b\d$/.test(name));
     for (const name of brokers) {

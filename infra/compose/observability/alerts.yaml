@@ -26,6 +26,20 @@ groups:
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratestandbylags"
           summary: "The standby {{ $labels.member }} is {{ $value | humanizeDuration }} behind."
+      - alert: QuorateHalfServesAlone
+        expr: quorate_witness_claimed == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratehalfservesalone"
+          summary: "{{ $labels.instance }} says that half of the voters serve alone. New writes may be on one disk."
+      - alert: QuorateWitnessUnavailable
+        expr: quorate_witness_available == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewitnessunavailable"
+          summary: "{{ $labels.instance }} can't use the witness, so the cluster has no reserve."
       - alert: QuorateGatewayDown
         expr: up{job="quorate"} == 0
         for: 1m

@@ -17,7 +17,7 @@ cluster:
   eventPrefixes: []
 
 members:
-  # Members that found the cluster: 1, 3 or 5. Don't change it with replicas. It may become 0 once the cluster has run.
+  # Members that found the cluster: 1, 3 or 5, or 2 or 4 with a witness. Don't change it with replicas. It may become 0 once the cluster has run.
   founders: 3
   # Members that run. They join and leave by themselves.
   replicas: 3
@@ -57,6 +57,15 @@ members:
   env: []
   volumes: []
   volumeMounts: []
+
+# Lets 2 or 4 members go on after the loss of half of them. It must be outside the nodes or zones of the members.
+witness:
+  # s3://bucket/prefix?region=…&endpoint=…; networkPolicy.egress must allow it. Not used with a claim.
+  address: ""
+  # Or an existing claim that pods on several nodes can write to.
+  claimName: ""
+  # A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps AWS_SESSION_TOKEN.
+  credentialsSecret: ""
 
 # Secrets with tls.crt, tls.key and ca.crt, as cert-manager makes them. The chart's README lists the names that certificates need.
 tls:

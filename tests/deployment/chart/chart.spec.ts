@@ -149,7 +149,7 @@ describe("the values of the chart", () => {
   it.each([
     [{ topologie: "stacked" }, "should NOT have additional properties"],
     [{ topology: "both" }, ".topology should be equal to one of the allowed values"],
-    [{ members: { founders: 2 } }, ".members.founders should be equal to one of the allowed values"],
+    [{ members: { founders: 6 } }, ".members.founders should be equal to one of the allowed values"],
     [{ members: { settings: { "quota-backend-bytes": 1 } } }, "should be string,boolean"],
     [{ members: { settings: { "data-dir": "/elsewhere" } } }, "property name 'data-dir' is invalid"],
     [{ members: { settings: { "initial-cluster": "a=b" } } }, "property name 'initial-cluster' is invalid"],
@@ -170,6 +170,7 @@ describe("the values of the chart", () => {
     [over(OWN_BROKERS, { brokers: { usersSecret: "" } }), /brokers\.usersSecret: without users/],
     [{ ...PLAIN, brokers: { usersSecret: "users" } }, /need topology: external/],
     [{ ...PLAIN, members: { founders: 1 } }, /members\.founders: set it to 0/],
+    [{ ...PLAIN, members: { founders: 2 } }, /members\.founders: an even number/],
     [{ ...PLAIN, backups: { enabled: true } }, /backups\.target: say where backups go/],
     [{ ...PLAIN, backups: { restore: "some-id" } }, /backups\.target: say where/],
     [over(RESTORING, { members: { founders: 0 } }), /only founders restore/],
@@ -258,6 +259,15 @@ describe("the members of the chart", () => {
     const installed = renderChart({ ...PLAIN, members: { readScale: before } });
     const upgraded = renderChart({ ...PLAIN, members: { readScale: now } }, installed);
     expect(upgraded.some(({ kind }) => kind === "Role")).toBe(hasRole);
+  });
+
+  it.each([
+    [{ address: "s3://bucket/prefix", credentialsSecret: "s3" }, "s3://bucket/prefix"],
+    [{ claimName: "shared" }, "file:///witness"],
+  ])("are two with the witness %j", async (witness, address) => {
+    const values = { ...PLAIN, members: { founders: 2, replicas: 2 }, witness };
+    const [first] = await optionsOfPods(values);
+    expect([first!.options.witness, ...first!.warnings, ...problemsOf(values)]).toEqual([address]);
   });
 
   it("restore a backup only as founders", async () => {

@@ -21,6 +21,11 @@
 {{- else if or $brokers.urls $brokers.tlsSecret $brokers.usersSecret $brokers.clientCertSecret -}}
 {{- fail "brokers: urls and Secrets need topology: external, because in stacked each member brings its broker" -}}
 {{- end -}}
+{{- $witness := default (dict) (index .Values "witness") -}}
+{{- $founders := int .Values.members.founders -}}
+{{- if and (or (eq $founders 2) (eq $founders 4)) (not $witness.address) (not $witness.claimName) -}}
+{{- fail "members.founders: an even number survives no more losses than one member less. Set witness.address or witness.claimName, or take an odd number" -}}
+{{- end -}}
 {{- $restores := include "quorate.initialBackup" . -}}
 {{- if and $restores (eq (int .Values.members.founders) 0) -}}
 {{- fail "backups.restore: only founders restore a backup. Set members.founders to 1, 3 or 5, or clear backups.restore" -}}

@@ -3,6 +3,7 @@
 {{- $members := .Values.members }}
 {{- $hasAgent := and .Values.backups.enabled (eq .Values.topology "stacked") }}
 {{- $restores := include "quorate.initialBackup" . }}
+{{- $witness := default (dict) (index .Values "witness") }}
 {{- $readsScale := include "quorate.readsScale" . }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -76,6 +77,10 @@ spec:
               value: /etc/quorate
             - name: QUORATE_DEFAULT_AUTO_COMPACTION_MODE
               value: space
+            {{- if or $witness.address $witness.claimName }}
+            - name: QUORATE_WITNESS
+              value: {{ ternary $witness.address "file:///witness" (not $witness.claimName) | quote }}
+            {{- end }}
             {{- if index $members "siteFromZone" }}
             - name: QUORATE_SITE
               valueFrom:
@@ -114,11 +119,18 @@ spec:
             {{- with $members.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          {{- if and $restores .Values.backups.credentialsSecret }}
+          {{- if or $witness.credentialsSecret (and $restores .Values.backups.credentialsSecret) }}
           envFrom:
+            {{- with $witness.credentialsSecret }}
+            - secretRef:
+                name: {{ . }}
+                optional: true
+            {{- end }}
+            {{- if and $restores .Values.backups.credentialsSecret }}
             - secretRef:
                 name: {{ .Values.backups.credentialsSecret }}
                 optional: true
+            {{- end }}
           {{- end }}
           ports:
             - name: client
@@ -150,6 +162,10 @@ spec:
             {{- end }}
             {{- if $restores }}
             {{- include "quorate.backupMounts" . | nindent 12 }}
+            {{- end }}
+            {{- if $witness.claimName }}
+            - name: witness
+              mountPath: /witness
             {{- end }}
             - name: tmp
               mountPath: /tmp
@@ -200,6 +216,11 @@ spec:
                     - path: namespace
                       fieldRef:
                         fieldPath: metadata.namespace
+        {{- end }}
+        {{- with $witness.claimName }}
+        - name: witness
+          persistentVolumeClaim:
+            claimName: {{ . }}
         {{- end }}
         - name: tmp
           emptyDir: {}
