@@ -24,6 +24,8 @@ export interface StackedTarget {
 
 export interface StackedTargetOptions {
   readonly members?: number;
+  /** Quorate then runs one member less than etcd, and this witness. */
+  readonly witness?: string | undefined;
   /** The delay of the network between members. */
   readonly roundTripMs?: number;
   /** The folders of other checkouts of Quorate, which are built. */
@@ -33,7 +35,7 @@ export interface StackedTargetOptions {
 /** Starts a cluster of etcd, one of Quorate, and one of each other build. etcd comes first in the result. */
 export async function startStackedTargets(
   cleanUp: AsyncDisposableStack,
-  { members: count = MEMBERS, roundTripMs = 0, builds }: StackedTargetOptions,
+  { members: count = MEMBERS, roundTripMs = 0, witness, builds }: StackedTargetOptions,
 ): Promise<readonly StackedTarget[]> {
   const network = roundTripMs === 0 ? {} : { advertised: cleanUp.use(new DelayedHost(roundTripMs)) };
   const etcd = cleanUp.use(await EtcdServer.start(count, QUOTA_FLAGS, network));
@@ -45,7 +47,11 @@ export async function startStackedTargets(
       () => etcd.pids,
     ),
   ];
-  const cluster = { members: count, flags: QUOTA_FLAGS, environment: WITHOUT_BALLAST, ...network };
+  const voters =
+    witness === undefined
+      ? { members: count, flags: QUOTA_FLAGS }
+      : { members: count - 1, flags: [...QUOTA_FLAGS, "--witness", witness] };
+  const cluster = { ...voters, environment: WITHOUT_BALLAST, ...network };
   for (const folder of [undefined, ...builds.map((build) => resolve(build))]) {
     const options = { ...cluster, build: folder };
     const { cluster: members, pids } = await startStackedMembers(cleanUp, options);

@@ -16,6 +16,7 @@ const usage = `Sends the traffic of a Kubernetes at a fixed rate to \`quorate me
   --seconds N      length of one round (6)
   --warm-up N      seconds of traffic before the first round (30)
   --program DIR    also measures another build of Quorate: the folder of its checkout; may be repeated
+  --witness URL    gives Quorate this witness in place of one member; it needs an odd number of members
   --threads        also shows the share of a core and the wake-ups of each kind of thread
 
 The environment variable ETCD_PROGRAM can name another etcd than that on the PATH.`;
@@ -31,6 +32,7 @@ async function main(): Promise<void> {
       ...{ nodes: number(1000), members: number(3), rounds: number(5), seconds: number(6) },
       "warm-up": number(30),
       program: { type: "string", multiple: true, default: [] },
+      witness: { type: "string" },
       threads: { type: "boolean", default: false },
     },
   });
@@ -42,8 +44,15 @@ async function main(): Promise<void> {
   });
   await using cleanUp = new AsyncDisposableStack();
   const stores = [];
-  for (const target of await startStackedTargets(cleanUp, { members, builds: values.program })) {
-    const traffic = cleanUp.use(new ClusterTraffic(await target.addresses(), nodes));
+  for (const target of await startStackedTargets(cleanUp, {
+    members,
+    witness: values.witness,
+    builds: values.program,
+  })) {
+    const addresses = await target.addresses();
+    // Each store has as many API servers.
+    const servers = Array.from({ length: members }, (_, at) => addresses[at % addresses.length]!);
+    const traffic = cleanUp.use(new ClusterTraffic(servers, nodes));
     await traffic.prepare();
     stores.push({ target, traffic, samples: [] as Sample[] });
   }
@@ -53,7 +62,7 @@ async function main(): Promise<void> {
   for (let round = 0; round < rounds; round += 1) {
     // Every second round has the reverse order, so that no store always follows the same one.
     for (const { target, traffic, samples } of round % 2 === 0 ? stores : stores.toReversed())
-      samples.push(await measure(target, traffic, { seconds, members, hasThreads: values.threads }));
+      samples.push(await measure(target, traffic, { seconds, hasThreads: values.threads }));
   }
   console.log(
     `${nodes} nodes, ${members} members, medians of ${rounds} rounds; ratios to etcd in brackets\n`,
@@ -62,16 +71,19 @@ async function main(): Promise<void> {
 }
 
 async function measure(
-  { pids }: StackedTarget,
+  { pids, addresses }: StackedTarget,
   traffic: ClusterTraffic,
-  { seconds, members, hasThreads }: { seconds: number; members: number; hasThreads: boolean },
+  { seconds, hasThreads }: { seconds: number; hasThreads: boolean },
 ): Promise<Sample> {
+  const members = (await addresses()).length;
   const before = threadUsage(pids());
   const { writes, reads, events, failures } = await traffic.run(seconds);
   const used = usedSince(before, threadUsage(pids()));
   const sample: Record<string, number> = {
     "% of a core for each member": used.get("all")!.cpuMs / seconds / 10 / members,
     "MiB for each member": processUsage(pids()).residentMib / members,
+    "% of a core for the cluster": used.get("all")!.cpuMs / seconds / 10,
+    "MiB for the cluster": processUsage(pids()).residentMib,
   };
   for (const [name, times] of Object.entries({ write: writes, event: events, read: reads })) {
     const sorted = Float64Array.from(times).sort();
