@@ -27,6 +27,8 @@ describe("while all voters live", () => {
     expect(cluster.status(1).witness).toEqual({
       object: "open",
       isChangeFinished: true,
+      claims: new Map(),
+      stopping: [],
       isRenewalDue: false,
     });
   });
@@ -70,6 +72,8 @@ describe("while all voters live", () => {
     expect(cluster.status(2).witness).toEqual({
       object: undefined,
       isChangeFinished: true,
+      claims: new Map(),
+      stopping: [],
       isRenewalDue: false,
     });
   });
@@ -208,6 +212,8 @@ describe("a member that serves alone", () => {
     expect(cluster.status(1).witness).toEqual({
       object: "open",
       isChangeFinished: true,
+      claims: new Map(),
+      stopping: [],
       isRenewalDue: false,
     });
     cluster.store.deleteBefore("o2");
