@@ -12,7 +12,7 @@ const GLOBAL_FLAGS: ReadonlyMap<string, boolean> = new Map([
 
 /** Commands whose next word is a command, too. */
 const GROUPS: ReadonlySet<string> = new Set([
-  ...["member", "lease", "alarm", "backup", "quota", "queue", "site"],
+  ...["member", "lease", "alarm", "backup", "quota", "queue", "site", "witness"],
   ...["user", "role", "auth"],
 ]);
 
