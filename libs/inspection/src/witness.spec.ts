@@ -28,6 +28,7 @@ describe("the reserve of a cluster with a witness", () => {
     [[{ state: "idle" }, { state: "idle" }, { state: "idle" }], 1, undefined],
     [[CLAIMED, "down"], 0, /^m1 serves alone, so new writes may be on one disk$/],
     [[{}, CLAIMED], 0, /^m1 serves alone/],
+    [[{ state: "claimed", half: ["1", "2"] }, "down", {}, {}], 0, /^m1 and m2 serve alone/],
     [["down", CLAIMED], -1, /^m1 has claimed it/],
     [[{}, { state: "unknown", failure: "refused" }], 0, /no reserve \(m2: refused\)/],
     [[{}, { state: "missing" }], 0, /m2: its object is missing/],

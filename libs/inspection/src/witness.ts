@@ -60,13 +60,12 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
   const { half, faults } = witness;
   const problem = { subject: "witness", state: "warning", text: witnessText(witness, members) } as const;
   const silent = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
-  const next = nextStep(witness, {
-    hasLeader: members.some(({ role }) => role === "leader"),
-    isSilent: silent.length > 0,
-  });
+  const hasLeader = members.some(({ role }) => role === "leader");
+  const next = nextStep(witness, { hasLeader, isSilent: silent.length > 0 });
   if (half === undefined) return { ...problem, remedy: next };
   const lost = silent.filter(({ id }) => half.includes(id)).map(({ name }) => name);
-  if (lost.length > 0)
+  // The others may be a majority, which needs no claim.
+  if (lost.length > 0 && !hasLeader)
     return {
       subject: "witness",
       state: "error",

@@ -25,7 +25,7 @@ export function leaderAmong(
     const names = own.map(({ name }) => name).sort();
     const running =
       own.length === 0 ? "No member with data answers" : `Only ${names.join(", ")} can be heard`;
-    const why = `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. With a witness half of them are enough, unless this member has served alone`;
+    const why = `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. A witness can stand in for that majority, unless this member has served alone`;
     return { why, hasTwo: false };
   }
   const rival = leaders.find((leader) => !isOfCluster(leader, newest.lineage));

@@ -449,7 +449,7 @@ export class RaftNode {
     const { raft, position, databaseBytes, condition } = this.#consensus.view();
     const { quotaBytes } = this.options.quota;
     const { identity, incarnation } = this.dependencies.start;
-    const witness = this.#witness.facts;
+    const { facts: witness, objects: witnessObjects } = this.#witness;
     return {
       clusterId: identity.clusterId,
       memberId: identity.memberId,
@@ -483,7 +483,7 @@ export class RaftNode {
       // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
       ...(witness !== undefined && { witness: witness.state }),
-      ...(witness?.object !== undefined && { witnessObject: witness.object }),
+      ...(witnessObjects.length > 0 && { witnessObjects }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
     };
   }

@@ -62,9 +62,10 @@ export interface NodeStatus {
   readonly voidedRequests: number;
   /** What healing does or waits for, as a text for people. Only a leader has one. */
   readonly healing?: string;
-  /** The `state` and `object` of its `WitnessFacts`. */
+  /** The `state` of its `WitnessFacts`. */
   readonly witness?: string;
-  readonly witnessObject?: string;
+  /** The addresses of the voters' objects, if they have any. */
+  readonly witnessObjects?: readonly string[];
   /** Fields of the answer to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
 }
@@ -101,6 +102,7 @@ export function wireStatus(status: NodeStatus): quorate.internal.v1.NodeStatus.$
     outgoingVoters: status.joint?.outgoing.map(wireId) ?? [],
     alarms: status.alarms.map(wireAlarm),
     unsafeOptions: [...status.unsafeOptions],
+    witnessObjects: [...(status.witnessObjects ?? [])],
   };
 }
 
@@ -150,7 +152,7 @@ export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
     ...(message.healing !== "" && { healing: message.healing }),
     ...(message.witness !== "" && { witness: message.witness }),
-    ...(message.witnessObject !== "" && { witnessObject: message.witnessObject }),
+    ...(message.witnessObjects.length > 0 && { witnessObjects: message.witnessObjects }),
   };
 }
 

@@ -1,8 +1,8 @@
 import { hexId, messageOf, pause, type ActorRef, type Clock } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lifecycle";
-import { isVoter } from "@quorate/quorum";
-import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
+import { isVoter, objectsOf } from "@quorate/quorum";
+import type { MemberId, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
@@ -12,8 +12,9 @@ import type { RaftMessage } from "../messages/raft-messages";
 import { FormerObjects } from "./former-objects";
 import { WitnessAnswers } from "./witness-answers";
 import { WitnessChanges } from "./witness-changes";
+import { witnessFactsOf } from "./witness-facts";
 import { WitnessMessages, type WitnessAnswer, type WitnessQuestion } from "./witness-messages";
-import { judgeStop } from "./witness-rules";
+import { judgeStop, mayDeleteFormerObjects } from "./witness-rules";
 
 export interface NodeWitnessOptions {
   readonly memberId: MemberId;
@@ -86,19 +87,18 @@ export class NodeWitness {
     const { configuration } = this.#membership;
     if (address === "" || !isVoter(configuration, this.options.memberId)) return undefined;
     const { witness: leading } = this.dependencies.status();
-    const { incoming, incomingObject, outgoingObject } = configuration;
-    // A half that has claimed the outgoing object serves alone until the change has ended.
-    for (const object of [outgoingObject, incomingObject].filter((one) => one !== undefined)) {
-      const { object: found, failure = changeFailure } = this.answers.seen(object) ?? {};
-      const half = leading?.claims.get(object) ?? (found?.kind === "claimed" ? found.half : undefined);
-      if (half !== undefined) return { address, object, state: "claimed", half: half.map(hexId), failure };
-    }
-    if (incomingObject === undefined)
-      return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
-    const { object: found, failure = changeFailure } = this.answers.seen(incomingObject) ?? {};
-    const state = found === undefined || failure !== undefined ? "unknown" : found.kind;
-    const isChanging = state === "open" && (isJoint(configuration) || leading?.isChangeFinished === false);
-    return { address, object: incomingObject, state: isChanging ? "changing" : state, failure };
+    return witnessFactsOf({
+      address,
+      configuration,
+      leading,
+      changeFailure,
+      seen: (object) => this.answers.seen(object),
+    });
+  }
+
+  /** The addresses of the voters' objects. A joint configuration may have two. */
+  get objects(): string[] {
+    return Object.values(objectsOf(this.#membership.configuration));
   }
 
   /** Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not stop the other half then. */
@@ -148,9 +148,7 @@ export class NodeWitness {
     this.changes.tick();
     const { witness } = this.#membership;
     if (witness === undefined) return;
-    const { role, witness: leading } = this.dependencies.status();
-    // Without an address, all of them belong to a cluster that this one has replaced.
-    if (witness.address === undefined ? role === "leader" : leading?.isChangeFinished === true)
+    if (mayDeleteFormerObjects(witness, this.dependencies.status()))
       this.#formerObjects.delete(witness.formerObjects);
   }
 

@@ -141,7 +141,7 @@ export class WitnessChanges {
     const pauseMs =
       error instanceof UnfitStoreError
         ? Infinity
-        : backOffMs(PAUSES[needsTest ? "test" : "renewal"], this.#failures);
+        : backOffMs(PAUSES[needsTest || this.#hasUntestedVoters ? "test" : "renewal"], this.#failures);
     this.#nextAttemptAt = clock.now() + pauseMs;
   }
 

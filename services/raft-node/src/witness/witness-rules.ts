@@ -37,6 +37,15 @@ export function planWitness(
   return isRenewed ? { address, needsTest: false, needsObject } : undefined;
 }
 
+/** Whether no voter can need an object that the voters have given up. */
+export function mayDeleteFormerObjects(
+  { address }: NonNullable<Membership["witness"]>,
+  { role, witness }: Pick<RaftStatus, "role" | "witness">,
+): boolean {
+  // Without an address, the former objects belong to a cluster that this one has replaced.
+  return address === undefined ? role === "leader" : witness?.isChangeFinished === true;
+}
+
 /** Returns the voters that answer the leader, need no snapshot, and have not announced their stop. */
 export function votersThatAreUp({ memberId, configuration, peers, witness }: LeaderStatus): MemberId[] {
   // A new leader calls every member active at first, so only an acknowledged entry counts.

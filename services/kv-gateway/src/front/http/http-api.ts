@@ -66,13 +66,13 @@ const BODY_BYTES_PER_MESSAGE_BYTE = 2;
  * Returns the alarms that make a gateway unhealthy. The alarm of a damaged member doesn't, while a majority of sound members is left: that
  * member has stopped itself, and the others serve clients. Otherwise one damaged member would put all gateways out of service.
  */
-function alarmsOfCluster({ alarms, members, witnessObject }: NodeStatus): NodeStatus["alarms"] {
+function alarmsOfCluster({ alarms, members, witnessObjects }: NodeStatus): NodeStatus["alarms"] {
   const named = members.filter(({ id }) =>
     alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id),
   );
   const voters = members.filter(hasVote).length;
   // The witness counts like one more voter.
-  const witnesses = Number(witnessObject !== undefined);
+  const witnesses = Number(witnessObjects !== undefined);
   const isMajoritySound = isMajority(voters - named.length + witnesses, voters + witnesses);
   return alarms.filter(
     ({ type, memberId }) =>

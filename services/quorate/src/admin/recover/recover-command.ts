@@ -116,19 +116,21 @@ async function recover(flags: RecoverFlags): Promise<void> {
     bump,
     backup,
   });
+  const witness = await witnessLines(chosen, found);
+  const mayBeCopy = isCautious(readMemberRecord(folder));
   say(
     `The ${backup ? "" : "copy of "}${chosen.name} becomes the cluster, with ${order.name} in ${folder} as its only member.`,
     `It goes on at revision ${order.revision}. All earlier ones count as compacted, so watchers and caches read anew.`,
-    "The other members set their data aside and join it. Nothing is deleted.",
+    "The other members set their data aside and join it. No data are deleted.",
     ...lossLines(chosen, found),
-    ...(await witnessLines(chosen, found)),
+    ...witness,
   );
   if (found.members.some(({ isStandby }) => isStandby))
     say(
       "Warning: this cluster has standbys, so prefer `quorate site failover`. After a recovery, all members without --standby become " +
         "voters, at whatever site. `quorate site switch` corrects that.",
     );
-  if (isCautious(readMemberRecord(folder)))
+  if (mayBeCopy)
     say(
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
         remedyText({ kind: "separate-copy" }),
@@ -141,6 +143,12 @@ async function recover(flags: RecoverFlags): Promise<void> {
       throw new CommandError(
         "A fuller copy has appeared meanwhile. Nothing was changed. Run the command again.",
       );
+    if (
+      (await witnessLines(chosen, found)).some((line) => line.startsWith("LOST") && !witness.includes(line))
+    )
+      throw new CommandError(
+        "The other half has claimed the witness meanwhile. Nothing was changed. Run the command again.",
+      );
   }
   await becomeOwnerOf(folder);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -149,8 +157,9 @@ async function recover(flags: RecoverFlags): Promise<void> {
   if (chosen.folder === undefined) await stage(folder, order, backup!.state, source).catch(unchanged);
   else if (chosen.setAside === undefined) writeOrder(folder, order);
   else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
+  // This comes before the wait, which an operator may interrupt. The next call finds only the order.
+  say(...(await deleteWitnessObjects(found, mayBeCopy)));
   await finish(folder, order, wasRunning);
-  say(...(await deleteWitnessObjects(found)));
 }
 
 function foldersOf(given: readonly string[] | undefined): string[] {

@@ -232,7 +232,7 @@ function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string
     copy,
     members,
     joint: status.joint,
-    witnessObjects: [status.witnessObject ?? []].flat(),
+    witnessObjects: status.witnessObjects,
     isRunning: !status.repairing,
     hasLeader: status.leader !== undefined,
   };

@@ -1,5 +1,6 @@
 import { hexId, messageOf, systemClock } from "@quorate/base";
 import type { FoundData, Survey } from "@quorate/lifecycle";
+import { hasVote, includesMajority } from "@quorate/quorum";
 import { openWitnessStore, WitnessStores, type StoredObject } from "@quorate/witness";
 import { timeText } from "../restore/point-notes";
 
@@ -15,16 +16,22 @@ export async function witnessLines(
       stores.at(object, (store, name, signal) => store.read(name, signal)).catch(messageOf),
     ),
   );
-  // An open object says nothing while the other one of a joint configuration is claimed.
-  const telling = all.filter((found) => typeof found === "string" || found.kind !== "open");
   return [
-    ...new Set((telling.length > 0 ? telling : all).map((found) => lossText(found, chosen, members))),
+    lossText(all, chosen, members),
     "The recovered cluster has no witness, until its leader runs with --witness or you run `quorate witness set`.",
   ];
 }
 
 /** Deletes the objects, so that a former member that starts later can't serve alone. @returns Warnings. */
-export async function deleteWitnessObjects({ witnessObjects = [] }: Survey): Promise<string[]> {
+export async function deleteWitnessObjects(
+  { witnessObjects = [] }: Survey,
+  mayBeCopy: boolean,
+): Promise<string[]> {
+  if (mayBeCopy)
+    return witnessObjects.map(
+      (object) =>
+        `Warning: ${object} is kept, because the original of these data may still need it. If there is no such cluster, delete it.`,
+    );
   using stores = new WitnessStores({ clock: systemClock, open: openWitnessStore });
   const warnings: string[] = [];
   for (const object of witnessObjects)
@@ -36,24 +43,39 @@ export async function deleteWitnessObjects({ witnessObjects = [] }: Survey): Pro
   return warnings;
 }
 
-/** @param found The object, or why it can't be read. */
+/**
+ * Of the two objects of a joint configuration, the one with the worse news counts. Each half may have claimed one of them.
+ *
+ * @param objects Each object, or why it can't be read.
+ */
 export function lossText(
-  found: StoredObject | string,
+  objects: readonly (StoredObject | string)[],
   chosen: Pick<FoundData, "name" | "memberId" | "revision">,
   members: Survey["members"],
 ): string {
+  const isOwn = (half: readonly bigint[]): boolean => half.some((id) => id === chosen.memberId);
+  const claimed = objects.filter((one) => typeof one !== "string" && one.kind === "claimed");
+  const found =
+    claimed.find(({ half }) => !isOwn(half)) ??
+    objects.find((one) => typeof one === "string" || one.kind === "missing") ??
+    claimed[0] ??
+    objects[0]!;
   const later = `every write after revision ${chosen.revision}`;
   if (typeof found === "string")
     return `May be lost: ${later}, if another voter has served alone. The witness can't be read from here: ${found}.`;
   if (found.kind === "missing")
     return `May be lost: ${later}. The object of the witness is gone, so the voters may have gone on long after this copy.`;
+  // A majority needs no claim, and may even have changed to an object that this copy doesn't know.
+  const doubt = includesMajority(members.filter(hasVote), ({ id }) => id !== chosen.memberId)
+    ? ` But a majority may have gone on without ${chosen.name}, and its writes would be lost.`
+    : "";
   if (found.kind === "open")
-    return "The witness is open: no half has served alone. Half of the voters take over without a recovery, if they run with whole data and reach it.";
+    return `The witness is open: no half has claimed it.${doubt} Half of the voters take over without a recovery, if they run with whole data and reach it.`;
   const names = found.half
     .map((id) => members.find((member) => member.id === id)?.name ?? hexId(id))
     .join(" and ");
   const since = found.claimedAt === undefined ? "" : ` since ${timeText(found.claimedAt)}`;
-  return chosen.memberId !== undefined && found.half.includes(chosen.memberId)
-    ? `The witness says that ${names} served alone${since}. So the data of ${chosen.name} have those writes, unless its disk has gone back in time.`
+  return isOwn(found.half)
+    ? `The witness says that ${names} served alone${since}. So the data of ${chosen.name} have those writes, unless its disk has gone back in time.${doubt}`
     : `LOST: ${later}. The witness says that ${names} served alone${since}, and only that half has those writes. Bring it back instead, if you can.`;
 }

@@ -1,0 +1,39 @@
+import { hexId } from "@quorate/base";
+import type { WitnessFacts } from "@quorate/inspection";
+import { isJoint, type Configuration, type RaftStatus } from "@quorate/raft";
+import type { Seen } from "./witness-answers";
+
+/** All that a voter has heard about the witness. */
+export interface WitnessKnowledge {
+  readonly address: string;
+  readonly configuration: Configuration;
+  /** Only at the leader. */
+  readonly leading: RaftStatus["witness"];
+  /** Why the leader can't give the voters a new object. */
+  readonly changeFailure: string | undefined;
+  readonly seen: (object: string) => Pick<Seen, "object" | "failure"> | undefined;
+}
+
+/** Returns what a voter reports to health, `doctor` and the metrics. */
+export function witnessFactsOf({
+  address,
+  configuration,
+  leading,
+  changeFailure,
+  seen,
+}: WitnessKnowledge): WitnessFacts {
+  const { incoming, incomingObject, outgoingObject } = configuration;
+  // A half that has claimed the outgoing object serves alone until the change has ended. But the change may have ended without this
+  // voter, so a claim of the incoming object comes first.
+  for (const object of [incomingObject, outgoingObject].filter((one) => one !== undefined)) {
+    const { object: found, failure = changeFailure } = seen(object) ?? {};
+    const half = leading?.claims.get(object) ?? (found?.kind === "claimed" ? found.half : undefined);
+    if (half !== undefined) return { address, object, state: "claimed", half: half.map(hexId), failure };
+  }
+  if (incomingObject === undefined)
+    return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
+  const { object: found, failure = changeFailure } = seen(incomingObject) ?? {};
+  const state = found === undefined || failure !== undefined ? "unknown" : found.kind;
+  const isChanging = state === "open" && (isJoint(configuration) || leading?.isChangeFinished === false);
+  return { address, object: incomingObject, state: isChanging ? "changing" : state, failure };
+}
