@@ -1,10 +1,14 @@
-import { pause, randomChance, randomInteger, type Prng, type VirtualTime } from "@quorate/base";
-import type { StoredObject } from "@quorate/witness";
+import { randomChance, randomInteger, type Prng, type VirtualTime } from "@quorate/base";
+import { objectAddress, splitObjectAddress, type StoredObject } from "@quorate/witness";
 import { MemoryStore } from "../../libs/witness/testing/memory-store";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 
 /** "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the answers are lost. */
-export type StoreFault = "down" | "slow" | "lossy";
+export const STORE_FAULTS = ["down", "slow", "lossy"] as const;
+export type StoreFault = (typeof STORE_FAULTS)[number];
+
+/** Members begin with the first one. */
+export const STORES = ["file:///one", "file:///other"] as const;
 
 /** The stores of a witness, and each host's way to them. A request takes effect even if its sender has crashed meanwhile. */
 export class SimulatedWitness {
@@ -14,7 +18,7 @@ export class SimulatedWitness {
   underWay = 0;
   /** The objects of each store, by its address. */
   readonly #stores = new Map<string, Map<string, StoredObject>>();
-  /** Also those of deleted objects. */
+  /** The first claim of each object, also of deleted ones. */
   readonly #claims = new Map<string, readonly bigint[]>();
   #names = 0;
 
@@ -26,12 +30,19 @@ export class SimulatedWitness {
   /** The addresses of all objects that exist. */
   get objects(): string[] {
     return [...this.#stores].flatMap(([address, objects]) =>
-      [...objects.keys()].map((name) => `${address}#${name}`),
+      [...objects.keys()].map((name) => objectAddress(address, name)),
     );
   }
 
   claimOf(object: string): readonly bigint[] | undefined {
     return this.#claims.get(object);
+  }
+
+  /** Whether either half could claim this object. A request that is under way may be a claim. */
+  isOpen(object: string | undefined): boolean {
+    if (object === undefined || this.underWay > 0) return false;
+    const { store, name } = splitObjectAddress(object);
+    return this.#stores.get(store)?.get(name)?.kind === "open";
   }
 
   empty(): void {
@@ -44,22 +55,32 @@ export class SimulatedWitness {
       open: async (address) => {
         const objects = this.#stores.get(address) ?? new Map<string, StoredObject>();
         this.#stores.set(address, objects);
-        return new MemoryStore(objects, async (effect) => {
-          const fault = this.faults.get(host);
-          const travel = (): Promise<void> =>
-            pause(randomInteger(this.prng, 1, fault === "slow" ? 6000 : 10), this.time);
-          this.underWay += 1;
-          await travel();
-          this.underWay -= 1;
-          if (fault === "down") throw new Error("the store is down");
-          const result = effect();
-          for (const [name, object] of objects)
-            if (object.kind === "claimed") this.#claims.set(`${address}#${name}`, object.half);
-          await travel();
-          if (fault === "lossy" && randomChance(this.prng, 0.5)) throw new Error("the answer is lost");
-          return result;
-        });
+        return new MemoryStore(objects, (effect) => this.#request(this.faults.get(host), address, effect));
       },
     };
+  }
+
+  #request<T>(fault: StoreFault | undefined, address: string, effect: () => T): Promise<T> {
+    const travel = (arrive: () => void): void =>
+      void this.time.setTimer(randomInteger(this.prng, 1, fault === "slow" ? 6000 : 10), arrive);
+    this.underWay += 1;
+    return new Promise((resolve, reject) =>
+      travel(() => {
+        this.underWay -= 1;
+        if (fault === "down") return reject(new Error("the store is down"));
+        const result = effect();
+        this.#noteClaims(address);
+        const isLost = fault === "lossy" && randomChance(this.prng, 0.5);
+        travel(() => (isLost ? reject(new Error("the answer is lost")) : resolve(result)));
+      }),
+    );
+  }
+
+  #noteClaims(address: string): void {
+    for (const [name, stored] of this.#stores.get(address)!) {
+      if (stored.kind !== "claimed") continue;
+      const object = objectAddress(address, name);
+      if (!this.#claims.has(object)) this.#claims.set(object, stored.half);
+    }
   }
 }

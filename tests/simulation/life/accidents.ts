@@ -67,10 +67,11 @@ export class Accidents {
     this.#staging?.tick();
   }
 
-  /** The network and the volumes come back, hanging disks go on, and clones are thrown away. */
+  /** The network, the stores and the volumes come back, hanging disks go on, and clones are thrown away. */
   end(): void {
     const { world } = this;
     world.network.repair();
+    world.objects.faults.clear();
     for (const machine of this.#unmounted.keys()) this.#mount(machine);
     for (const clone of [...this.#clones, ...(this.#staging?.machines ?? [])]) world.lose(clone);
     for (const node of world.nodes) node.isStalled = false;
@@ -149,11 +150,7 @@ export class Accidents {
     // The others elect a leader, while this one still appends entries.
     cutOffLeader: () => {
       const { network, machines, leaders } = this.world;
-      for (const { machine } of leaders.slice(0, 1))
-        for (const other of machines) {
-          network.block(machine, other);
-          network.block(other, machine);
-        }
+      for (const { machine } of leaders.slice(0, 1)) network.separate([machine], machines);
     },
     cutBroker: (machine: Machine) => this.world.network.cutBroker(machine, this.world.now),
     cutDirect: (machine: Machine) => this.world.network.cutDirect(machine),

@@ -2,12 +2,20 @@ import { randomChance, seededPrng } from "@quorate/base";
 import type { Flags, ClusterIdentity } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { firstEntry, type Data, type Holder, type Origin } from "./data";
+import { WitnessObjects } from "./witness-objects";
+
+/** "sites": the operator also runs standbys, switches and failovers. "witness": all members run with `--witness`. */
+export const TOPOLOGIES = ["plain", "sites", "witness"] as const;
+export type Topology = (typeof TOPOLOGIES)[number];
 
 /** The time, the random values and the past of one seed. */
 export class Chronicle {
   readonly prng;
   /** True: the machines run raft-nodes on shared brokers. Otherwise they run `quorate member`. */
   readonly isApart: boolean;
+  readonly hasSites: boolean;
+  readonly hasWitness: boolean;
+  readonly objects: WitnessObjects;
   now = 0;
   /** When a process or a leader last did something that lasts. */
   changedAt = 0;
@@ -30,11 +38,13 @@ export class Chronicle {
   constructor(
     seed: number,
     private readonly trace?: (line: string, details?: object) => void,
-    /** The operator also runs standbys, switches and failovers. */
-    readonly hasSites = false,
+    topology: Topology = "plain",
   ) {
     this.prng = seededPrng(seed);
     this.isApart = randomChance(this.prng, 0.25);
+    this.hasSites = topology === "sites";
+    this.hasWitness = topology === "witness";
+    this.objects = new WitnessObjects(this.prng);
   }
 
   note(text: string, details?: object): void {

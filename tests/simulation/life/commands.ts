@@ -16,7 +16,7 @@ export function doctor(asked: Node): Problem[] {
   const acknowledging = asked.leader?.acknowledging();
   const overviews = members.map(({ id, name, peerUrls, clientUrls }): MemberOverview => {
     const node = [asked, ...asked.peers()].find((one) => one.id === id);
-    const machine = { settings: {}, otherCluster: node?.machine.otherCluster };
+    const machine = { settings: {}, otherCluster: node?.machine.otherCluster, witness: node?.witness?.facts };
     const state = { version: "1", lagEntries: 0, usedBytes: 0, quotaBytes: 0, machine };
     return {
       ...{

@@ -4,12 +4,16 @@ const SEEDS_PER_TEST = 250;
 const FIRST_SEEDS = Array.from({ length: 4 }, (_, at) => 1 + at * SEEDS_PER_TEST);
 
 describe("members whose operator has accidents, and then follows the advice", () => {
-  it.each([...FIRST_SEEDS.map((first) => [first, false] as const), [1, true] as const])(
-    "keep all rules and reach full health, from seed %i on (with sites: %s)",
-    async (first, hasSites) => {
+  it.each([
+    ...FIRST_SEEDS.map((first) => [first, "plain"] as const),
+    [1, "sites"] as const,
+    [1, "witness"] as const,
+  ])(
+    "keep all rules and reach full health, from seed %i on (%s)",
+    async (first, topology) => {
       const failures: string[] = [];
       for (let seed = first; seed < first + SEEDS_PER_TEST; seed += 1)
-        await runLife(seed, undefined, hasSites).catch((error: Error) =>
+        await runLife(seed, undefined, topology).catch((error: Error) =>
           failures.push(`seed ${seed}: ${error.message}`),
         );
       expect(failures).toEqual([]);
@@ -36,7 +40,15 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [61704, "a replaced member must be added by hand"],
     [95274, "the only two voters swap their volumes, and their flags name only a lost founder"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
-    await expect(runLife(seed, undefined, true)).resolves.toBeUndefined();
+    await expect(runLife(seed, undefined, "sites")).resolves.toBeUndefined();
+  });
+
+  it.each([
+    [111, "a majority of four voters has gone on without the recovered copy"],
+    [4839, "each half has claimed one object of a joint configuration"],
+    [7723, "a learner is recovered while the witness is open"],
+  ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
+    await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
   });
 
   it("do the same in each run of a seed", async () => {

@@ -1,7 +1,9 @@
 import { lossLines, lossOf, type FoundData, type Survey } from "@quorate/lifecycle";
+import { lossText } from "../../../services/quorate/src/admin/recover/witness-lines";
 import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
-import { lastOf, type Holder, type Origin } from "./data";
+import { includes, lastOf, type Holder, type Origin } from "./data";
 import { check } from "./violation";
+import type { WitnessObjects } from "./witness-objects";
 
 /** Whichever of these copies an operator chooses, `quorate recover` tells the truth about what each other one has beyond it. */
 export function checkLosses(holders: readonly Holder[]): void {
@@ -71,6 +73,25 @@ export function checkChoice(
       () => `${loses()}, and doesn't say so`,
     );
   }
+}
+
+/** If the chosen copy lacks an acknowledged write, the lines about the witness must not calm the operator. */
+export function checkWitnessLines(
+  chosen: FoundData,
+  { disk, kind }: Holder,
+  { witnessObjects = [], members }: Survey,
+  objects: WitnessObjects,
+): void {
+  const origin = disk.data!.origin!;
+  if (kind !== undefined || !origin.isSound || includes(lastOf(disk.data!).writes, origin.acknowledged))
+    return;
+  if (witnessObjects.length === 0) return;
+  const text = lossText(
+    witnessObjects.map((object) => objects.read(object)),
+    chosen,
+    members,
+  );
+  check(/lost/i.test(text), () => `recover from ${chosen.name} loses writes, and says: ${text}`);
 }
 
 function hasGivenUp({ replaces, forcedFrom }: Origin, earlier: Origin): boolean {

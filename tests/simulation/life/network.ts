@@ -34,13 +34,22 @@ export class Network<Machine extends Endpoint> {
     this.changed();
   }
 
+  /** Cuts both directions between two groups. */
+  separate(some: readonly Endpoint[], others: readonly Endpoint[]): void {
+    for (const one of some)
+      for (const other of others) {
+        this.block(one, other);
+        this.block(other, one);
+      }
+  }
+
   /** Cuts the broker of a machine off. The direct connections of its raft-node live on. */
   cutBroker(machine: Machine, now: number): void {
     const peers = machine.node === undefined ? [] : this.linked(machine).filter(({ node }) => node);
-    for (const other of this.machines().filter((one) => one !== machine)) {
-      this.block(machine, other);
-      this.block(other, machine);
-    }
+    this.separate(
+      [machine],
+      this.machines().filter((one) => one !== machine),
+    );
     for (const peer of peers)
       this.#directs.push({
         ends: [machine, peer].map((end) => [end, end.node]),

@@ -22,6 +22,7 @@ import type { Placement } from "../../../services/raft-node/src/sites/placements
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
 import type { Chronicle } from "./chronicle";
 import { appliedOf, changed, endOf, includes, lastOf, type Data, type Disk } from "./data";
+import { MemberWitness } from "./member-witness";
 import type { Endpoint, Network } from "./network";
 import { check } from "./violation";
 
@@ -55,9 +56,12 @@ export class Node {
   leader: Node | undefined;
   /** Its disk hangs: it answers, but stores nothing. */
   isStalled = false;
+  readonly witness: MemberWitness | undefined;
   readonly #health = new HealthRecord(2000);
   /** The latest start of each peer. */
   readonly #starts = new Map<MemberId, number>();
+  /** As a candidate, it has heard of a committed entry that it lacks. So it uses no claim. */
+  #lacksCommitted = false;
   #lonelyTicks = 0;
   #contradictedTicks = 0;
   #preferred: PreferredLeader | undefined;
@@ -66,7 +70,9 @@ export class Node {
     readonly machine: Place,
     readonly data: Data,
     readonly lineage: Lineage,
-  ) {}
+  ) {
+    this.witness = machine.world.hasWitness ? new MemberWitness(this) : undefined;
+  }
 
   get id(): MemberId {
     return this.data.memberId;
@@ -126,8 +132,13 @@ export class Node {
     const voters = this.peers().filter((peer) => !peer.leader && !peer.isStalled && !peer.#isAheadOf(data));
     const agreeing = voters.filter((peer) => !peer.#isContradictedBy(data.log));
     if (agreeing.length < voters.length) this.#contradictedTicks += 1;
-    if (!this.#isQuorum([this, ...(this.#contradictedTicks > CONTRADICTED_TICKS ? voters : agreeing)]))
-      return;
+    const granting = [this, ...(this.#contradictedTicks > CONTRADICTED_TICKS ? voters : agreeing)];
+    if (this.witness !== undefined) {
+      this.#lacksCommitted ||= this.peers().some((peer) => peer.#isContradictedBy(data.log));
+      if (!this.#lacksCommitted) this.witness.claimAsCandidate(granting);
+    }
+    if (!this.#isQuorum(granting)) return;
+    this.#lacksCommitted = false;
     const term = this.machine.world.nextTerm();
     const { origin } = data;
     for (const voter of [this, ...voters]) {
@@ -151,6 +162,7 @@ export class Node {
     const { data } = this;
     const { world } = this.machine;
     const heard = this.#followers();
+    if (!this.isStalled) this.witness?.lead(this.acknowledging());
     this.#lonelyTicks = this.#isQuorum([this, ...heard]) ? 0 : this.#lonelyTicks + 1;
     const isDeposed = heard.some((peer) => peer.data.term > data.term);
     if (isDeposed || this.#lonelyTicks > LONELY_TICKS || this.isStalled)
@@ -173,6 +185,7 @@ export class Node {
       heard.some(({ machine }) => machine.placement.isStandby)
     )
       this.propose({ kind: "raise-version", version: SINCE.standbys });
+    else this.#keepWitness();
     // Clients repeat what a leader without a majority doesn't answer.
     for (let puts = this.#lonelyTicks > 0 ? 3 : Number(randomChance(world.prng, 0.25)); puts > 0; puts -= 1) {
       const last = lastOf(data);
@@ -180,6 +193,10 @@ export class Node {
       data.log = [...data.log, { ...last, ...put }];
     }
     if (!this.#isQuorum([this, ...heard.filter((peer) => peer.#follow(this))])) return;
+    check(
+      !data.origin!.isSound || includes(lastOf(data).writes, data.origin!.acknowledged),
+      () => `${this.machine.name} commits beside another leader`,
+    );
     data.commit = data.log.length;
     data.origin!.acknowledged |= lastOf(data).writes;
     const staysVoter = isVoter(this.membership.configuration, this.id);
@@ -191,6 +208,11 @@ export class Node {
     if (successor === undefined) return;
     for (const peer of heard) peer.leader = undefined;
     successor.campaign();
+  }
+
+  #keepWitness(): void {
+    const change = this.witness?.nextChange(this.acknowledging());
+    if (change !== undefined) this.propose(change);
   }
 
   #betterLeader(heard: readonly Node[]): Node | undefined {
@@ -253,6 +275,7 @@ export class Node {
       return false;
     }
     origin!.voters.add(this.id);
+    this.#lacksCommitted = false;
     Object.assign(data, { log, origin, commit: Math.max(data.commit, commit) });
     return true;
   }
@@ -275,6 +298,7 @@ export class Node {
   }
 
   #isQuorum(nodes: readonly Node[]): boolean {
+    if (this.witness !== undefined && !this.#lacksCommitted) return this.witness.isQuorum(nodes);
     const { incoming, outgoing } = this.membership.configuration;
     const hasMajority = (voters: readonly MemberId[]): boolean =>
       voters.filter((voter) => nodes.some(({ id }) => id === voter)).length * 2 > voters.length;

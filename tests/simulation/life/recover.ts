@@ -3,17 +3,18 @@ import {
   ancestorsOf,
   compareLogEnds,
   fullestFirst,
+  isCautious,
   lineageOf,
   livingReason,
   urlsAfterRecovery,
   type FoundData,
   type Survey,
 } from "@quorate/lifecycle";
-import { roleIn } from "@quorate/quorum";
+import { objectsOf, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { foundIn, hasCopy, setAsideAt, settingAside } from "./copies";
 import { appliedOf, endOf, firstEntry, lastOf, type Holder } from "./data";
-import { checkChoice } from "./loss-check";
+import { checkChoice, checkWitnessLines } from "./loss-check";
 import { Machine } from "./machine";
 
 type Holders = ReadonlyMap<FoundData, Holder>;
@@ -39,7 +40,9 @@ export function recover(machine: Machine, insists = false): string | undefined {
   const holder = holders.get(chosen)!;
   if (holder instanceof Machine && holder !== machine) return recover(holder);
   checkChoice(chosen, survey, holders, !insists);
+  checkWitnessLines(chosen, holder, survey, world.objects);
   stage(machine, chosen, survey, holders);
+  if (!isCautious(disk.record)) world.objects.delete(machine, survey.witnessObjects ?? []);
   return undefined;
 }
 
@@ -74,7 +77,11 @@ function surveyFrom(machine: Machine, local: readonly Holder[]): { survey: Surve
     .filter(({ id }) => !copies.some(({ memberId }) => memberId === id))
     .map(({ id, name }) => ({ name, memberId: id, why: "no answer" }));
   const led = nodes.find(({ leader }) => leader !== undefined)?.machine.name;
-  return { holders, survey: { members, joint, copies, gaps, led, running: nodes.map(({ id }) => id) } };
+  const witnessObjects = Object.values(objectsOf(configuration));
+  return {
+    holders,
+    survey: { members, joint, witnessObjects, copies, gaps, led, running: nodes.map(({ id }) => id) },
+  };
 }
 
 function copyIn(holder: Holder, isHere: boolean): FoundData {

@@ -1,8 +1,10 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { Accidents } from "./accidents";
+import type { Topology } from "./chronicle";
 import { followAdvice } from "./follow-advice";
 import type { Node } from "./node";
 import { SiteOperator } from "./sites";
+import { WitnessOperator } from "./witness-operator";
 import { World } from "./world";
 
 const isLearner = ({ id, membership }: Node): boolean => membership.configuration.learners.includes(id);
@@ -15,23 +17,30 @@ const isLearner = ({ id, membership }: Node): boolean => membership.configuratio
 export async function runLife(
   seed: number,
   trace?: (line: string, details?: object) => void,
-  hasSites = false,
+  topology?: Topology,
 ): Promise<void> {
-  const world = new World(seed, trace, hasSites);
+  const world = new World(seed, trace, topology);
+  const { hasSites, hasWitness } = world;
   const accidents = new Accidents(world);
   const sites = new SiteOperator(world, () => accidents.tick());
   if (hasSites) await sites.addStandbys();
-  const siteChance = hasSites ? randomPick(world.prng, [0.4, 0.7, 1]) : 0;
+  const witness = new WitnessOperator(world, () => accidents.tick());
+  // Most clusters get their object before the first accident.
+  for (let ticks = hasWitness && randomChance(world.prng, 0.8) ? 14 : 0; ticks > 0; ticks -= 1)
+    await accidents.tick();
+  const operator = hasSites ? sites : hasWitness ? witness : undefined;
+  const operatorChance = operator ? randomPick(world.prng, hasSites ? [0.4, 0.7, 1] : [0.2, 0.5, 0.8]) : 0;
   for (let left = randomInteger(world.prng, 3, 24); left > 0; left -= 1) {
     // Some accidents wait for a healing, and strike in the middle of it.
     const awaitsLearner = randomChance(world.prng, 0.3);
     let ticks = awaitsLearner ? 8 : randomPick(world.prng, [0, 1, 1, 2, 5, 12]);
     for (; ticks > 0 && !(awaitsLearner && world.nodes.some(isLearner)); ticks -= 1) await accidents.tick();
-    if (hasSites && randomChance(world.prng, siteChance)) await sites.act(accidents.machines);
+    if (operator && randomChance(world.prng, operatorChance)) await operator.act(accidents.machines);
     else accidents.happen();
   }
   for (let ticks = accidents.hasStaging ? 30 : 0; ticks > 0; ticks -= 1) await accidents.tick();
   world.note("THE ACCIDENTS STOP");
   accidents.end();
   await followAdvice(world);
+  if (hasWitness) await witness.checkReserve();
 }

@@ -63,13 +63,8 @@ export class SiteOperator {
       return await this.#pass(randomPick(prng, [0, 20]));
     }
     if (action === "switch") return this.#switch(site, machines.find(({ node }) => node?.leads)?.node);
-    for (const other of others) {
-      if (action === "kill") other.end();
-      for (const one of action === "cut" ? here : []) {
-        world.network.block(one, other);
-        world.network.block(other, one);
-      }
-    }
+    if (action === "kill") for (const other of others) other.end();
+    if (action === "cut") world.network.separate(here, others);
     await this.#pass(randomPick(prng, [1, 5]));
     this.#failOver(site, randomPick(prng, here).node);
   }

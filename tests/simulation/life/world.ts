@@ -28,7 +28,7 @@ export class World extends Chronicle {
     super(...given);
     this.autoHeal = randomChance(this.prng, 0.7);
     this.hasInitialBackup = !this.isApart && given[0] % 5 === 0;
-    const count = randomPick(this.prng, [1, 1, 3, 3, 3, 5]);
+    const count = randomPick(this.prng, this.hasWitness ? [1, 2, 2, 2, 2, 3, 4, 4] : [1, 1, 3, 3, 3, 5]);
     this.founders = Array.from({ length: count }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` }));
     const givenPeers = this.founders.map(({ name }) => this.urlOf(name));
     for (const { id } of this.founders)
@@ -74,6 +74,8 @@ export class World extends Chronicle {
     const machines = this.machines.map((_, at, all) => all[(first + at) % all.length]!);
     for (const machine of machines) if (machine.host && !machine.node) await machine.advance();
     this.network.probe(this.now);
+    this.objects.tick();
+    for (const { node } of machines) node?.witness?.tick();
     for (const machine of machines) machine.node?.greet();
     for (const { node } of machines) if (node && !node.leads) node.leader = undefined;
     for (const machine of machines) if (machine.node?.leads) machine.node.lead();
