@@ -27,13 +27,17 @@ export async function hunt(mutant: Mutant, suite: Suite, seeds: number): Promise
   return suite === "simulation" ? huntBySeeds(mutant, seeds) : huntBySpecs(mutant, suite);
 }
 
-/** Simulates seeds, from 1 on, until one fails. */
+/** Simulates seeds, from the first one on, until one fails. */
 function huntBySeeds(mutant: Mutant, count: number): Promise<Catch | undefined> {
-  const child = fork(resolve(ROOT, "tests/mutants/run-seeds.ts"), ["1", String(count)], {
-    execArgv: ["--require", join(__dirname, "load-source.js")],
-    env: environmentOf(mutant),
-    stdio: ["ignore", "ignore", "pipe", "ipc"],
-  });
+  const child = fork(
+    resolve(ROOT, "tests/mutants/run-seeds.ts"),
+    [mutant.needsWitness ? "witness" : "usual", String(count)],
+    {
+      execArgv: ["--require", join(__dirname, "load-source.js")],
+      env: environmentOf(mutant),
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    },
+  );
   let errors = "";
   child.stderr?.on("data", (chunk: Buffer) => (errors = (errors + chunk.toString()).slice(-2000)));
   return new Promise((settle, fail) => {

@@ -26,6 +26,8 @@ export interface Mutant {
    * and they run only if the simulation is left out or has failed to catch it.
    */
   readonly suites: readonly Suite[];
+  /** Set if only the seeds with a witness can catch it. */
+  readonly needsWitness?: true;
   /** Why the simulation can't catch it. Required exactly if `suites` lacks "simulation". */
   readonly unsimulated?: string;
 }

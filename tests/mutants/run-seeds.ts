@@ -1,8 +1,9 @@
 import { readRegression, regressionNames } from "../simulation/regression";
 import type { Schedule } from "../simulation/schedule";
+import { LAST_SEED_WITHOUT_WITNESS } from "../simulation/seed-options";
 import { Simulation } from "../simulation/simulation";
 
-// Looks for a seed that catches a mutant: `run-seeds FIRST COUNT`, loaded with load-source. Tells its parent process
+// Looks for a seed that catches a mutant: `run-seeds usual|witness COUNT`, loaded with load-source. Tells its parent process
 // each seed that it starts, and the first failure.
 
 export type SeedReport =
@@ -39,7 +40,7 @@ process.on("uncaughtException", caught); // also rejected promises
 /** Runs some seeds, then the schedules in `simulation/regressions`, which combine rare events, then all other seeds. */
 function* plays(first: number, count: number): Generator<Play> {
   for (let at = 0; at < count; at += 1) {
-    if (at === SEEDS_BEFORE_REGRESSIONS) yield* regressions();
+    if (at === SEEDS_BEFORE_REGRESSIONS) yield* regressions().filter(({ seed }) => seed >= first);
     yield { name: String(first + at), seed: first + at };
   }
 }
@@ -48,12 +49,12 @@ function regressions(): Play[] {
   return regressionNames().map((name) => ({ name, ...readRegression(name) }));
 }
 
-function run(first: number, count: number): void {
+async function run(first: number, count: number): Promise<void> {
   try {
     for (const { name, seed, schedule } of plays(first, count)) {
       playing = name;
       tell({ kind: "begun", seed: name });
-      new Simulation(seed, schedule, "off").run();
+      await new Simulation(seed, schedule, "off").run();
     }
     tell({ kind: "survived" });
     process.disconnect();
@@ -62,4 +63,4 @@ function run(first: number, count: number): void {
   }
 }
 
-run(Number(process.argv[2]), Number(process.argv[3]));
+void run(process.argv[2] === "witness" ? LAST_SEED_WITHOUT_WITNESS + 1 : 1, Number(process.argv[3]));

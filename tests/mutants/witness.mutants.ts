@@ -1,9 +1,6 @@
 import type { Mutant } from "./mutant";
 
-const unsimulated = "its clusters have no witness";
-
-/** Wrong variants of the witness's protocol. Those of the store are cases of `tests/search`. */
-export const WITNESS_MUTANTS: readonly Mutant[] = [
+const VARIANTS: readonly Mutant[] = [
   {
     name: "missing-object-is-open",
     breaks: "a missing object grants nothing",
@@ -11,8 +8,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     find: "if (known === undefined) return false;",
     replace:
       'if (known === undefined) return false; if (state.kind === "missing") state = { kind: "claimed", half: [this.options.memberId] };',
-    suites: ["search"],
-    unsimulated,
+    suites: ["simulation", "search"],
   },
   {
     name: "unanswered-claim-is-won",
@@ -21,8 +17,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     find: "if (known === undefined) return false;",
     replace:
       'if (known === undefined) return false; if (state.kind === "unknown") state = { kind: "claimed", half: [this.options.memberId] };',
-    suites: ["search"],
-    unsimulated,
+    suites: ["simulation", "search"],
   },
   {
     name: "reads-while-claiming",
@@ -30,8 +25,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     file: "libs/raft/src/roles/leader.ts",
     find: "this.#reads.confirm(this.#tracker.quorumRound());",
     replace: "this.#reads.confirm(this.keeper?.awaitsClaim ? Infinity : this.#tracker.quorumRound());",
-    suites: ["search"],
-    unsimulated,
+    suites: ["simulation", "search"],
   },
   {
     name: "renewal-in-one-step",
@@ -39,17 +33,16 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     file: "libs/raft/src/configuration/change.ts",
     find: 'if (oldObject === newObject) return refused("object-in-use");',
     replace: 'if (change.kind === "switch") return withObjects({ ...next, outgoing: [] }, newObject);',
-    suites: ["core-random"],
-    unsimulated,
+    suites: ["simulation", "core-random"],
   },
   {
     name: "growth-in-one-step",
     breaks: "a set with an object grows through a joint configuration",
     file: "libs/raft/src/configuration/change.ts",
     find: 'if (oldObject === newObject) return refused("object-in-use");',
-    replace: 'if (change.kind === "add-voter") return withObjects(next, newObject);',
-    suites: ["core-random"],
-    unsimulated,
+    replace:
+      'if (change.kind === "add-voter" || change.kind === "promote") return withObjects(next, newObject);',
+    suites: ["simulation", "core-random"],
   },
   {
     name: "new-set-inherits-claim",
@@ -57,8 +50,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     file: "libs/quorum/src/quorum.ts",
     find: "claims?.get(object)",
     replace: "[...(claims?.values() ?? [])][0]",
-    suites: ["core-random"],
-    unsimulated,
+    suites: ["simulation", "core-random"],
   },
   {
     name: "new-claim-suffices",
@@ -67,7 +59,17 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     find: "voteInSet(configuration.outgoing, claimOf(configuration.outgoingObject, claims), voteOf)",
     replace: "voteInSet(configuration.outgoing, claimOf(configuration.incomingObject, claims), voteOf)",
     suites: ["search"],
-    unsimulated,
+    unsimulated: "members claim the outgoing object first, so few seeds have a half with only the new claim",
+  },
+  {
+    name: "only-new-object-is-claimed",
+    breaks: "a half claims both objects of a joint configuration",
+    file: "libs/raft/src/member/witness.ts",
+    find: "for (const { object, voters } of setsOf(this.member.configuration)) {",
+    replace: `const { incomingObject, outgoingObject } = this.member.configuration;
+      if (outgoingObject && this.#claims.has(incomingObject)) this.#claims.set(outgoingObject, this.#claims.get(incomingObject));
+      for (const { object, voters } of setsOf(this.member.configuration).slice(-1)) {`,
+    suites: ["simulation"],
   },
   {
     name: "any-half-counts",
@@ -75,8 +77,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     file: "libs/quorum/src/quorum.ts",
     find: "const votes = half.map((member) => voteOf(member));",
     replace: 'if (voters.filter(voteOf).length >= half.length) return "won"; const votes = half.map(voteOf);',
-    suites: ["search"],
-    unsimulated,
+    suites: ["simulation", "search"],
   },
   {
     name: "odd-set-has-object",
@@ -85,7 +86,15 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     find: "next.incoming.length % 2 === 0 ? object : undefined",
     replace: "object",
     suites: ["unit:raft/change.spec"],
-    unsimulated,
+    unsimulated: "a leader asks for no object for an odd set, so this second guard is never reached",
+  },
+  {
+    name: "odd-set-gets-object",
+    breaks: "an odd set has no object to claim",
+    file: "libs/raft/src/configuration/change.ts",
+    find: "next.incoming.length % 2 === 0 ? object : undefined",
+    replace: 'next.incoming.length % 2 === 0 ? object : oldObject?.concat("-odd")',
+    suites: ["simulation", "unit:raft/change.spec"],
   },
   {
     name: "less-than-half-claims",
@@ -93,8 +102,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     file: "libs/quorum/src/majority.ts",
     find: "2 * some.length === voters.length",
     replace: "2 * some.length <= voters.length",
-    suites: ["core-random"],
-    unsimulated,
+    suites: ["simulation", "core-random"],
   },
   {
     name: "commit-of-change-not-durable",
@@ -102,8 +110,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     file: "libs/raft/src/log/raft-log.ts",
     find: "if (change !== undefined) this.#persistence.persistCommit(change);",
     replace: "",
-    suites: ["core-random"],
-    unsimulated,
+    suites: ["simulation", "core-random"],
   },
   {
     name: "change-finished-at-leader",
@@ -111,7 +118,40 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     file: "libs/raft/src/roles/witness-keeper.ts",
     find: "incoming.every((voter) => this.#stored(voter) >= proof)",
     replace: "true",
-    suites: ["search"],
-    unsimulated,
+    suites: ["simulation", "search"],
+  },
+  {
+    name: "store-ignores-the-condition",
+    breaks: "a store accepts one claim, also after it has passed its test",
+    file: "libs/witness/testing/memory-store.ts",
+    find: 'if (this.objects.get(name)?.kind !== "open") return false;',
+    replace: 'if (name.includes("-test") && this.objects.get(name)?.kind !== "open") return false;',
+    suites: ["simulation"],
+  },
+  {
+    name: "store-is-restored",
+    breaks: "a store doesn't go back in time",
+    file: "tests/simulation/simulated-witness.ts",
+    find: "objects.clear();",
+    replace: 'for (const name of objects.keys()) objects.set(name, { kind: "open", version: name });',
+    suites: ["simulation"],
+  },
+  {
+    name: "renewal-reopens-the-object",
+    breaks: "a claimed object never becomes open again",
+    file: "services/raft-node/src/witness/witness-changes.ts",
+    find: "await this.#raiseVersion();",
+    replace: `await this.#raiseVersion();
+      if (!needsTest && needsObject) {
+        const reopen = (store, name) => store.delete(name).then(() => store.create(name));
+        return await this.dependencies.stores.at(membership().configuration.incomingObject, reopen).then(() => "done");
+      }`,
+    suites: ["simulation"],
   },
 ];
+
+/** Wrong variants of the witness's protocol, and of the store that it assumes. */
+export const WITNESS_MUTANTS: readonly Mutant[] = VARIANTS.map((variant) => ({
+  ...variant,
+  needsWitness: true,
+}));

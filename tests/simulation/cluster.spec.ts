@@ -4,6 +4,7 @@ import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { runSeed } from "./run-seed";
 import type { Schedule } from "./schedule";
+import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
 import { Simulation } from "./simulation";
 
 const SEEDS = 5;
@@ -32,11 +33,15 @@ describe("a simulated cluster", () => {
     SEEDS_MS_MAX,
   );
 
-  it("gives the same result twice for the same seed", () => {
-    for (const seed of [3, 14, 15]) {
-      // The second run gets its schedule as data.
-      const schedule = JSON.parse(JSON.stringify(new Simulation(seed).schedule)) as Schedule;
-      expect(new Simulation(seed, schedule).run()).toEqual(runSeed(seed));
-    }
-  });
+  it(
+    "gives the same result twice for the same seed",
+    async () => {
+      for (const seed of [3, 14, 15, LAST_SEED_WITHOUT_WITNESS + 1]) {
+        // The second run gets its schedule as data.
+        const schedule = JSON.parse(JSON.stringify(new Simulation(seed).schedule)) as Schedule;
+        expect(await new Simulation(seed, schedule).run()).toEqual(await runSeed(seed));
+      }
+    },
+    SEEDS_MS_MAX,
+  );
 });

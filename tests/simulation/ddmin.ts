@@ -5,11 +5,11 @@
  *
  * @param fails Must be true for `items`. Called at most `runsMax` times.
  */
-export function ddmin<T>(
+export async function ddmin<T>(
   items: readonly T[],
-  fails: (items: readonly T[]) => boolean,
+  fails: (items: readonly T[]) => boolean | Promise<boolean>,
   runsMax: number,
-): { readonly items: readonly T[]; readonly runs: number; readonly isMinimal: boolean } {
+): Promise<{ readonly items: readonly T[]; readonly runs: number; readonly isMinimal: boolean }> {
   let left = items;
   let parts = 2;
   let runs = 0;
@@ -21,7 +21,7 @@ export function ddmin<T>(
       if (runs === runsMax) return { items: left, runs, isMinimal: false };
       const rest = [...left.slice(0, from), ...left.slice(from + size)];
       runs += 1;
-      if (fails(rest)) smaller = rest;
+      if (await fails(rest)) smaller = rest;
     }
     if (smaller !== undefined) {
       left = smaller;

@@ -8,6 +8,7 @@ import {
   type ScheduleItem,
   type Victim,
 } from "./schedule";
+import { drawWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
 import { OPERATOR_ACTIONS } from "./simulated-operator";
 import { streamOf } from "./streams";
 import { drawScenario } from "./scenarios";
@@ -21,6 +22,7 @@ export interface ScheduleOptions {
   readonly mixesBuilds: boolean;
   readonly compacts: boolean;
   readonly keepsLittle: boolean;
+  readonly hasWitness?: boolean;
   readonly voters: number;
   /** The names of all clients and watch clients. */
   readonly callers: readonly string[];
@@ -33,7 +35,10 @@ type Draw<K extends FaultKind> = (
   prng: Prng,
   options: ScheduleOptions,
 ) => Omit<FaultOf<K>, "kind"> & { forMs?: number };
-type Drawn = Exclude<FaultKind, "join" | "order" | "roll" | "compact" | "returning-leader" | "upset">;
+type Drawn = Exclude<
+  FaultKind,
+  "join" | "order" | "roll" | "compact" | "returning-leader" | "upset" | (typeof WITNESS_FAULTS)[number]
+>;
 
 const pick = (prng: Prng): number => randomInteger(prng, 0, PICK_MAX);
 const victim = (prng: Prng): Victim => (randomChance(prng, 0.3) ? "leader" : pick(prng));
@@ -106,6 +111,7 @@ export function drawSchedule(seed: number, options: ScheduleOptions): Schedule {
   const items: ScheduleItem[] = [
     ...(drawScenario(seed, options) ?? drawFaults(streamOf(seed, "faults"), options)),
     ...drawOperations(streamOf(seed, "operations"), options),
+    ...(options.hasWitness === true ? drawWitnessFaults(streamOf(seed, "witness"), options.endMs) : []),
   ];
   items.push(...drawUpsets(streamOf(seed, "upsets"), items, options));
   return items.sort((left, right) => left.atMs - right.atMs);
@@ -120,7 +126,7 @@ function drawFaults(prng: Prng, options: ScheduleOptions): ScheduleItem[] {
   const share = randomPick(prng, [0.1, 0.3, 0.6]);
   const kinds = DRAWN_FAULTS.filter((kind) => randomChance(prng, OFTEN.includes(kind) ? 0.6 : share));
   const weighted = [...kinds, ...OFTEN.filter((kind) => kinds.includes(kind))];
-  const quietMsMax = randomPick(prng, [500, 2000]);
+  const quietMsMax = randomPick(prng, [500, 2000]) * paceOf(options);
   // The number of faults that may overlap.
   const lanes = kinds.length === 0 ? 0 : randomPick(prng, [1, 1, 2, 3]);
   for (let lane = 0; lane < lanes; lane += 1) {
@@ -152,7 +158,7 @@ function drawOperations(prng: Prng, options: ScheduleOptions): ScheduleItem[] {
   };
   if (operated)
     often(100, 1500, () => ({ kind: "order", action: randomPick(prng, OPERATOR_ACTIONS), pick: pick(prng) }));
-  if (mixesBuilds) often(300, 2500, () => ({ kind: "roll", pick: pick(prng) }));
+  if (mixesBuilds) often(300, 2500 * paceOf(options), () => ({ kind: "roll", pick: pick(prng) }));
   // Sometimes compacts at a revision close to the current one, so that slow watchers fall behind it.
   if (compacts) often(100, 2000, () => ({ kind: "compact", behind: randomInteger(prng, 0, 20) }));
   return items;
@@ -171,6 +177,11 @@ function drawUpsets(prng: Prng, items: Schedule, { endMs, losesLogs }: ScheduleO
     const forMs = Math.min(randomInteger(prng, 1000, 3500), endMs - atMs);
     return [{ atMs, forMs, kind: "upset", victim: pick(prng), state, skip, pick: pick(prng) }];
   });
+}
+
+/** A witness needs some quiet seconds for the test of its store, and for each renewal. So its seeds have longer pauses. */
+function paceOf({ hasWitness }: ScheduleOptions): number {
+  return hasWitness === true ? 4 : 1;
 }
 
 function lastMs(prng: Prng): number {

@@ -80,6 +80,11 @@ export class DurabilityChecker {
     return this.#end;
   }
 
+  /** Returns the last entry up to `index` that changes the voters, or 0. */
+  lastChangeUpTo(index: number): number {
+    return this.#changes.findLast((change) => change <= index) ?? 0;
+  }
+
   /** A process starts with this data. @throws {HistoryViolation} */
   begins({ hardState, promised }: StartDecision): void {
     const { term, vote } = hardState;

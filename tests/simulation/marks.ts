@@ -47,13 +47,23 @@ const SEEDS_BY_MARK = {
   "a write was refused by the quota of a prefix": SOME,
 } as const;
 
-export type Mark = keyof typeof SEEDS_BY_MARK;
+/** The same for the seeds with a witness. */
+const SEEDS_BY_WITNESS_MARK = {
+  "a half claimed the witness": 100,
+  "a half was lost in a change": 100,
+  "a half served alone in the end": 100,
+  "the witness was claimed while a member was in repair": SOME,
+  "both objects of a joint configuration were claimed": SOME,
+} as const;
+
+export type Mark = keyof typeof SEEDS_BY_MARK | keyof typeof SEEDS_BY_WITNESS_MARK;
 
 export const SOMETIMES = Object.keys(SEEDS_BY_MARK) as readonly Mark[];
+export const SOMETIMES_WITH_WITNESS = Object.keys(SEEDS_BY_WITNESS_MARK) as readonly Mark[];
 
 /** @returns The number of seeds of which at least one must reach the state. */
 export function seedsFor(mark: Mark): number {
-  return SEEDS_BY_MARK[mark];
+  return { ...SEEDS_BY_MARK, ...SEEDS_BY_WITNESS_MARK }[mark];
 }
 
 /** The rare states that one seed has reached. */
@@ -67,6 +77,6 @@ export class Marks {
 
   /** Ordered as in {@link SOMETIMES}. */
   get reached(): readonly Mark[] {
-    return SOMETIMES.filter((mark) => this.#reached.has(mark));
+    return [...SOMETIMES, ...SOMETIMES_WITH_WITNESS].filter((mark) => this.#reached.has(mark));
   }
 }

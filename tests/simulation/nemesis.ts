@@ -3,6 +3,7 @@ import * as hosts from "./faults/host-faults";
 import * as networks from "./faults/network-faults";
 import * as nodes from "./faults/node-faults";
 import { upset } from "./faults/upset";
+import * as witnesses from "./faults/witness-faults";
 import { DONE, type Begin, type End, type World } from "./faults/world";
 import type { FaultKind, Schedule, ScheduleItem } from "./schedule";
 
@@ -35,6 +36,12 @@ const BEGIN: { readonly [K in FaultKind]: Begin<K> } = {
   "broker-crash": networks.brokerCrash,
   "broker-pause": networks.brokerPause,
   "route-cut": networks.routeCut,
+  "store-fault": witnesses.storeFault,
+  "store-emptied": witnesses.storeEmptied,
+  stop: witnesses.stop,
+  "lose-half": witnesses.loseHalf,
+  "set-witness": ({ operator, reliesOnWitness }, { address }) =>
+    !(reliesOnWitness && address === "") && operator?.setWitness(address) === true ? DONE : undefined,
   roll: nodes.roll,
   join: ({ join }, { caller }) => (join(caller), DONE),
   order: ({ operator }, { action, pick }) => (operator?.act(action, pick) === true ? DONE : undefined),

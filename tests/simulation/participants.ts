@@ -20,12 +20,14 @@ import type { SimulatedMemberOptions } from "./simulated-member-options";
 import { SimulatedOperator } from "./simulated-operator";
 import { SimulatedWatchClient } from "./simulated-watch-client";
 import { SimulatedWatchGateway } from "./simulated-watch-gateway";
+import { STORES, type SimulatedWitness } from "./simulated-witness";
 import { streamOf } from "./streams";
 
 export interface ParticipantsDependencies {
   readonly time: VirtualTime;
   readonly network: MemoryNetwork;
   readonly marks: Marks;
+  readonly stores: SimulatedWitness;
   readonly applied: SimulatedMemberDependencies["applied"];
   readonly voted: NonNullable<SimulatedMemberDependencies["voted"]>;
   readonly committed: NonNullable<SimulatedMemberDependencies["committed"]>;
@@ -111,14 +113,15 @@ export class Participants {
           { time, prng: this.#stream(`watch client ${number}`), gateways: watchGateways },
         ),
     );
-    this.operator = options.operated
-      ? new SimulatedOperator({
-          prng: this.#stream("operator"),
-          transport: network.connect("operator"),
-          subjects,
-          members: this.members,
-        })
-      : undefined;
+    this.operator =
+      options.operated || options.hasWitness
+        ? new SimulatedOperator({
+            prng: this.#stream("operator"),
+            transport: network.connect("operator"),
+            subjects,
+            members: this.members,
+          })
+        : undefined;
     this.quotaSetter = new QuotaSetter({
       time,
       prng: this.#stream("quota setter"),
@@ -184,7 +187,7 @@ export class Participants {
   }
 
   #makeMembers(): SimulatedMember[] {
-    const { memberIds, founders } = this.options;
+    const { memberIds, founders, hasWitness } = this.options;
     const nobody = { incoming: [], outgoing: [], learners: [] };
     return memberIds.map((memberId, at) =>
       this.#member(
@@ -193,6 +196,9 @@ export class Participants {
           memberId,
           clusterId: CLUSTER_ID,
           configuration: founders.incoming.includes(memberId) ? founders : nobody,
+          ...(hasWitness && {
+            witness: { address: STORES[0], access: this.dependencies.stores.accessOf(`n${at + 1}`) },
+          }),
         },
         this.dependencies,
       ),
@@ -200,14 +206,17 @@ export class Participants {
   }
 
   #member(
-    options: Pick<SimulatedMemberOptions, "name" | "memberId" | "clusterId" | "configuration" | "raftOnly">,
+    options: Pick<
+      SimulatedMemberOptions,
+      "name" | "memberId" | "clusterId" | "configuration" | "raftOnly" | "witness"
+    >,
     {
       applied,
       voted,
       committed,
       spaceAlarm,
       quorums,
-    }: Omit<ParticipantsDependencies, "time" | "network" | "marks" | "quorums"> & {
+    }: Omit<ParticipantsDependencies, "time" | "network" | "marks" | "stores" | "quorums"> & {
       readonly quorums?: QuorumChecker | undefined;
     },
   ): SimulatedMember {

@@ -15,6 +15,7 @@ interface Held {
 export class PausableProcess implements Clock, Scheduler {
   #paused = false;
   #killed = false;
+  #turns = 0;
   #timers: Held[] = [];
   #deliveries: (() => void)[] = [];
 
@@ -86,14 +87,14 @@ export class PausableProcess implements Clock, Scheduler {
       onStatus: (listener) => transport.onStatus((status) => this.#deliver(() => listener(status))),
       isDirect: (subject) => transport.isDirect(subject),
       publish: (subject, payload, options) => {
-        this.ends.sending(subject, payload);
+        this.#sending(subject, payload);
         return transport.publish(subject, payload, options);
       },
       subscribe: (subject, handler, options) =>
         transport.subscribe(subject, this.#received(handler), options),
       openInbox: (handler) => transport.openInbox(this.#received(handler)),
       request: (subject, payload, options, callback) => {
-        this.ends.sending(subject, payload);
+        this.#sending(subject, payload);
         transport.request(subject, payload, options, (result) => {
           if (!this.#paused) return this.#run(() => callback(result));
           const kept =
@@ -105,6 +106,12 @@ export class PausableProcess implements Clock, Scheduler {
       flush: () => transport.flush(),
       [Symbol.asyncDispose]: () => transport[Symbol.asyncDispose](),
     };
+  }
+
+  /** The callback of a promise runs outside of `#run`, so nothing else would catch a crash. A crashed connection drops the message. */
+  #sending(subject: string, payload: Uint8Array): void {
+    if (this.#turns > 0) this.ends.sending(subject, payload);
+    else this.#run(() => this.ends.sending(subject, payload));
   }
 
   /** Returns a handler that waits while the process is paused. */
@@ -127,10 +134,13 @@ export class PausableProcess implements Clock, Scheduler {
 
   #run(task: () => void): void {
     if (this.#killed) return;
+    this.#turns += 1;
     try {
       task();
     } catch (error) {
       if (!this.ends.isEnd(error)) throw error;
+    } finally {
+      this.#turns -= 1;
     }
   }
 }

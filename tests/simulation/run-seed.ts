@@ -12,14 +12,17 @@ const SHRINK_RUNS_MAX = 60;
  *
  * @throws {Error} A guarantee was broken. The message has the finding, the seed, and the command to repeat it.
  */
-export function runSeed(seed: number): SimulationReport {
+export async function runSeed(seed: number): Promise<SimulationReport> {
   try {
-    return new Simulation(seed).run();
+    return await new Simulation(seed).run();
   } catch (error) {
     const { message } = error as Error;
-    throw new Error(`Seed ${seed} (replay it with ${replayCommand(seed)}): ${message}\n${shrunk(seed)}`, {
-      cause: error,
-    });
+    throw new Error(
+      `Seed ${seed} (replay it with ${replayCommand(seed)}): ${message}\n${await shrunk(seed)}`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 
@@ -27,8 +30,8 @@ export function replayCommand(seed: number): string {
   return `npm run simulate -- --first ${seed} --seeds 1`;
 }
 
-function shrunk(seed: number): string {
-  const found = shrinkSeed(seed, SHRINK_RUNS_MAX);
+async function shrunk(seed: number): Promise<string> {
+  const found = await shrinkSeed(seed, SHRINK_RUNS_MAX);
   if (found === undefined) return "It did not fail again: the simulation is not deterministic";
   const { schedule, error, itemsBefore } = found;
   const file = writeRegression(`seed-${seed}`, {

@@ -1,5 +1,7 @@
+import { DRAWN_FAULTS } from "./draw-schedule";
+import { WITNESS_FAULTS } from "./draw-witness-faults";
 import { rareFaults } from "./fault-guard";
-import { seedsFor, SOMETIMES, type Mark } from "./marks";
+import { seedsFor, SOMETIMES, SOMETIMES_WITH_WITNESS, type Mark } from "./marks";
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 
@@ -41,6 +43,16 @@ const GUARDS = {
 type Guarded = keyof typeof GUARDS;
 const GUARDED = Object.keys(GUARDS) as Guarded[];
 
+/** What a set of seeds must have done. The seeds with a witness have few clients, so they prove little about watches and leases. */
+const DEMANDS = {
+  usual: { counts: GUARDED, marks: SOMETIMES, faults: DRAWN_FAULTS },
+  witness: {
+    counts: ["acknowledgedWrites", "reads", "unknown", "leaders", "changes", "snapshots"],
+    marks: SOMETIMES_WITH_WITNESS,
+    faults: WITNESS_FAULTS,
+  },
+} as const;
+
 /** The minimum share of seeds for which the linearizability search must finish. */
 const SEARCHED_MIN = 0.9;
 
@@ -54,13 +66,15 @@ export class RunSet {
   #searched = 0;
   #virtualMs = 0;
 
+  constructor(private readonly kind: keyof typeof DEMANDS = "usual") {}
+
   add(report: SimulationReport): void {
     this.#seeds += 1;
     this.#virtualMs += report.virtualMs;
     if (report.searched) this.#searched += 1;
     for (const name of GUARDED) this.#sums.set(name, this.#sums.get(name)! + report[name]);
     this.#faults.push(report.faults);
-    for (const mark of report.marks) this.#marked.set(mark, this.#marked.get(mark)! + 1);
+    for (const mark of report.marks) this.#marked.set(mark, (this.#marked.get(mark) ?? 0) + 1);
   }
 
   get seeds(): number {
@@ -81,14 +95,17 @@ export class RunSet {
   get shortfalls(): readonly string[] {
     const seeds = this.#seeds;
     if (seeds < GUARDED_SEEDS_MIN) return [];
-    const found = GUARDED.filter((name) => this.#sums.get(name)! <= seeds * GUARDS[name]).map(
-      (name) =>
-        `${name}: ${this.#sums.get(name)} in ${seeds} seeds, needed more than ${seeds * GUARDS[name]}`,
-    );
+    const { counts, marks, faults } = DEMANDS[this.kind];
+    const found = counts
+      .filter((name) => this.#sums.get(name)! <= seeds * GUARDS[name])
+      .map(
+        (name) =>
+          `${name}: ${this.#sums.get(name)} in ${seeds} seeds, needed more than ${seeds * GUARDS[name]}`,
+      );
     if (this.#searched <= seeds * SEARCHED_MIN)
       found.push(`searched: only ${this.#searched} of ${seeds} histories`);
-    const missed = SOMETIMES.filter((mark) => seeds >= seedsFor(mark) && this.#marked.get(mark) === 0);
-    const rare = rareFaults(this.#faults).map((fault) => `fault ${fault}`);
+    const missed = marks.filter((mark) => seeds >= seedsFor(mark) && (this.#marked.get(mark) ?? 0) === 0);
+    const rare = rareFaults(this.#faults, faults).map((fault) => `fault ${fault}`);
     return [...found, ...rare, ...missed.map((mark) => `sometimes "${mark}": never in ${seeds} seeds`)];
   }
 

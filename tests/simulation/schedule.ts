@@ -1,3 +1,5 @@
+import type { StoreFault } from "./simulated-witness";
+
 /**
  * Selects a member: by a number (modulo the number of started members), or the member that believes to be the leader.
  */
@@ -112,6 +114,21 @@ export type Fault =
   | { readonly kind: "broker-crash"; readonly broker: number; readonly reconnectMs: number }
   | { readonly kind: "broker-pause"; readonly broker: number }
   | { readonly kind: "route-cut"; readonly broker: number }
+  // only with a witness
+  | { readonly kind: "store-fault"; readonly fault: StoreFault; readonly pick: number }
+  | { readonly kind: "store-emptied" }
+  | { readonly kind: "stop"; readonly victim: Victim }
+  | {
+      readonly kind: "lose-half";
+      readonly how: "crash" | "cut" | "cut-with-gateway";
+      readonly pick: number;
+      /** Set: the half is lost so long after an entry of the next change of the voters or their object. */
+      readonly afterMs?: number;
+      /** Set: the operator begins such a change, by moving the witness to this store. */
+      readonly address?: string;
+    }
+  /** An empty address removes the witness. */
+  | { readonly kind: "set-witness"; readonly address: string }
   // clients and operators
   | { readonly kind: "join"; readonly caller: string }
   | { readonly kind: "order"; readonly action: OperatorAction; readonly pick: number }

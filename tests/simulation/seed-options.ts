@@ -10,11 +10,15 @@ import { streamOf } from "./streams";
 const CLIENTS = 6;
 const WATCH_CLIENTS = 4;
 
+/** The seeds above this one have a witness. A random choice would change the seeds of the regressions. */
+export const LAST_SEED_WITHOUT_WITNESS = 1_000_000_000;
+
 /** The participants of a seed and their options, as drawn. */
 export interface SeedOptions {
   /** All possible members, the initial ones first. */
   readonly memberIds: readonly MemberId[];
   readonly founders: Configuration;
+  readonly hasWitness: boolean;
   /** True if an operator changes the membership. */
   readonly operated: boolean;
   readonly mixesBuilds: boolean;
@@ -51,7 +55,8 @@ export type MemberOptions = Omit<SimulatedMemberOptions, "name" | "memberId" | "
 export function drawSeedOptions(seed: number): SeedOptions {
   const prng = streamOf(seed, "cluster");
   const limits = limitsOf(seed);
-  const count = randomPick(prng, [1, 3, 3, 3, 5]);
+  const hasWitness = seed > LAST_SEED_WITHOUT_WITNESS;
+  const count = randomPick(prng, hasWitness ? [2, 2, 2, 2, 4, 4] : [1, 3, 3, 3, 5]);
   const ids = Array.from(
     { length: count },
     (_, at) => (BigInt(prng.next()) * 16n + BigInt(at + 1)) as MemberId,
@@ -70,7 +75,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
   const snapshotChunkBytes = randomPick(prng, [200, 2000, 512 * 1024]);
   const quota = randomChance(prng, 0.4) ? drawQuota(prng) : undefined;
   const listsUseMargin = quota !== undefined && seed % 10 === 0;
-  const mixesBuilds = randomChance(prng, 0.5);
+  const mixesBuilds = randomChance(prng, hasWitness ? 0.15 : 0.5);
   // A lagging anchor may miss the last lost entries, and so may the members. So a guarantee is only possible with a
   // strict anchor.
   const losesLogs = randomChance(operated ? streamOf(seed, "lost logs") : prng, operated ? 0.6 : 0.8);
@@ -105,6 +110,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
   return {
     memberIds,
     founders: { incoming: ids, outgoing: [], learners: [] },
+    hasWitness,
     operated,
     mixesBuilds,
     losesLogs,

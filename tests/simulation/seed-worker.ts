@@ -7,11 +7,14 @@ export type SeedResult =
   | { readonly seed: number; readonly report: SimulationReport }
   | { readonly seed: number; readonly failure: string };
 
-parentPort?.on("message", (seed: number) => parentPort!.postMessage(resultOf(seed)));
+parentPort?.on(
+  "message",
+  (seed: number) => void resultOf(seed).then((result) => parentPort!.postMessage(result)),
+);
 
-function resultOf(seed: number): SeedResult {
+async function resultOf(seed: number): Promise<SeedResult> {
   try {
-    return { seed, report: runSeed(seed) };
+    return { seed, report: await runSeed(seed) };
   } catch (error) {
     return { seed, failure: (error as Error).message };
   }

@@ -17,9 +17,13 @@ export interface Shrunk {
 }
 
 /** Returns the error of a run, or `undefined` if it keeps all guarantees. */
-export function failureOf(seed: number, schedule?: Schedule, direct?: DirectMode): Error | undefined {
+export async function failureOf(
+  seed: number,
+  schedule?: Schedule,
+  direct?: DirectMode,
+): Promise<Error | undefined> {
   try {
-    new Simulation(seed, schedule, direct).run();
+    await new Simulation(seed, schedule, direct).run();
     return undefined;
   } catch (error) {
     return error as Error;
@@ -27,24 +31,24 @@ export function failureOf(seed: number, schedule?: Schedule, direct?: DirectMode
 }
 
 /** @returns `undefined` if the seed doesn't fail. */
-export function shrinkSeed(
+export async function shrinkSeed(
   seed: number,
   runsMax: number,
   progress?: (items: number) => void,
-): Shrunk | undefined {
+): Promise<Shrunk | undefined> {
   const { schedule } = new Simulation(seed);
-  let error = failureOf(seed);
+  let error = await failureOf(seed);
   if (error === undefined) return undefined;
   const kind = kindOf(error);
-  const fails = (items: Schedule): boolean => {
-    const failure = failureOf(seed, items);
+  const fails = async (items: Schedule): Promise<boolean> => {
+    const failure = await failureOf(seed, items);
     // Only the same kind of failure counts. Otherwise the shrinker would move from one mistake to another.
     if (failure === undefined || kindOf(failure) !== kind) return false;
     error = failure;
     progress?.(items.length);
     return true;
   };
-  const { items, runs, isMinimal } = ddmin(schedule, fails, runsMax);
+  const { items, runs, isMinimal } = await ddmin(schedule, fails, runsMax);
   return { seed, schedule: items, error, itemsBefore: schedule.length, runs, isMinimal };
 }
 

@@ -7,7 +7,7 @@ import { shrinkSeed } from "./shrink-schedule";
 
 const RUNS_MAX = 500;
 
-function main([seedText, runsText]: readonly string[]): number {
+async function main([seedText, runsText]: readonly string[]): Promise<number> {
   const seed = Number(seedText);
   const runsMax = Number(runsText ?? RUNS_MAX);
   if (seedText === undefined || !Number.isSafeInteger(seed) || !(runsMax > 0)) {
@@ -16,7 +16,7 @@ function main([seedText, runsText]: readonly string[]): number {
     );
     return 2;
   }
-  const shrunk = shrinkSeed(seed, runsMax, (items) => console.log(`still fails with ${items} items`));
+  const shrunk = await shrinkSeed(seed, runsMax, (items) => console.log(`still fails with ${items} items`));
   if (shrunk === undefined) {
     console.log(`Seed ${seed} keeps every promise`);
     return 1;
@@ -34,4 +34,6 @@ function main([seedText, runsText]: readonly string[]): number {
   return 0;
 }
 
-process.exitCode = main(process.argv.slice(2));
+void main(process.argv.slice(2)).then((code) => {
+  process.exitCode = code;
+});

@@ -4,6 +4,7 @@ import { Worker } from "node:worker_threads";
 import { Command, InvalidArgumentError } from "commander";
 import { replayCommand } from "./run-seed";
 import { RunSet } from "./run-set";
+import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
 import type { SeedResult } from "./seed-worker";
 
 // npm run simulate -- --seeds N --first S --jobs J: runs seeds outside of jest, each job in its own thread. The exit
@@ -23,7 +24,12 @@ function optionsOf(argv: readonly string[]): SimulateOptions {
   return new Command("simulate")
     .description("Plays simulated clusters, one per seed, and checks every promise.")
     .option("--seeds <count>", "how many seeds", positive, 400)
-    .option("--first <seed>", "the first of them", positive, 1)
+    .option(
+      "--first <seed>",
+      `the first of them; those above ${LAST_SEED_WITHOUT_WITNESS} have a witness`,
+      positive,
+      1,
+    )
     .option("--jobs <count>", "threads that play them", positive, Math.min(2, availableParallelism()))
     .parse([...argv], { from: "user" })
     .opts<SimulateOptions>();
@@ -54,7 +60,7 @@ async function play(options: SimulateOptions, onResult: (result: SeedResult) => 
 async function main(argv: readonly string[]): Promise<number> {
   const options = optionsOf(argv);
   const { seeds, first } = options;
-  const set = new RunSet();
+  const set = new RunSet(first > LAST_SEED_WITHOUT_WITNESS ? "witness" : "usual");
   const failed: number[] = [];
   const startedAt = performance.now();
   const pace = (): string => {

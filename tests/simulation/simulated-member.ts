@@ -194,6 +194,10 @@ export class SimulatedMember implements CheckedMember {
     return hardState.term > term || (hardState.term === term && hardState.vote === candidate);
   }
 
+  lastChangeUpTo(index: number): number {
+    return this.#durability.lastChangeUpTo(index);
+  }
+
   get campaign(): Campaign | undefined {
     return this.#durability.campaign;
   }

@@ -62,13 +62,23 @@ export class SimulatedOperator {
    * @returns False if there is no leader or no such member.
    */
   act(action: OperatorAction, pick: number): boolean {
-    const { members } = this.dependencies;
-    const leader = members.find((member) => member.node?.status().leader === member.id);
+    const leader = this.#leader;
     if (leader?.node === undefined) return false;
     const order = this.#order(action, pick, leader.node.status().members);
     if (order === undefined) return false;
     this.#send(leader.id, order);
     return true;
+  }
+
+  /** @returns False if there is no leader. */
+  setWitness(address: string): boolean {
+    const leader = this.#leader;
+    if (leader !== undefined) this.#send(leader.id, { kind: "witness", address });
+    return leader !== undefined;
+  }
+
+  get #leader(): SimulatedMember | undefined {
+    return this.dependencies.members.find((member) => member.node?.status().leader === member.id);
   }
 
   #order(
@@ -118,7 +128,7 @@ export class SimulatedOperator {
       const answer = decodeNodeAnswer(result.payload);
       if (answer.kind === "refused" || answer.results[0]?.ok !== true) this.#refused += 1;
       else if (order.kind === "change") this.#changes += 1;
-      else this.#transfers += 1;
+      else if (order.kind === "move-leader") this.#transfers += 1;
     });
   }
 }

@@ -1,4 +1,5 @@
-import { maxOf, type Prng, randomInteger, VirtualTime } from "@quorate/base";
+import { setImmediate } from "node:timers/promises";
+import { maxOf, type Prng, randomChance, randomInteger, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
@@ -17,6 +18,7 @@ import { drawSchedule } from "./draw-schedule";
 import { CommitChecker } from "./commit-checker";
 import { Cuts } from "./faults/cuts";
 import { SimulatedBrokers } from "./faults/simulated-brokers";
+import { halfOf } from "./faults/witness-faults";
 import { expectFresh } from "./fresh-answers";
 import { markHistory } from "./history-marks";
 import { Marks } from "./marks";
@@ -26,10 +28,15 @@ import { ClusterObserver } from "./cluster-observer";
 import { expectPast } from "./past-reads";
 import type { Schedule } from "./schedule";
 import { drawSeedOptions, type SeedOptions } from "./seed-options";
+import type { SimulatedMember } from "./simulated-member";
+import { SimulatedWitness } from "./simulated-witness";
 import type { SimulationReport } from "./simulation-report";
 import { streamOf } from "./streams";
+import { WitnessChecker } from "./witness-checker";
 
-const FAULTS_MS = 12_000;
+const FAULTS_MS = { usual: 12_000, witness: 24_000 };
+/** A leader waits a minute at most before it renews the witness or tests a store again, and a slow test may take as long. */
+const RESERVE_MS = 130_000;
 /** The time for the cluster to work again after all faults have ended. */
 const RECOVERY_MS = 15_000;
 /** The time for members to become equal after the last write. */
@@ -40,6 +47,9 @@ const UPGRADE_EVERY_MS = 400;
 const SENT_KEPT = 5000;
 /** Counted in steps and not in time, so that a seed gives the same result everywhere. Takes some seconds. */
 const SEARCH_STEPS_MAX = 300_000;
+
+/** A part of a run, which yields after each step of the time. */
+type Steps = Generator<undefined, void>;
 
 /**
  * Runs a whole cluster with one seed: real cores and actors, with simulated time, broker, disks and clients. The
@@ -56,6 +66,8 @@ export class Simulation {
   readonly #observer: ClusterObserver;
   readonly #participants: Participants;
   readonly #nemesis: Nemesis;
+  readonly #witness: WitnessChecker;
+  readonly #faultsMs: number;
   /** The indexes of the entries that made NOSPACE active. */
   readonly #spaceAlarms = new Set<number>();
   /** True after the last proposal. */
@@ -69,8 +81,14 @@ export class Simulation {
     const time = this.#time;
     this.#prng = streamOf(seed, "afterwards");
     this.#options = drawSeedOptions(seed);
-    const commits = new CommitChecker(this.#options.founders, (id) =>
-      this.#participants.members.find((member) => member.id === id),
+    const { founders, hasWitness, losesLogs } = this.#options;
+    this.#faultsMs = hasWitness ? FAULTS_MS.witness : FAULTS_MS.usual;
+    const stores = new SimulatedWitness(time, streamOf(seed, "stores"));
+    this.#witness = new WitnessChecker(founders, stores, this.#marks);
+    const commits = new CommitChecker(
+      founders,
+      (id) => this.#participants.members.find((member) => member.id === id),
+      (object) => stores.claimOf(object),
     );
     const now = (): number => time.now();
     const quorums = new QuorumChecker({ now, subjects: SUBJECTS, commits });
@@ -87,7 +105,11 @@ export class Simulation {
       time,
       network,
       marks: this.#marks,
-      applied: (...what) => this.#observer.applied(...what),
+      stores,
+      applied: (member, position, events) => {
+        this.#observer.applied(member, position, events);
+        if (hasWitness) this.#witness.applied(member, position.index, this.#participants.members);
+      },
       voted: (...what) => commits.votes(...what),
       committed: (...what) => {
         commits.committed(...what);
@@ -103,8 +125,8 @@ export class Simulation {
       drawSchedule(seed, {
         ...this.#options,
         voters: participants.founders.length,
-        endMs: FAULTS_MS,
-        callers: [...callers.keys()],
+        endMs: this.#faultsMs,
+        callers: hasWitness ? fewOf([...callers.keys()], streamOf(seed, "callers")) : [...callers.keys()],
       });
     const cuts = new Cuts(network.faults);
     this.#nemesis = new Nemesis(this.schedule, {
@@ -114,6 +136,10 @@ export class Simulation {
       cuts,
       marks: this.#marks,
       members: participants.members,
+      configuration: () => this.#witness.configuration,
+      stores,
+      reliesOnWitness: hasWitness && losesLogs,
+      isProtected: () => this.#witness.isProtected(participants.members),
       gateways: ["g1", "g2"],
       watching: participants.watching,
       operator: participants.operator,
@@ -123,33 +149,43 @@ export class Simulation {
     });
   }
 
-  run(): SimulationReport {
+  async run(): Promise<SimulationReport> {
+    // A member talks to the stores of a witness by promises, which go on only between the steps.
+    for (const steps = this.#steps(); steps.next().done !== true;)
+      if (this.#options.hasWitness) await setImmediate();
+    return this.#judge();
+  }
+
+  *#steps(): Steps {
     const { founders, watching, watchClients, disarmer, quotaSetter } = this.#participants;
     for (const member of founders) member.start();
     for (const process of watching) process.start();
     if (this.#options.quota?.alarmClearing === "manual") disarmer.start();
     if (this.#options.hasPrefixQuotas) quotaSetter.start();
     this.#nemesis.start();
-    this.#advance(FAULTS_MS);
+    yield* this.#advance(this.#faultsMs);
     this.#nemesis.stop();
     quotaSetter.stop();
-    this.#recover();
-    this.#outlastLateHeartbeats();
-    this.#serveAgain();
-    this.#agree();
+    yield* this.#recover();
+    yield* this.#outlastLateHeartbeats();
+    const lost = this.#options.hasWitness ? yield* this.#loseHalf() : [];
+    yield* this.#serveAgain();
+    for (const member of lost) member.start();
+    yield* this.#agree();
     for (const client of watchClients) client.finish();
-    return this.#judge();
   }
 
-  #advance(durationMs: number): void {
+  *#advance(durationMs: number): Steps {
     for (let passed = 0; passed < durationMs; passed += 20) {
       this.#time.advance(20);
       this.#observer.leaders(this.#participants.members);
+      if (this.#options.hasWitness) this.#witness.check(this.#participants.members);
+      yield;
     }
   }
 
   /** Starts all members with this version, and ends the clients' work. */
-  #recover(): void {
+  *#recover(): Steps {
     const { members, watching, watchClients, writers } = this.#participants;
     if (this.#options.compacts) this.#compactLater();
     for (const member of members) member.calm();
@@ -158,28 +194,49 @@ export class Simulation {
     for (const [at, member] of members.entries())
       this.#time.setTimer(at * UPGRADE_EVERY_MS, () => member.upgrade());
     for (const client of watchClients) client.settle();
-    this.#advance(RECOVERY_MS / 3);
+    yield* this.#advance(RECOVERY_MS / 3);
     for (const caller of writers) caller.stop();
     // Nobody writes any more, so that compaction or the operator can clear the last alarm.
-    if (this.#options.quota !== undefined) this.#advance(RECOVERY_MS / 3);
+    if (this.#options.quota !== undefined) yield* this.#advance(RECOVERY_MS / 3);
   }
 
   /**
    * Reordered messages arrive after the faults have ended. Late heartbeats of a former leader make its followers refuse
    * their votes, so the time for an election starts after the last of them.
    */
-  #outlastLateHeartbeats(): void {
+  *#outlastLateHeartbeats(): Steps {
     const delays = this.schedule.map((item) =>
       item.kind === "network-quality" && item.reorderChance > 0 ? item.reorderMs : 0,
     );
-    const endMs = FAULTS_MS + maxOf([0, ...delays]) + RECOVERY_MS / 3;
+    const endMs = this.#faultsMs + maxOf([0, ...delays]) + RECOVERY_MS / 3;
     const { members } = this.#participants;
     while (this.#time.now() < endMs && !members.some(({ node, id }) => node?.status().leader === id))
-      this.#advance(RECOVERY_MS / 15);
+      yield* this.#advance(RECOVERY_MS / 15);
+  }
+
+  /** Checks that the reserve comes back by itself. Then half of the voters lose power, and the others must serve. */
+  *#loseHalf(): Generator<undefined, readonly SimulatedMember[]> {
+    const { members } = this.#participants;
+    const needsNoObject = ({ id, node, state }: SimulatedMember): boolean => {
+      if (node?.status().leader !== id) return false;
+      const { witness, configuration } = state!.stateMachine.membership;
+      return witness?.address === "" || configuration.incoming.length % 2 === 1;
+    };
+    const endMs = this.#time.now() + RESERVE_MS;
+    while (!(this.#witness.isProtected(members) && areLevel(members))) {
+      if (members.some(needsNoObject)) return [];
+      if (this.#time.now() > endMs) throw new HistoryViolation("the witness gives no reserve again");
+      yield* this.#advance(100);
+    }
+    const half = halfOf({ members, configuration: () => this.#witness.configuration }, this.seed);
+    for (const member of half) member.crash(true);
+    this.#marks.sometimes("a half served alone in the end");
+    yield* this.#advance(RECOVERY_MS / 3);
+    return half;
   }
 
   /** Checks liveness: without faults, every key can be read and written within the recovery time. */
-  #serveAgain(): void {
+  *#serveAgain(): Steps {
     const { clients, keys } = this.#participants;
     const [client] = clients;
     let served = 0;
@@ -188,7 +245,7 @@ export class Simulation {
     };
     for (const key of keys) client!.final({ kind: "range", key }, answered);
     client!.final({ kind: "put", key: "end", value: "end" }, answered);
-    this.#advance(RECOVERY_MS / 3);
+    yield* this.#advance(RECOVERY_MS / 3);
     if (served !== keys.length + 1)
       throw new HistoryViolation(`the cluster does not serve requests again: ${served} answers`);
   }
@@ -207,15 +264,15 @@ export class Simulation {
     if (revision > 0) gateway.write({ kind: "compact", bytes }, () => undefined);
   }
 
-  #agree(): void {
+  *#agree(): Steps {
     const { members, disarmer } = this.#participants;
     this.#isOver = true;
     disarmer.stop();
     // A snapshot in the smallest chunks, one at a time, takes longer than everything else.
     const endMs = this.#time.now() + AGREEMENT_MS;
-    while (!areLevel(members) && this.#time.now() < endMs) this.#advance(RECOVERY_MS / 15);
+    while (!areLevel(members) && this.#time.now() < endMs) yield* this.#advance(RECOVERY_MS / 15);
     // The time of the watchers starts now, because their fan-out may follow the member that was behind.
-    do this.#advance(RECOVERY_MS / 3);
+    do yield* this.#advance(RECOVERY_MS / 3);
     while (!areLevel(members) && this.#time.now() < endMs);
     const { compactRevision, revision } = this.#observer;
     expectAgreement(members, [Math.max(compactRevision, 1) as Revision, revision]);
@@ -293,6 +350,11 @@ export class Simulation {
       traceHash: this.#observer.traceHash,
     };
   }
+}
+
+/** Keeps one client at each gateway, and some other callers. Calls take most of the time of a seed. */
+function fewOf(callers: readonly string[], prng: Prng): string[] {
+  return callers.filter((_, at) => at < 2 || randomChance(prng, 0.1));
 }
 
 /** @returns False if the search was too long. @throws {HistoryViolation} */

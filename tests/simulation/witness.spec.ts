@@ -3,8 +3,9 @@ import { randomChance, randomInteger, randomPick, textOf } from "@quorate/base";
 import { decodeNodeAnswer, encodeMembershipOrder } from "@quorate/wire";
 import { HealingCluster } from "./healing-cluster";
 import type { HealingHost } from "./healing-host";
+import { STORE_FAULTS, STORES } from "./simulated-witness";
 
-const [STORE, OTHER_STORE] = ["file:///one", "file:///other"];
+const [STORE, OTHER_STORE] = STORES;
 const FIRST_SEED = Number(process.env["QUORATE_SEED"] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env["QUORATE_SEEDS"] ?? 8) }, (_, at) => FIRST_SEED + at);
 
@@ -18,9 +19,7 @@ function untilProtected(cluster: HealingCluster): Promise<void> {
     const isOpen = cluster.hosts
       .map(factsOf)
       .every((facts) => facts?.state === "open" && facts.object === object);
-    const { witness } = cluster;
-    const isUsable = witness.objects.includes(object!) && witness.claimOf(object!) === undefined;
-    return cluster.isWhole && cluster.leader !== undefined && isOpen && isUsable && witness.underWay === 0;
+    return cluster.isWhole && cluster.leader !== undefined && isOpen && cluster.witness.isOpen(object);
   });
 }
 
@@ -76,10 +75,7 @@ async function storm(cluster: HealingCluster): Promise<void> {
         for (const other of hosts) if (!side.includes(other)) network.faults[cut](one.name, other.name);
     },
     () => network.faults.clear(),
-    () =>
-      some().forEach(({ name }) =>
-        witness.faults.set(name, randomPick(prng, ["down", "slow", "lossy"] as const)),
-      ),
+    () => some().forEach(({ name }) => witness.faults.set(name, randomPick(prng, STORE_FAULTS))),
     () => witness.faults.clear(),
     () => randomChance(prng, 0.3) && witness.empty(),
     () => cluster.leader && order(cluster, randomPick(prng, [STORE, OTHER_STORE])),

@@ -6,16 +6,20 @@ const VOTERS_MIN = 3;
 /**
  * Allows data loss for only one member at a time, and only with at least three voters. A member without its state or
  * log votes but can't lead, and with two voters the other one may need its vote. A held member counts like these: it
- * needs the state of another one.
+ * needs the state of another one. With a witness two voters are enough, but not while a half serves alone.
  */
-export function mayLose({ members }: World): boolean {
+export function mayLose({ members, configuration, reliesOnWitness, isProtected }: World): boolean {
+  const { incomingObject, outgoingObject } = configuration();
+  const hasObject = (incomingObject ?? outgoingObject) !== undefined;
+  if (hasObject && !isProtected()) return false;
+  const votersMin = hasObject && reliesOnWitness ? 2 : VOTERS_MIN;
   return members.every(
     ({ isWhole, isRepairing, isHeld, failsEntries, voters }) =>
-      isWhole && !isRepairing && !isHeld && !failsEntries && voters >= VOTERS_MIN,
+      isWhole && !isRepairing && !isHeld && !failsEntries && voters >= votersMin,
   );
 }
 
-function startLater(members: readonly SimulatedMember[]): End {
+export function startLater(members: readonly SimulatedMember[]): End {
   return () => members.forEach((member) => member.running || member.start());
 }
 

@@ -1,9 +1,11 @@
 import type { VirtualTime } from "@quorate/base";
+import type { Configuration } from "@quorate/raft";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import type { Marks } from "../marks";
 import type { FaultKind, FaultOf, Victim } from "../schedule";
 import type { SimulatedMember } from "../simulated-member";
 import type { SimulatedOperator } from "../simulated-operator";
+import type { SimulatedWitness } from "../simulated-witness";
 import type { Cuts } from "./cuts";
 import type { SimulatedBrokers } from "./simulated-brokers";
 
@@ -22,6 +24,13 @@ export interface World {
   readonly cuts: Cuts;
   readonly marks: Marks;
   readonly members: readonly SimulatedMember[];
+  /** The newest one that a member has applied. */
+  readonly configuration: () => Configuration;
+  readonly stores: SimulatedWitness;
+  /** True if the cluster has a witness, which is never removed or emptied. Then one of two voters may lose data. */
+  readonly reliesOnWitness: boolean;
+  /** Whether either half of the voters may be lost now. */
+  readonly isProtected: () => boolean;
   readonly gateways: readonly string[];
   /** Processes that lose no data in a crash: fan-outs and the gateways of watchers. */
   readonly watching: readonly Crashable[];

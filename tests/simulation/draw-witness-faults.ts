@@ -1,0 +1,51 @@
+import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
+import type { Fault, ScheduleItem } from "./schedule";
+import { STORE_FAULTS, STORES } from "./simulated-witness";
+
+/** Each kind must occur in every set of seeds with a witness that is large enough. */
+export const WITNESS_FAULTS = ["store-fault", "store-emptied", "stop", "lose-half", "set-witness"] as const;
+
+const SEQUEL_MS = 5000;
+
+const pick = (prng: Prng): number => randomInteger(prng, 0, 119);
+
+/** Draws what happens to the halves and to the store, beside the faults that all seeds have. */
+export function drawWitnessFaults(prng: Prng, endMs: number): ScheduleItem[] {
+  const items: ScheduleItem[] = [];
+  const lanes = [
+    faultOfHalf,
+    ...[faultOfHalf, faultOfStore, faultOfStore].filter(() => randomChance(prng, 0.4)),
+  ];
+  for (const draw of lanes)
+    for (let atMs = randomInteger(prng, 2000, 6000); atMs < endMs;) {
+      // A follower claims after three seconds, and a renewal comes after five quiet ones.
+      const forMs = Math.min(randomInteger(prng, 1000, 8000), endMs - atMs);
+      const fault = draw(prng);
+      items.push({ atMs, forMs, ...fault });
+      // By then the leader has claimed the object, and a follower has not tried yet.
+      if (fault.kind === "lose-half" && forMs > 3000 && randomChance(prng, 0.5))
+        items.push({ atMs: atMs + 2500, forMs: 0, kind: "store-emptied" });
+      atMs += forMs;
+      // The half that has served alone is lost before the other one has heard from it.
+      if (fault.kind === "lose-half" && atMs + SEQUEL_MS <= endMs && randomChance(prng, 0.4)) {
+        items.push({ atMs, forMs: SEQUEL_MS, kind: "lose-half", how: fault.how, pick: fault.pick + 1 });
+        atMs += SEQUEL_MS;
+      }
+      atMs += randomInteger(prng, 0, 7000);
+    }
+  return items;
+}
+
+function faultOfHalf(prng: Prng): Fault {
+  if (randomChance(prng, 0.2)) return { kind: "stop", victim: pick(prng) };
+  const how = randomPick(prng, ["crash", "cut", "cut-with-gateway"] as const);
+  const afterMs = randomInteger(prng, 0, randomPick(prng, [1, 10, 100]));
+  const move = { afterMs, address: `file:///store${pick(prng)}` };
+  return { kind: "lose-half", how, pick: pick(prng), ...randomPick(prng, [{}, {}, { afterMs }, move, move]) };
+}
+
+function faultOfStore(prng: Prng): Fault {
+  if (randomChance(prng, 0.25)) return { kind: "store-emptied" };
+  if (randomChance(prng, 0.2)) return { kind: "set-witness", address: randomPick(prng, [...STORES, ""]) };
+  return { kind: "store-fault", fault: randomPick(prng, STORE_FAULTS), pick: pick(prng) };
+}

@@ -1,0 +1,76 @@
+import type { Timer } from "@quorate/base";
+import type { SimulatedMember } from "../simulated-member";
+import { between } from "./cuts";
+import { crashAll, startLater } from "./node-faults";
+import { chosen, DONE, others, victimOf, type Begin, type End, type World } from "./world";
+
+const HAND_OVER_MS = 2000;
+
+export const storeFault: Begin<"store-fault"> = ({ members, stores }, { fault, pick }) => {
+  const hosts = pick % 3 === 0 ? members : chosen(members, pick);
+  for (const { name } of hosts) stores.faults.set(name, fault);
+  return () => hosts.forEach(({ name }) => stores.faults.delete(name));
+};
+
+/** Two voters can't survive the loss of both a disk and the object, so a seed has only one of these. */
+export const storeEmptied: Begin<"store-emptied"> = ({ stores, reliesOnWitness }) =>
+  reliesOnWitness ? undefined : (stores.empty(), DONE);
+
+/** An orderly stop, before which the others claim the witness. */
+export const stop: Begin<"stop"> = (world, { victim }) => {
+  const member = victimOf(world, victim);
+  const node = member?.node;
+  if (member === undefined || node === undefined) return undefined;
+  let isOver = false;
+  const end = (): void => {
+    if (member.node === node && !isOver) member.crash(false);
+    isOver = true;
+  };
+  void node.prepareStop(HAND_OVER_MS).then(end);
+  return () => {
+    end();
+    startLater([member])();
+  };
+};
+
+export const loseHalf: Begin<"lose-half"> = (world, fault) => {
+  const { how, pick, address, afterMs } = fault;
+  let mend: End | undefined;
+  const strike = (): void => {
+    const half = halfOf(world, pick);
+    if (afterMs !== undefined) world.marks.sometimes("a half was lost in a change");
+    if (how === "crash")
+      mend = crashAll({ ...world, members: half }, { ...fault, kind: "crash-all", powerLoss: true });
+    else mend = cutOff(world, half, how === "cut-with-gateway");
+  };
+  if (afterMs === undefined) return (strike(), mend);
+  // A change takes milliseconds, so the loss waits for its first or its second entry.
+  let timer: Timer | undefined;
+  const written = (): void => {
+    const awaitsJoint = pick % 3 > 0 && world.configuration().outgoing.length === 0;
+    if (!awaitsJoint) timer ??= world.time.setTimer(afterMs, strike);
+  };
+  for (const { changeListeners } of world.members) changeListeners.add(written);
+  if (address !== undefined) world.operator?.setWitness(address);
+  return () => {
+    for (const { changeListeners } of world.members) changeListeners.delete(written);
+    timer?.cancel();
+    mend?.();
+  };
+};
+
+/** Returns half of the newest voters, rounded down. */
+export function halfOf(
+  { members, configuration }: Pick<World, "members" | "configuration">,
+  pick: number,
+): SimulatedMember[] {
+  const voters = members.filter(({ id }) => configuration().incoming.includes(id));
+  return voters.filter((_, at) => (at + pick) % voters.length < voters.length >> 1);
+}
+
+/** Without a gateway of its own, the half is cut off only from the other members, so that clients reach both halves. */
+function cutOff(world: World, half: readonly SimulatedMember[], hasGateway: boolean): End {
+  const side = [...half.map(({ name }) => name), ...(hasGateway ? [world.gateways[0]!] : [])];
+  const rest = others(world, side).filter((name) => hasGateway || !world.gateways.includes(name));
+  return world.cuts.cut(between(side, rest));
+}
