@@ -210,6 +210,7 @@ describe("a release", () => {
           return output.stdout.includes(line);
         });
       await stopwatch.measure("put and watch", () => printed("put from-library 1 true\n"));
+      const stoppedAt = performance.now();
       await stopwatch.measure("restart", async () => {
         await member.restart();
         const put = member.quorate("put", "from-library", "2", "--endpoints", member.endpoint);
@@ -218,7 +219,11 @@ describe("a release", () => {
         });
         await printed("put from-library 2");
       });
-      expect(output).toMatchObject({ stdout: expect.stringContaining("from-library 2"), stderr: "" });
+      // The library warns of an outage of 10 s, and on a busy machine the restart takes that long.
+      const mayWarn = performance.now() - stoppedAt >= 10_000;
+      const warning = /^.*\[QUORATE_NOT_SERVED\].*\n.*--trace-warnings.*\n/;
+      expect(output.stdout).toContain("from-library 2");
+      expect(mayWarn ? output.stderr.replace(warning, "") : output.stderr).toBe("");
       stopwatch.note();
     } finally {
       await killAndWait(child);
