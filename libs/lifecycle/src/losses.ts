@@ -48,10 +48,12 @@ function lossInOneCluster(other: FoundData, chosen: FoundData, relation: Relatio
   const lacksRevisions = isWhole && (other.committed?.revision ?? 0) > chosen.revision;
   if ((relation === "behind" || relation === "equal") && lacksRevisions)
     return { kind: "acknowledged", fromRevision: undefined, isExact: false };
-  if (relation === "behind" || relation === "equal")
-    return parting !== undefined && parting.revision <= other.revision
-      ? { kind: "unacknowledged", fromRevision: parting.revision }
-      : undefined;
+  if (relation === "behind" || relation === "equal") {
+    // A cluster that was just recovered has no changes to compare, but its last revision still tells what it lacks.
+    const fromRevision =
+      parting?.revision ?? (chosen.changes && other.changes ? chosen.revision + 1 : Infinity);
+    return fromRevision <= other.revision ? { kind: "unacknowledged", fromRevision } : undefined;
+  }
   if (parting?.isFirst === true)
     return { kind: "acknowledged", fromRevision: parting.revision, isExact: true };
   if (parting !== undefined || relation === "diverged")
@@ -166,7 +168,7 @@ function uncomparedLines(chosen: FoundData, copies: readonly FoundData[]): strin
     .map(({ name }) => name);
   if (names.length === 0) return [];
   return [
-    `Not compared: the writes of ${names.join(", ")}. This copy has all that were acknowledged, unless a disk has gone back in time.`,
+    `Not compared: the writes of ${names.join(", ")}. This copy has those of them that were acknowledged, unless a disk has gone back in time.`,
   ];
 }
 

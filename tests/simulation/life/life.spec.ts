@@ -47,6 +47,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [111, "a majority of four voters has gone on without the recovered copy"],
     [4839, "each half has claimed one object of a joint configuration"],
     [7723, "a learner is recovered while the witness is open"],
+    [79714, "the clone of a member that was just recovered lacks the first write"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
   });
