@@ -85,7 +85,11 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
   const blocked = situation.hasLeader ? undefined : majorityProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !situation.hasLeader && members.some(({ state }) => state !== undefined);
+  const witness = witnessProblem(members);
+  // A claim of the other half is the cause of the missing leader, so its advice comes first.
+  const claim = witness?.state === "error" ? witness : undefined;
   return [
+    claim,
     blocked ?? (isLeaderless ? noLeaderProblem() : undefined),
     healing === undefined ? undefined : healingProblem(healing),
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
@@ -93,7 +97,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
       .map((member) => memberProblem(member, situation, overview.time)),
     linkProblem(members),
-    witnessProblem(members),
+    claim ? undefined : witness,
     ...machineProblems(overview),
     versionProblem(members),
     ...fullQuotaProblems(details?.quotas ?? []),

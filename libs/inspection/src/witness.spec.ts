@@ -1,4 +1,5 @@
 import type { MemberOverview, MemberState, WitnessFacts } from "./overview";
+import { problemsOf } from "./problems";
 import { reserveOf } from "./reserve";
 import { sitesOf } from "./sites";
 import { witnessProblem } from "./witness";
@@ -14,7 +15,7 @@ function voters(...all: Facts[]): MemberOverview[] {
       facts === "down"
         ? undefined
         : ({
-            machine: { witness: { address: "s3://b", object: "new", state: "open", ...facts } },
+            machine: { settings: {}, witness: { address: "s3://b", object: "new", state: "open", ...facts } },
           } as MemberState),
   }));
 }
@@ -43,6 +44,12 @@ describe("the reserve of a cluster with a witness", () => {
   it("is not to be mended by a move while no member leads", () => {
     expect(witnessProblem(voters({}, { state: "missing" }))?.remedy).toContain("witness set");
     expect(witnessProblem(voters("down", { state: "missing" }))?.remedy).toContain("start the other voters");
+  });
+
+  it("is the first problem of a half that waits for the other one", () => {
+    const claimed: Facts = { state: "claimed", half: ["1", "2"] };
+    const [first] = problemsOf({ time: 0, alarms: [], members: voters("down", "down", claimed, claimed) });
+    expect(first!.text).toMatch(/^m1 and m2 have claimed it/);
   });
 
   it("covers either site of two, and after a claim only the other one", () => {

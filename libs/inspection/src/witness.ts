@@ -69,8 +69,10 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
     return {
       subject: "witness",
       state: "error",
-      text: `${lost.join(" and ")} has claimed it, and may have writes that no running member has, so the others don't take over`,
-      remedy: `Start ${lost.join(" and ")}, or repair the way there. If its data are lost, \`quorate recover\` says what that costs.`,
+      text: `${lost.join(" and ")} ${lost.length === 1 ? "has" : "have"} claimed it, and may have writes that no running member has, so the others don't take over`,
+      remedy:
+        `Start ${lost.join(" and ")}, or repair the way there. A member with damaged data runs but doesn't answer, and its log says so. ` +
+        "If the data are lost or damaged, stop that half, and `quorate recover` says what a recovery costs.",
     };
   const text = [problem.text, ...faults].join("; ");
   return { ...problem, text, remedy: `If this half fails too, the other one does not take over. ${next}` };
@@ -83,7 +85,7 @@ function nextStep(
   const reach = `Check that each voter can reach ${address}`;
   // Only a leader can move the witness.
   if (faults.length > 0 && !hasLeader)
-    return `${reach}, or start the other voters. If they and the object are lost, run \`quorate recover\`.`;
+    return `${reach}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
   if (faults.length > 0) return `${reach}, or move the witness with \`quorate witness set\`.`;
   if (isSilent) return "Bring the other voters back, or replace them.";
   return half === undefined
