@@ -27,7 +27,9 @@ describe("members with sites and priorities", () => {
 
     await cluster.stop("m3");
     await eventually("doctor to keep the site of the stopped member", WAIT, async () => {
-      expect(await quorate("doctor", "-w", "json")).toContain("m3; survives the loss of site east: yes");
+      expect(await quorate("doctor", "-w", "json")).toContain(
+        "m3 (down); survives the loss of site east: yes",
+      );
       return true;
     });
 
