@@ -121,7 +121,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   say(
     `The ${backup ? "" : "copy of "}${chosen.name} becomes the cluster, with ${order.name} in ${folder} as its only member.`,
     `It goes on at revision ${order.revision}. All earlier ones count as compacted, so watchers and caches read anew.`,
-    "The other members set their data aside and join it. No data are deleted.",
+    `The other members set their data aside and join it. Nothing is deleted${witness.length > 0 && !mayBeCopy ? " but the object of the witness" : ""}.`,
     ...lossLines(chosen, found),
     ...witness,
   );
