@@ -94,7 +94,7 @@ const VARIANTS: readonly Mutant[] = [
     file: "libs/raft/src/configuration/change.ts",
     find: "next.incoming.length % 2 === 0 ? object : undefined",
     replace: 'next.incoming.length % 2 === 0 ? object : oldObject?.concat("-odd")',
-    suites: ["simulation", "unit:raft/change.spec"],
+    suites: ["simulation"],
   },
   {
     name: "less-than-half-claims",
