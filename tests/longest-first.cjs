@@ -8,10 +8,13 @@ const { nameOf, passedSpecs } = require("./step-record.cjs");
  */
 const LONGEST = [
   "tests/simulation/cluster.spec.ts",
+  "tests/chaos/witness.spec.ts",
   "tests/upgrade/commit-10c51d1d.spec.ts",
   "tests/copies/",
   "tests/e2e/walk-throughs.spec.ts",
   "tests/chaos/other-rounds.spec.ts",
+  "tests/chaos/sites.spec.ts",
+  "tests/networks/",
   "tests/chaos/healing/",
   "tests/containers/",
   "tests/e2e/command-line.spec.ts",
