@@ -31,5 +31,6 @@ export {
 export { EtcdSnapshot } from "./snapshot/etcd-snapshot";
 export { SpoolFile } from "./snapshot/spool-file";
 export { snapshotStatus, type SnapshotStatus } from "./snapshot/snapshot-status";
+export { fileHash, type FileHash } from "./snapshot/file-hash";
 export { firstLog } from "./restore/first-log";
 export { writeRestoredDatabase, type RestoreRequest } from "./restore/restored-database";

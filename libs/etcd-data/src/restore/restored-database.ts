@@ -2,9 +2,9 @@ import { binaryString, compareBytes, EMPTY_BYTES, equalBytes } from "@quorate/ba
 import type { DatabaseReader, Row } from "../bbolt/database-reader";
 import { DatabaseWriter, type DatabaseWriterDependencies } from "../bbolt/database-writer";
 import { bigEndian, configurationValue, memberRows } from "../rows/cluster-rows";
-import { EtcdHistory } from "../rows/etcd-rows";
+import { revisionsOf } from "../rows/etcd-rows";
 import { EtcdBucket, EtcdMeta } from "../rows/etcd-schema";
-import { revisionKey, revisionOfKey } from "../rows/revision-key";
+import { revisionKey } from "../rows/revision-key";
 import { restoredPosition, type RestoredCluster } from "./first-log";
 
 export interface RestoreRequest extends RestoredCluster {
@@ -28,7 +28,7 @@ export function writeRestoredDatabase(
     writer.beginBucket(name);
     for (const rows of parts) for (const { key, value } of rows) writer.put(key, value);
   };
-  const main = revisionOf(reader) + request.revisionBump;
+  const main = revisionsOf(reader).revision + request.revisionBump;
   const bumped = request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
   const { index, term } = restoredPosition(request);
   const meta = [
@@ -50,14 +50,6 @@ export function writeRestoredDatabase(
     if (![KEY, META, MEMBERS, MEMBERS_REMOVED].some((written) => equalBytes(written, name)))
       write(name, reader.bucket(name)!.rows());
   writer.end();
-}
-
-/** A compaction may have deleted the last change. @throws {DamagedDatabaseError} This is not a database of etcd. */
-function revisionOf(reader: DatabaseReader): number {
-  const row = reader
-    .rowsOf(EtcdBucket.META)
-    .find(({ key }) => equalBytes(key, EtcdMeta.SCHEDULED_COMPACTION));
-  return Math.max(new EtcdHistory(reader).lastRevision(), (row && revisionOfKey(row.value)?.main) ?? 0);
 }
 
 function lastOfEachKey(rows: readonly Row[]): Row[] {

@@ -1,6 +1,6 @@
-import { copyOf } from "@quorate/base";
+import { copyOf, equalBytes } from "@quorate/base";
 import { decodeMessage, mvccpb } from "@quorate/protocol";
-import { EtcdBucket, QUOTA_BUCKET } from "./etcd-schema";
+import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "./etcd-schema";
 import type { BucketReader, DatabaseReader, Row } from "../bbolt/database-reader";
 import type { QuotaDefinition } from "@quorate/state-machine";
 import { type EtcdAuthRows, decodeQuotaCommand } from "@quorate/wire";
@@ -34,6 +34,19 @@ export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
 /** Reads the history of an etcd database, by revision. @throws {DamagedDatabaseError | DecodeError} */
 export function etcdChanges(reader: DatabaseReader): Generator<EtcdChange> {
   return new EtcdHistory(reader).changes();
+}
+
+/** The compact revision is -1 if there was no compaction. @throws {DamagedDatabaseError} This is not a database of etcd. */
+export function revisionsOf(reader: DatabaseReader): {
+  readonly revision: number;
+  readonly compactRevision: number;
+} {
+  const row = reader
+    .rowsOf(EtcdBucket.META)
+    .find(({ key }) => equalBytes(key, EtcdMeta.SCHEDULED_COMPACTION));
+  const compactRevision = (row && revisionOfKey(row.value)?.main) ?? -1;
+  // A compaction may have deleted the last change.
+  return { revision: Math.max(new EtcdHistory(reader).lastRevision(), compactRevision), compactRevision };
 }
 
 export interface EtcdChange extends EtcdRevision {

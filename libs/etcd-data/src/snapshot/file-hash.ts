@@ -1,0 +1,46 @@
+import { binaryString, crc32c } from "@quorate/base";
+import type { DatabaseReader } from "../bbolt/database-reader";
+import { EtcdHistory, revisionsOf, type EtcdChange } from "../rows/etcd-rows";
+import { EtcdBucket } from "../rows/etcd-schema";
+
+/** What `etcdutl hashkv` prints. */
+export interface FileHash {
+  readonly hash: number;
+  readonly hashRevision: number;
+  /** -1: there was no compaction. */
+  readonly compactRevision: number;
+}
+
+/**
+ * Computes the HashKV that an etcd with this database would answer. It covers the changes after the compact revision, and of the others
+ * those that are still current at the revision of the hash. It holds the names of all keys in memory.
+ *
+ * @param upTo 0: the newest revision.
+ * @throws {DamagedDatabaseError | DecodeError}
+ */
+export function fileHash(reader: DatabaseReader, upTo: number): FileHash | "compacted" | "future" {
+  const { revision, compactRevision } = revisionsOf(reader);
+  const newest = Math.max(revision, 1);
+  const hashRevision = upTo || newest;
+  if (hashRevision < compactRevision) return "compacted";
+  if (hashRevision > newest) return "future";
+  const current = new Map<string, number>();
+  for (const { stored, main, isTombstone } of changesUpTo(reader, hashRevision)) {
+    if (isTombstone) current.delete(binaryString(stored.key));
+    else current.set(binaryString(stored.key), main);
+  }
+  let hash = crc32c(EtcdBucket.KEY);
+  for (const { stored, main, isTombstone, row } of changesUpTo(reader, hashRevision)) {
+    // If no key exists, etcd hashes all versions that a compaction has left.
+    const isKept = !isTombstone && (current.size === 0 || current.get(binaryString(stored.key)) === main);
+    if (main > compactRevision || isKept) hash = crc32c(row.value, crc32c(row.key, hash));
+  }
+  return { hash, hashRevision, compactRevision };
+}
+
+function* changesUpTo(reader: DatabaseReader, revision: number): Generator<EtcdChange> {
+  for (const change of new EtcdHistory(reader).changes()) {
+    if (change.main > revision) return;
+    yield change;
+  }
+}
