@@ -7,7 +7,7 @@ import { KeptProcess } from "../harness/kept-process";
 import { writeCertificates } from "../harness/kubeadm-members";
 import { MemberCluster, SMALL_BALLAST } from "../harness/member-cluster";
 import { freePorts } from "../harness/ports";
-import { nodeExecutable, serviceMain } from "../harness/repository";
+import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 
 // Goal: the runbook of Kubernetes works in the image. Method: links to the program, as the image has them, and a member with TLS.
@@ -50,7 +50,7 @@ async function startMember(dataDir: string): Promise<void> {
       ...[`${start}trusted-ca-file=${path("ca.crt")}`, `${start}client-cert-auth=true`],
     ]),
   ];
-  member = new KeptProcess({ command: [nodeExecutable, path("etcd"), ...flags], logPath: path("log") });
+  member = new KeptProcess({ command: [path("etcd"), ...flags], logPath: path("log") });
   member.start();
   await eventually("the member to be listed by its name", { withinMs: WITHIN_MS, everyMs: 200 }, async () =>
     (await etcdctl("member", "list")).stdout.includes(", started, cp1, "),
@@ -59,7 +59,8 @@ async function startMember(dataDir: string): Promise<void> {
 
 beforeAll(async () => {
   folder = await temporaryFolder("etcd-tools");
-  for (const name of ["etcd", "etcdctl", "etcdutl"]) symlinkSync(serviceMain("quorate"), path(name));
+  for (const name of ["etcdctl", "etcdutl"]) symlinkSync(serviceMain("quorate"), path(name));
+  symlinkSync(join(repositoryRoot, "services/quorate/bin/quorate"), path("etcd"));
   writeCertificates(folder.path);
   [clientUrl, peerUrl] = (await freePorts(2)).map((port) => `https://127.0.0.1:${port}`) as [string, string];
   await startMember(path("first"));
@@ -97,9 +98,14 @@ describe("the program under the names of etcd's tools", () => {
   it.each([
     ["member --name a", 1],
     ["snapshot save", 128],
-    ["endpoint status -w yaml", 128],
+    ["endpoint status -w yaml", 4],
   ])("ends `etcdctl %s` with %i", async (line, exitCode) => {
     expect(await etcdctl(...line.split(" "))).toMatchObject({ exitCode, stdout: "" });
+  });
+
+  it("is found with its flags, as audit tools look for etcd", async () => {
+    const listed = await outputOf(run("ps", ["-ww", "-C", "etcd", "-o", "cmd="], { timeoutMs: WITHIN_MS }));
+    expect(listed).toMatch(new RegExp(`^etcd .* --data-dir=${path("first")} `, "m"));
   });
 
   it("reports a member that is down, and saves no file of it", async () => {

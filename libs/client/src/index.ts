@@ -149,6 +149,7 @@ export {
   type WatchConnectionOptions,
 } from "./calls/watch-connection";
 export {
+  eventOf,
   Watch,
   WatchCompactedError,
   type WatchedRanges,

@@ -42,6 +42,7 @@ import { Informer, type InformerOptions } from "./informer/informer";
 import { exactly, type KeyRange, rangeOf } from "./values/key-range";
 import type { KeyValue } from "./values/key-value";
 import { Lease } from "./kv/lease";
+import type { RequestLogin } from "./calls/login-session";
 import { checkCredentialsSource, type CredentialsSource, Login } from "./login/login";
 import { ClusterMembership } from "./admin/cluster-membership";
 import { KeySpace } from "./kv/key-space";
@@ -569,10 +570,12 @@ export class QuorateClient implements AsyncDisposable {
     return this.#ask(this.#subjects.api("maintenance", "alarm"), request, options, true, () => undefined);
   }
 
-  /** Returns all members, confirmed by a quorum. */
-  async members(options: CallOptions = {}): Promise<Member[]> {
-    const request = etcdserverpb.MemberListRequest.encode({ linearizable: true }).finish();
-    return this.#ask(this.#subjects.api("cluster", "memberlist"), request, options, false, (payload) =>
+  /** Returns all members, confirmed by a quorum. With `serializable`, one member answers alone, and its list may be stale. */
+  async members(options: Pick<ReadOptions, "serializable"> & CallOptions = {}): Promise<Member[]> {
+    const { serializable, timeoutMs, signal, onHeader } = checkOptions("members", options);
+    const call = { timeoutMs, signal, onHeader };
+    const request = etcdserverpb.MemberListRequest.encode({ linearizable: serializable !== true }).finish();
+    return this.#ask(this.#subjects.api("cluster", "memberlist"), request, call, false, (payload) =>
       memberList(decodeMessage("MemberListResponse", etcdserverpb.MemberListResponse, payload)),
     );
   }
@@ -828,6 +831,11 @@ export class QuorateClient implements AsyncDisposable {
 
   #mustBeOpen(): void {
     if (this.#isClosed) throw clientClosed();
+  }
+
+  /** @internal For a watch stream that the command line opens itself. */
+  watchLogin(): RequestLogin | undefined {
+    return this.#shared.login;
   }
 
   #watchDependencies(): WatchDependencies {

@@ -35,7 +35,16 @@ export interface StreamListener {
   readonly ended: (status: GrpcStatus) => void;
 }
 
+/** The largest messages, in bytes. A call with a larger one fails with RESOURCE_EXHAUSTED. */
+export interface MessageLimits {
+  readonly request: number;
+  readonly answer: number;
+}
+
+const NO_LIMITS: MessageLimits = { request: Infinity, answer: Infinity };
+
 export interface DialOptions {
+  readonly bytesMax?: MessageLimits;
   readonly tls: TlsDialer | undefined;
   readonly dialTimeoutMs: number;
   /** Times the pings. */
@@ -66,6 +75,7 @@ export class GrpcConnection implements Disposable {
     private readonly session: ClientHttp2Session,
     private readonly socket: Socket,
     clock: Clock,
+    private readonly bytesMax: MessageLimits,
   ) {
     const probe = new ServerProbe(clock, {
       hasCalls: () => this.#openStreams > 0,
@@ -91,7 +101,7 @@ export class GrpcConnection implements Disposable {
    */
   static open(
     address: GrpcAddress,
-    { tls, dialTimeoutMs, clock = systemClock }: DialOptions,
+    { tls, dialTimeoutMs, clock = systemClock, bytesMax = NO_LIMITS }: DialOptions,
     signal?: AbortSignal,
   ): Promise<GrpcConnection> {
     const { target, isTls } = address;
@@ -111,7 +121,7 @@ export class GrpcConnection implements Disposable {
         session.once("remoteSettings", () => {
           settled();
           session.setLocalWindowSize(16 * STREAM_WINDOW_BYTES);
-          resolve(new GrpcConnection(address, session, socket, clock));
+          resolve(new GrpcConnection(address, session, socket, clock, bytesMax));
         });
         session.once("close", closed);
         socket.off("close", closed);
@@ -147,6 +157,10 @@ export class GrpcConnection implements Disposable {
     { timeoutMs, token }: CallOptions,
     done: (status: GrpcStatus, answer: Uint8Array | undefined) => void,
   ): void {
+    if (request.length > this.bytesMax.request) {
+      const message = `trying to send message larger than max (${request.length} vs. ${this.bytesMax.request})`;
+      return process.nextTick(done, { code: GrpcCode.RESOURCE_EXHAUSTED, message }, undefined);
+    }
     let answer: Uint8Array | undefined;
     let isLate = false;
     this.#openCalls += 1;
@@ -171,8 +185,14 @@ export class GrpcConnection implements Disposable {
     stream.send(request, true);
   }
 
-  openStream(path: string, token: string | undefined, listener: StreamListener): GrpcStream {
-    return this.#open(path, { token }, listener);
+  /** @param needsLeader The server ends the stream while it knows no leader. */
+  openStream(
+    path: string,
+    token: string | undefined,
+    listener: StreamListener,
+    needsLeader: boolean = false,
+  ): GrpcStream {
+    return this.#open(path, { token, ...(needsLeader && { hasleader: "true" }) }, listener);
   }
 
   [Symbol.dispose](): void {
@@ -218,7 +238,7 @@ export class GrpcConnection implements Disposable {
     });
     const id = stream.id ?? 0;
     this.#openStreams += 1;
-    const reader = new MessageReader("", Infinity); // no request accepts a compression
+    const reader = new MessageReader("", this.bytesMax.answer); // no request accepts a compression
     let status: GrpcStatus | undefined;
     let failure = "";
     const readHeaders = (received: IncomingHttpHeaders): void => {
@@ -230,7 +250,11 @@ export class GrpcConnection implements Disposable {
       this.#probe.heard();
       reader.push(chunk);
       for (let next = reader.next(); next !== undefined; next = reader.next()) {
-        if (!(next instanceof Uint8Array)) return void stream.destroy(new Error(next.detail));
+        if (!(next instanceof Uint8Array)) {
+          if (next.code === "message-too-large")
+            status = { code: GrpcCode.RESOURCE_EXHAUSTED, message: next.detail, wasAnswered: true };
+          return void stream.destroy(new Error(next.detail));
+        }
         listener.message(next);
       }
     };

@@ -15,6 +15,8 @@ export {
   type CallOptions,
   type GrpcAddress,
   type GrpcStream,
+  type MessageLimits,
+  type StreamListener,
 } from "./client-connection";
 export { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
 export { MessageWriter } from "./message-writer";

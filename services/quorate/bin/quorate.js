@@ -19,7 +19,7 @@ if (!existsSync(main)) {
   fail(`An argument is not UTF-8. Run ${join(__dirname, "quorate")}, which keeps its bytes.`);
 } else {
   try {
-    become([require("./own-node.js").ownNode(), __filename, ...process.argv.slice(2)]);
+    become([require("./own-node.js").ownNode(), ...process.argv.slice(1)]);
   } catch (error) {
     fail(error.message);
   }

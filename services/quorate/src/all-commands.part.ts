@@ -1,5 +1,6 @@
 import type { EtcdTool } from "./called-name";
-import { BAD_ARGUMENTS, toolProgram } from "./etcd-tools/tool-programs";
+import { toolExitCode } from "./etcd-tools/tool-failures";
+import { toolProgram } from "./etcd-tools/tool-programs";
 import { toolWords } from "./etcd-tools/tool-words";
 import { quorateProgram } from "./program";
 import { runProgram } from "./run-program";
@@ -11,6 +12,10 @@ export function runCommandLine(): void {
 }
 
 export function runEtcdTool(name: EtcdTool): void {
-  const program = toolProgram(name);
-  runProgram(() => program, { arrange: (words) => toolWords(words, program), usageExitCode: BAD_ARGUMENTS });
+  const program = toolProgram(name, process.argv.slice(2));
+  runProgram(() => program, {
+    arrange: (words) => toolWords(words, program),
+    exitCodeAfter: toolExitCode,
+    namesStatus: false,
+  });
 }

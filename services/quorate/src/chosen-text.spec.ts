@@ -10,14 +10,14 @@ import { renderFindings } from "./admin/check/check-output";
 import { CommandError } from "./terminal/command-error";
 import { renderLogLine } from "./dev/log-line";
 import { renderHistory } from "./client/history-command";
-import { renderRange } from "./output/kv-output";
+import { renderDone, renderRange } from "./output/kv-output";
 import { renderTimeToLive } from "./output/lease-output";
 import { renderAddition, renderMembers, renderStatus } from "./admin/members/member-output";
 import type { OutputFormat } from "./output/output-format";
 import { resultEscaper } from "./output/simple-text";
 import { renderDeleted } from "./admin/restore/undelete-command";
 import { renderEvent } from "./client/watch-command";
-import { renderDone, renderNames, renderRole, renderUser } from "./admin/users/auth-output";
+import { renderNames, renderRole, renderUser } from "./admin/users/auth-output";
 
 const CHOSEN = "x\x1b[31m\x9b\u202e\r\nFORGED";
 const bytes = Buffer.from(CHOSEN);

@@ -1,6 +1,6 @@
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
-import { calledName } from "./called-name";
+import { calledName, nameProcess } from "./called-name";
 import { chooseStart } from "./choose-start";
 import { limitYoungGeneration } from "./young-generation";
 
@@ -8,9 +8,11 @@ import { limitYoungGeneration } from "./young-generation";
 // its start, so it needs no installed file later. Each part has its own copy of every class: pass only plain values to a part.
 
 async function main(): Promise<void> {
+  nameProcess();
   const start = chooseStart(process.argv.slice(2), calledName());
   if (start.kind === "member") {
-    limitYoungGeneration();
+    // Audit tools look for a command line that begins with etcd.
+    limitYoungGeneration(calledName() === "etcd" ? "etcd" : process.argv0);
     return (await import("./member.part.js")).startMember(start.flags);
   }
   cacheCompiledCode();

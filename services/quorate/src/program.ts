@@ -55,9 +55,11 @@ export function quorateProgram(): Command {
 }
 
 /** `completion` prints a script for the shell, which calls `complete` at each Tab. */
-function addCompletion(program: Command): void {
+export function addCompletion(program: Command): void {
   complete(program, { completionCommandName: "completion" });
   program.commands
     .find((command) => command.name() === "completion")
-    ?.description("print a script that completes commands and flags: source <(quorate completion bash)");
+    ?.description(
+      `print a script that completes commands and flags: source <(${program.name()} completion bash)`,
+    );
 }

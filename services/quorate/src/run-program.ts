@@ -1,7 +1,7 @@
 import { printable, asError, isDiskFull } from "@quorate/base";
 import { QuorateError, ClaimLostError } from "@quorate/client";
 import type { Command } from "commander";
-import { calledName, quorateWords } from "./called-name";
+import { calledName, nameProcess, quorateWords } from "./called-name";
 import { CommandError, RelayedError } from "./terminal/command-error";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
@@ -13,8 +13,7 @@ import { givenWords } from "./terminal/word-bytes";
 
 const LINGER_MS = 500;
 
-/** The flags of the command that runs. */
-let flags: ConnectionFlags = {};
+let running: Command | undefined;
 
 type ProgramMaker = () => Command;
 
@@ -22,14 +21,17 @@ type ProgramMaker = () => Command;
 interface Conventions {
   /** Puts the given words into the order that the commands need. */
   readonly arrange: (words: readonly string[]) => readonly string[];
-  readonly usageExitCode: number;
+  readonly exitCodeAfter: (error: Error, command: Command | undefined) => number;
+  /** Whether an error of the cluster begins with its status, such as NOT_FOUND. */
+  readonly namesStatus: boolean;
   /** What the command `version` prints. Default: the same as `--version`. */
   readonly versionText?: string;
 }
 
 const OWN_CONVENTIONS: Conventions = {
   arrange: (words) => etcdctlWords(quorateWords(words, calledName())),
-  usageExitCode: 2,
+  exitCodeAfter: (error) => (error instanceof CommandError ? error.exitCode : 1),
+  namesStatus: true,
   // `--version` stays the bare version, which scripts compare.
   versionText: QUORATE_BUILD,
 };
@@ -38,7 +40,7 @@ const OWN_CONVENTIONS: Conventions = {
 export function runProgram(makeProgram: ProgramMaker, conventions: Conventions = OWN_CONVENTIONS): void {
   process.stdout.on("error", endForLostOutput);
   void parseAndRun(makeProgram, conventions)
-    .catch((error: unknown) => reportFailure(error, conventions.usageExitCode))
+    .catch((error: unknown) => reportFailure(error, conventions))
     .then(endIfFailed);
 }
 
@@ -52,17 +54,20 @@ function endIfFailed(): void {
 async function parseAndRun(makeProgram: ProgramMaker, { arrange, versionText }: Conventions): Promise<void> {
   const given = arrange(givenWords());
   // Other users of the machine can see the arguments of every process.
-  if (given.some(mayHoldPassword)) process.title = `quorate ${given[0] ?? ""}`;
+  if (given.some(mayHoldPassword)) {
+    process.title = `${calledName()} ${given[0] ?? ""}`;
+    nameProcess();
+  }
   const program = makeProgram();
   if (given[0] === "version") return console.log(versionText ?? program.version());
   program.hook("preAction", (_program, command) => {
-    flags = command.opts<ConnectionFlags>();
+    running = command;
   });
   await program.parseAsync(given, { from: "user" });
 }
 
 function mayHoldPassword(word: string): boolean {
-  return word === "user" || /^--(?:user|password|new-user-password)\b/.test(word);
+  return word === "user" || /^--(?:dest-)?(?:user|password|new-user-password)\b/.test(word);
 }
 
 /** After `| head` has ended, other programs end by SIGPIPE. Node would print a stack trace. */
@@ -76,18 +81,18 @@ function endForLostOutput(error: NodeJS.ErrnoException): void {
 
 export async function reportFailure(
   thrown: unknown,
-  usageExitCode: number = OWN_CONVENTIONS.usageExitCode,
+  { exitCodeAfter, namesStatus }: Conventions = OWN_CONVENTIONS,
 ): Promise<void> {
   const error = asError(thrown);
-  console.error(await describe(error));
-  const exitCode = error instanceof CommandError ? error.exitCode : 1;
-  process.exitCode = exitCode === 2 ? usageExitCode : exitCode;
+  console.error(await describe(error, namesStatus));
+  process.exitCode = exitCodeAfter(error, running);
 }
 
-async function describe(error: Error): Promise<string> {
+async function describe(error: Error, namesStatus: boolean): Promise<string> {
   if (error instanceof QuorateError) {
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
-    const text = `Error: ${error.code}: ${printable(error.message)}${hint}`;
+    const text = `Error: ${namesStatus ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;
+    const flags = running?.opts<ConnectionFlags>() ?? {};
     const advice = needsLook(error) ? await reasonForNoAnswer(flags).catch(() => undefined) : adviceOn(error);
     return advice === undefined ? text : `${text}\n${printable(advice)}`;
   }

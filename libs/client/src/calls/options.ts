@@ -102,6 +102,7 @@ const OPTIONS = {
   delete: ["previous", "revision", "modRevision", ...CALL],
   deleteRange: ["previous", ...CALL],
   compact: ["physical", ...CALL],
+  members: ["serializable", ...CALL],
   watch: ["fromRevision", "previous", "without", "signal", "onInterrupted"],
   informer: ["decode", "pageKeys", "keysMax", "pendingMax", "signal"],
   grantLease: ["id", ...CALL],
@@ -137,6 +138,7 @@ export type CallName = keyof typeof OPTIONS;
 /** Programs give these calls to `map`, which adds an index in the place of the options. */
 const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
   "this call",
+  "members",
   "tx.range",
   "queue.in.add",
   "usage",

@@ -247,7 +247,10 @@ function watchRequest(ranges: WatchedRanges, options: WatchOptions): WatchReques
 }
 
 export function watchEvent(bytes: Uint8Array, keys: KeySpace): WatchEvent {
-  const { type, kv, prevKv } = keys.answer(decodeMessage("Event", mvccpb.Event, bytes));
+  return eventOf(keys.answer(decodeMessage("Event", mvccpb.Event, bytes)));
+}
+
+export function eventOf({ type, kv, prevKv }: mvccpb.Event.$Properties): WatchEvent {
   const keyValue = keyValueOf(kv ?? { key: EMPTY_BYTES });
   return {
     type: type === mvccpb.Event.EventType.DELETE ? "delete" : "put",

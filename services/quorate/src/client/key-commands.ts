@@ -1,10 +1,16 @@
 import { Option, type Command } from "commander";
 import { usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
-import { clusterCommand, keyOptions, type OutputFlags, rangeArguments } from "../connection/cluster-command";
+import {
+  clusterCommand,
+  consistencyOption,
+  keyOptions,
+  type OutputFlags,
+  rangeArguments,
+} from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { renderDelete, renderPut, renderRange, renderTransaction } from "../output/kv-output";
-import { parseOutputFormat } from "../output/output-format";
+import { printCall } from "../connection/printed-call";
 import { putOptions, type PutFlags } from "./put-flags";
 import { keyRange, rangeOptions, type GetFlags, type KeyFlags } from "./range-flags";
 import { hexOption, resultEscaper, valueLines, type HexFlags } from "../output/simple-text";
@@ -28,10 +34,12 @@ export function putCommand(): Command {
     .option("--ignore-lease", "keep the lease of the key; only its value changes")
     .action(async (key: Uint8Array, value: Uint8Array | undefined, flags: PutFlags & KvFlags) => {
       const options = putOptions(flags, value);
-      const format = parseOutputFormat(flags.writeOut);
       const content = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
-      const result = await withClient(flags, (client) => client.put(key, content, options));
-      process.stdout.write(renderPut(resultEscaper(flags, format)(result), format));
+      await printCall(
+        flags,
+        (client, call) => client.put(key, content, { ...options, ...call }),
+        (result, format) => renderPut(resultEscaper(flags, format)(result), format),
+      );
     });
 }
 
@@ -45,19 +53,26 @@ export function getCommand(): Command {
     .option("--print-value-only", "print only the values; only with -w simple")
     .option("--sort-by <target>", "CREATE, KEY, MODIFY, VALUE or VERSION")
     .option("--order <order>", "ASCEND or DESCEND")
-    .option("--consistency <mode>", "l: linearizable; s: serializable, faster and possibly stale", "l")
+    .addOption(consistencyOption())
+    .option("--min-mod-rev <revision>", "only keys that were last changed at this revision or later")
+    .option("--max-mod-rev <revision>", "only keys that were last changed at this revision or earlier")
+    .option("--min-create-rev <revision>", "only keys that were created at this revision or later")
+    .option("--max-create-rev <revision>", "only keys that were created at this revision or earlier")
     .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: GetFlags & KvFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
       const onlyValues = flags.printValueOnly ?? false;
-      if (onlyValues && format !== "simple") throw usageError("--print-value-only is only for -w simple.");
+      if (onlyValues && (flags.writeOut ?? "simple") !== "simple")
+        throw usageError("--print-value-only is only for -w simple.");
       if (onlyValues && flags.countOnly === true)
         throw usageError("--print-value-only and --count-only exclude one another.");
       const range = keyRange(key, flags, end);
       const options = rangeOptions(flags);
-      const result = await withClient(flags, (client) => client.range(range, options));
-      const shown = resultEscaper(flags, format)(result);
-      process.stdout.write(
-        onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true),
+      await printCall(
+        flags,
+        (client, call) => client.range(range, { ...options, ...call }),
+        (result, format) => {
+          const shown = resultEscaper(flags, format)(result);
+          return onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true);
+        },
       );
     });
 }
@@ -66,17 +81,18 @@ export function delCommand(): Command {
   return rangeArguments(hexOption(clusterCommand("del")), keyOptions)
     .description("delete a key or a range of keys")
     .option("--prev-kv", "also print the deleted keys and values")
+    .addOption(new Option("--range", "etcdctl warns of a range without this flag").hideHelp())
     .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: KeyFlags & KvFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
       const range = keyRange(key, flags, end);
-      const result = await withClient(flags, (client) =>
-        client.deleteRange(range, { previous: flags.prevKv ?? false }),
+      await printCall(
+        flags,
+        (client, call) => client.deleteRange(range, { previous: flags.prevKv ?? false, ...call }),
+        (result, format) => renderDelete(resultEscaper(flags, format)(result), format),
       );
-      process.stdout.write(renderDelete(resultEscaper(flags, format)(result), format));
     });
 }
 
-export function txnCommand(): Command {
+export function txnCommand(render: typeof renderTransaction = renderTransaction): Command {
   return hexOption(clusterCommand("txn"))
     .description(
       "run a transaction from standard input: conditions, operations if they hold, operations if not; an empty line after each part",
@@ -84,17 +100,18 @@ export function txnCommand(): Command {
     .option("-i, --interactive", "print a title before each part")
     .addOption(new Option("--no-interactive").hideHelp())
     .action(async (flags: KvFlags & { readonly interactive?: boolean }) => {
-      const format = parseOutputFormat(flags.writeOut);
       const plan = parseTransaction(await readTransaction(flags.interactive ?? false));
-      const result = await withClient(flags, (client) =>
-        client
-          .txn()
-          .if(...plan.conditions)
-          .then(...plan.then)
-          .else(...plan.otherwise)
-          .commit(),
+      await printCall(
+        flags,
+        (client, call) =>
+          client
+            .txn()
+            .if(...plan.conditions)
+            .then(...plan.then)
+            .else(...plan.otherwise)
+            .commit(call),
+        (result, format) => render(resultEscaper(flags, format)(result), format),
       );
-      process.stdout.write(renderTransaction(resultEscaper(flags, format)(result), format));
     });
 }
 

@@ -9,8 +9,9 @@ import {
   renderRenewal,
   renderTimeToLive,
 } from "../output/lease-output";
+import { renderDone } from "../output/kv-output";
 import { parseOutputFormat } from "../output/output-format";
-import { printCall, withHeader } from "../connection/printed-call";
+import { printCall, withHeader, withKnownFormat } from "../connection/printed-call";
 import { RelayedError } from "../terminal/command-error";
 import { wholeNumber } from "../terminal/whole-number";
 import { repeatUntil } from "../connection/retries";
@@ -42,8 +43,11 @@ function revokeCommand(): Command {
     .argument("<lease>", "the lease's id in hexadecimal")
     .action(async (lease: string, flags: OutputFlags) => {
       const id = leaseIdOf("lease", lease);
-      await withClient(flags, (client) => client.revokeLease(id));
-      process.stdout.write(`lease ${leaseText(id)} revoked\n`);
+      await printCall(
+        withKnownFormat(flags),
+        (client, options) => client.revokeLease(id, options),
+        (_result, format, header) => renderDone(`lease ${leaseText(id)} revoked`, format, header),
+      );
     });
 }
 
@@ -69,7 +73,8 @@ function keepAliveCommand(): Command {
           await pause((renewed.ttlSeconds * 1000) / 3);
         }
         if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
-        process.stdout.write(`lease ${leaseText(id)} expired or revoked.\n`);
+        const isParsed = format === "json" || format === "fields";
+        process[isParsed ? "stderr" : "stdout"].write(`lease ${leaseText(id)} expired or revoked.\n`);
       });
     });
 }

@@ -1,5 +1,5 @@
 import type { PutOptions } from "@quorate/client";
-import { usageError } from "../terminal/command-error";
+import { ToolExit, usageError } from "../terminal/command-error";
 import { leaseIdOf } from "../connection/cluster-command";
 
 export interface PutFlags {
@@ -15,6 +15,7 @@ export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutO
   if (ignoreValue && value !== undefined)
     throw usageError("--ignore-value keeps the value of the key. Leave out the new one.");
   const lease = flags.lease === undefined ? 0n : leaseIdOf("--lease", flags.lease);
-  if (ignoreLease && lease !== 0n) throw usageError("--ignore-lease and --lease exclude one another.");
+  if (ignoreLease && lease !== 0n)
+    throw usageError("--ignore-lease and --lease exclude one another.", ToolExit.FAILED);
   return { lease, previous, ignoreValue, ignoreLease };
 }

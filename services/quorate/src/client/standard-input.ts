@@ -43,7 +43,7 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
 }
 
 /** Node's readline would replace bytes that aren't UTF-8. */
-async function* inputLines(): AsyncGenerator<string> {
+export async function* inputLines(): AsyncGenerator<string> {
   let rest = Buffer.alloc(0);
   for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
     rest = Buffer.concat([rest, chunk]);

@@ -7,12 +7,12 @@ import {
   type Operation,
   type TransactionPlan,
 } from "@quorate/client";
-import { CommandError, usageError } from "../terminal/command-error";
+import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { goBoolean } from "@quorate/member";
 import { wordBytes, wordOf } from "../terminal/word-bytes";
 import { leaseIdOf } from "../connection/cluster-command";
 import { putOptions, type PutFlags } from "./put-flags";
-import { keyRange, rangeOptions, type GetFlags } from "./range-flags";
+import { keyRange, rangeOptions, REVISION_BOUNDS, type GetFlags } from "./range-flags";
 import { trimmed, unquoted, words } from "./txn-words";
 import { wholeNumber } from "../terminal/whole-number";
 
@@ -49,7 +49,10 @@ export function parseTransaction(text: string): TransactionPlan {
   const [conditions = [], then = [], otherwise = [], ...rest] = blocks;
   const surplus = rest.flat()[0];
   if (surplus !== undefined) {
-    throw usageError(`txn: "${surplus}" comes after the third block. An empty line ends a block.`);
+    throw usageError(
+      `txn: "${surplus}" comes after the third block. An empty line ends a block.`,
+      ToolExit.INVALID_INPUT,
+    );
   }
   return {
     conditions: parseLines(conditions, parseCondition),
@@ -63,7 +66,9 @@ function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[
     try {
       return parse(line);
     } catch (error) {
-      throw error instanceof CommandError ? usageError(`txn: "${line}": ${error.message}`) : error;
+      throw error instanceof CommandError
+        ? usageError(`txn: "${line}": ${error.message}`, ToolExit.INVALID_INPUT)
+        : error;
     }
   });
 }
@@ -107,14 +112,25 @@ function operand(text: string): string {
 }
 
 /** Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`. */
-const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency"]);
+const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency", ...REVISION_BOUNDS]);
 const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
   [
     "get",
-    ["prefix", "from-key", "limit", "rev", "keys-only", "count-only", "sort-by", "order", "consistency"],
+    [
+      "prefix",
+      "from-key",
+      "limit",
+      "rev",
+      "keys-only",
+      "count-only",
+      "sort-by",
+      "order",
+      "consistency",
+      ...REVISION_BOUNDS,
+    ],
   ],
-  ["del", ["prefix", "from-key", "prev-kv"]],
+  ["del", ["prefix", "from-key", "prev-kv", "range"]],
 ]);
 
 function parseOperation(line: string): Operation {

@@ -1,4 +1,4 @@
-import { WatchCompactedError, type WatchEvent } from "@quorate/client";
+import { WatchCompactedError, type KeyRange, type WatchEvent } from "@quorate/client";
 import { Command } from "commander";
 import { CommandError } from "../terminal/command-error";
 import { type OutputFlags, rangeArguments, clusterCommand, keyOptions } from "../connection/cluster-command";
@@ -16,11 +16,12 @@ import {
   type JsonObject,
   type OutputFormat,
 } from "../output/output-format";
+import { printWarning } from "../output/print-warning";
 import { keyRange, type KeyFlags } from "./range-flags";
 import { hexOption, resultEscaper, type HexFlags } from "../output/simple-text";
 import { wholeNumber } from "../terminal/whole-number";
 
-interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
+export interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
   readonly rev?: string;
   readonly prevKv?: boolean;
 }
@@ -30,27 +31,33 @@ export function watchCommand(): Command {
     .description("print changes of a key or a range of keys as they happen, until Ctrl-C")
     .option("--rev <revision>", "start at this revision")
     .option("--prev-kv", "also print the key and value before each change")
-    .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: WatchFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      const shown = resultEscaper(flags, format);
-      const range = keyRange(key, flags, end);
-      const fromRevision = wholeNumber("--rev", flags.rev?.trim() || "0");
-      const onInterrupted = (): void =>
-        void process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
-      const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted };
-      await withClient(flags, async (client) => {
-        await requireReachable(client);
-        try {
-          for await (const event of client.watch(range, options)) {
-            process.stdout.write(renderEvent(shown(event), format));
-          }
-        } catch (error) {
-          if (error instanceof WatchCompactedError)
-            throw new CommandError(error.message, 1, { cause: error });
-          throw error;
-        }
-      });
+    .action((key: Uint8Array, end: Uint8Array | undefined, flags: WatchFlags) => {
+      if (end !== undefined && process.argv.at(-2) === "--")
+        printWarning("the word after -- is the end of the range. Only `etcdctl watch` runs a command");
+      return printEvents(keyRange(key, flags, end), flags);
     });
+}
+
+export async function printEvents(range: KeyRange, flags: WatchFlags): Promise<void> {
+  const format = parseOutputFormat(flags.writeOut);
+  const shown = resultEscaper(flags, format);
+  const fromRevision = wholeNumber("--rev", flags.rev?.trim() || "0");
+  const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted: warnOfInterruption };
+  await withClient(flags, async (client) => {
+    await requireReachable(client);
+    try {
+      for await (const event of client.watch(range, options)) {
+        process.stdout.write(renderEvent(shown(event), format));
+      }
+    } catch (error) {
+      if (error instanceof WatchCompactedError) throw new CommandError(error.message, 1, { cause: error });
+      throw error;
+    }
+  });
+}
+
+export function warnOfInterruption(): void {
+  process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
 }
 
 /**
@@ -72,13 +79,8 @@ export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array
         Canceled: false,
         Created: false,
       });
-    case "fields": {
-      const before = previous === undefined ? [] : keyValueFields(previous, "Prev");
-      const head = fieldLines([["Revision", revision]]);
-      // etcdctl writes the type without quotes.
-      const typeLine = Buffer.from(`"Type" : ${type.toUpperCase()}\n`);
-      return Buffer.concat([head, typeLine, fieldLines([...before, ...keyValueFields(keyValue)])]);
-    }
+    case "fields":
+      return Buffer.concat([fieldLines([["Revision", revision]]), eventFieldLines(event)]);
     case "table":
       return table(
         ["TYPE", "KEY", "VALUE", "REVISION"],
@@ -87,7 +89,16 @@ export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array
   }
 }
 
-function eventJson({ type, keyValue, previous }: WatchEvent): JsonObject {
+export function eventFieldLines({ type, keyValue, previous }: WatchEvent): Uint8Array {
+  const before = previous === undefined ? [] : keyValueFields(previous, "Prev");
+  // etcdctl writes the type without quotes.
+  return Buffer.concat([
+    textLine(`"Type" : ${type.toUpperCase()}`),
+    fieldLines([...before, ...keyValueFields(keyValue)]),
+  ]);
+}
+
+export function eventJson({ type, keyValue, previous }: WatchEvent): JsonObject {
   return {
     type: type === "delete" ? 1 : undefined,
     kv: keyValueJson(keyValue),

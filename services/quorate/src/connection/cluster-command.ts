@@ -43,6 +43,13 @@ export function brokerOptions(of: Command): Command {
     );
 }
 
+export function consistencyOption(): Option {
+  return new Option(
+    "--consistency <mode>",
+    "l: linearizable; s: serializable, faster and possibly stale",
+  ).default("l");
+}
+
 /** Adds the flags that select a range of keys. */
 export function keyOptions(of: Command): Command {
   return rangeSwitches(of).option("--range-end <key>", "up to, but without, this key", wordBytes);

@@ -21,6 +21,8 @@ export interface ReachedCluster {
   readonly isDevelopment: boolean;
   /** The cluster's name. Client addresses don't tell it. */
   readonly cluster?: string;
+  /** Only at a client address. */
+  readonly transport?: EndpointTransport;
 }
 
 const TIMEOUT_SECONDS = 5;
@@ -45,28 +47,30 @@ export async function withClient<T>(
   return await denied.orResultOf(work(client, { servers: servers.split(","), isDevelopment, cluster }));
 }
 
-async function loginOf(flags: ConnectionFlags): Promise<Credentials | undefined> {
-  const credentials = await credentialsOf(flags, process.env);
+async function loginOf(
+  flags: ConnectionFlags,
+  env: NodeJS.ProcessEnv = process.env,
+): Promise<Credentials | undefined> {
+  const credentials = await credentialsOf(flags, env);
   return credentials && flags.healthIsEnough === true
     ? { ...credentials, healthIsEnough: true }
     : credentials;
 }
 
-/** Runs `work` with a client of the cluster at `--endpoints`. */
-async function withEndpoints<T>(
+/** Runs `work` with a client of the cluster at `--endpoints`. @param env May have the user and the password. */
+export async function withEndpoints<T>(
   flags: ConnectionFlags & { readonly endpoints: string },
   work: (client: QuorateClient, reached: ReachedCluster) => Promise<T>,
+  env: NodeJS.ProcessEnv = process.env,
 ): Promise<T> {
   using pool = new EndpointPool(endpointSettings(flags));
   const timeoutMs = timeoutOf(flags);
-  const credentials = await loginOf(flags);
+  const credentials = await loginOf(flags, env);
   await pool.connection();
+  const transport = new EndpointTransport(pool);
   // Requests to a client address have no use for the cluster's name.
-  await using client = new QuorateClient(
-    { cluster: "endpoints", timeoutMs, credentials },
-    { transport: new EndpointTransport(pool) },
-  );
-  return await work(client, { servers: [], isDevelopment: false });
+  await using client = new QuorateClient({ cluster: "endpoints", timeoutMs, credentials }, { transport });
+  return await work(client, { servers: [], isDevelopment: false, transport });
 }
 
 /**

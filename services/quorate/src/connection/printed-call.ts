@@ -1,11 +1,13 @@
+import { EMPTY_BYTES } from "@quorate/base";
 import type { CallOptions, QuorateClient, ResponseHeader } from "@quorate/client";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
+import { usageError } from "../terminal/command-error";
 import type { OutputFlags } from "./cluster-command";
-import { withClient } from "./connection";
+import { withClient, type ReachedCluster } from "./connection";
 
 export type Renderer<T> = (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array;
 
-const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
+export const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
 /** Makes a call, and returns its result with the header of the answer. */
 export async function withHeader<T>(
@@ -16,15 +18,31 @@ export async function withHeader<T>(
   return { result, header };
 }
 
-/** Calls the cluster, and prints the result in the format of `-w`. `render` gets a header if `call` passes the options on. */
-export async function printCall<T>(
-  flags: OutputFlags,
-  call: (client: QuorateClient, options: CallOptions) => Promise<T>,
-  render: Renderer<T>,
-): Promise<void> {
+type Call<T> = (client: QuorateClient, options: CallOptions, reached: ReachedCluster) => Promise<T>;
+
+/** Calls the cluster, and prints the result in the format of `-w`. `call` passes the options to the request whose answer counts. */
+export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
+  if (flags.writeOut === "protobuf") return void process.stdout.write(await answerTo(flags, call));
   const format = parseOutputFormat(flags.writeOut);
-  const { result, header } = await withClient(flags, (client) =>
-    withHeader((options) => call(client, options)),
+  const { result, header } = await withClient(flags, (client, reached) =>
+    withHeader((options) => call(client, options, reached)),
   );
   process.stdout.write(render(result, format, header));
+}
+
+/** Returns the answer as the server has encoded it. */
+function answerTo<T>(flags: OutputFlags, call: Call<T>): Promise<Uint8Array> {
+  return withClient(flags, async (client, reached) => {
+    const { transport } = reached;
+    if (transport === undefined) throw usageError("-w protobuf needs --endpoints.");
+    let answer: Uint8Array = EMPTY_BYTES;
+    await call(client, { onHeader: () => void (answer = transport.lastAnswer) }, reached);
+    return answer;
+  });
+}
+
+/** For the commands that take any value of `-w`, and print their sentence for a format that they don't have. */
+export function withKnownFormat(flags: OutputFlags): OutputFlags {
+  const known = ["json", "fields", ...(flags.endpoints === undefined ? [] : ["protobuf"])];
+  return { ...flags, writeOut: known.find((format) => format === flags.writeOut) ?? "simple" };
 }

@@ -10,6 +10,8 @@ export interface EndpointFlags {
   readonly insecureTransport?: string;
   readonly dialTimeout?: string;
   readonly commandTimeout?: string;
+  readonly maxRequestBytes?: string;
+  readonly maxRecvBytes?: string;
 }
 
 /** Adds the flags for a client address. They have the names, and the variables, that etcdctl gives them. */

@@ -18,7 +18,7 @@ describe("parseEndpoints", () => {
     expect(parseEndpoints("https://b:2", false)[0]).toMatchObject({ isTls: true });
   });
 
-  it.each(["", "a", "a:0", "a:65536", "ftp://a:1", "a:1,", "http://a:1/path", "a b:1"])(
+  it.each(["", "a", "a:0", "a:65536", "ftp://a:1", ",", "http://a:1/path", "a b:1"])(
     "refuses '%s'",
     (text) => {
       expect(() => parseEndpoints(text, false)).toThrow("is not an address such as 127.0.0.1:2379");

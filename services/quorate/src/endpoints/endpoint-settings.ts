@@ -1,13 +1,15 @@
 import { TlsDialer, type TlsDialerOptions } from "@quorate/tls";
 import { TlsFilesError } from "@quorate/service";
 import { goBoolean, goDurationMs } from "@quorate/member";
-import type { GrpcAddress } from "@quorate/grpc";
-import { usageError } from "../terminal/command-error";
+import type { GrpcAddress, MessageLimits } from "@quorate/grpc";
+import { ToolExit, usageError } from "../terminal/command-error";
+import { wholeNumber } from "../terminal/whole-number";
 import type { EndpointFlags } from "./endpoint-flags";
 
 export interface EndpointSettings {
   readonly addresses: readonly GrpcAddress[];
   readonly dialTimeoutMs: number;
+  readonly bytesMax: MessageLimits;
   /** `undefined` if no address has TLS. */
   readonly tls: TlsDialer | undefined;
 }
@@ -25,7 +27,7 @@ const VARIABLES = {
   insecureTransport: "ETCDCTL_INSECURE_TRANSPORT",
   dialTimeout: "ETCDCTL_DIAL_TIMEOUT",
   commandTimeout: "ETCDCTL_COMMAND_TIMEOUT",
-} as const satisfies Record<keyof EndpointFlags, string>;
+} as const satisfies Partial<Record<keyof EndpointFlags, string>>;
 
 /** @throws {CommandError} A boolean variable has another value. */
 export function withEtcdctlVariables(flags: EndpointFlags, env: NodeJS.ProcessEnv): EndpointFlags {
@@ -49,6 +51,10 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
   return {
     addresses,
     dialTimeoutMs: durationMsOf("--dial-timeout", flags.dialTimeout ?? DIAL_TIMEOUT),
+    bytesMax: {
+      request: wholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
+      answer: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
+    },
     tls: hasFiles || addresses.some(({ isTls }) => isTls) ? dialerOf({ files, expects }) : undefined,
   };
 }
@@ -57,12 +63,13 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
 export function durationMsOf(flag: string, text: string): number {
   const milliseconds = goDurationMs(text);
   if (milliseconds !== undefined && milliseconds > 0) return milliseconds;
-  throw usageError(`${flag} "${text}" is not a time such as 5s or 1m30s.`);
+  throw usageError(`${flag} "${text}" is not a time such as 5s or 1m30s.`, ToolExit.FAILED);
 }
 
-function booleanOf(name: string, text: string | boolean): boolean {
+/** @throws {CommandError} */
+export function booleanOf(name: string, text: string | boolean): boolean {
   const value = typeof text === "boolean" ? text : goBoolean(text);
-  if (value === undefined) throw usageError(`${name} "${text}" is neither true nor false.`);
+  if (value === undefined) throw usageError(`${name} "${text}" is neither true nor false.`, ToolExit.FAILED);
   return value;
 }
 
@@ -84,7 +91,9 @@ const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
  * @throws {CommandError}
  */
 export function parseEndpoints(list: string, usesTls: boolean): GrpcAddress[] {
-  return list.split(",").map((part) => parseEndpoint(part.trim(), usesTls));
+  // A script that builds the list in a loop leaves a comma at one end.
+  const parts = list.split(",").flatMap((part) => part.trim() || []);
+  return (parts.length === 0 ? [list] : parts).map((part) => parseEndpoint(part, usesTls));
 }
 
 function parseEndpoint(text: string, usesTls: boolean): GrpcAddress {

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
-import type { EndpointConnection, RequestLogin, WatchListener, WatchStream } from "@quorate/client";
+import type { EndpointConnection, RequestLogin } from "@quorate/client";
 import { type RequestOptions, type RequestResult, serviceErrorHeaders } from "@quorate/transport";
 import { type CallOptions, type GrpcConnection, type GrpcStatus, GrpcCode } from "@quorate/grpc";
 import {
@@ -11,7 +11,7 @@ import {
   operationAt,
 } from "@quorate/protocol";
 import type { EndpointPool } from "./endpoint-pool";
-import { EndpointWatch } from "./endpoint-watch";
+import { EndpointWatch, type EndpointWatchListener } from "./endpoint-watch";
 
 /** After these codes, a write may have taken effect. */
 const UNSURE: ReadonlySet<number> = new Set([
@@ -29,6 +29,9 @@ const REASONS: ReadonlyMap<string, Answer["reason"]> = new Map([
   ["etcdserver: not leader", "not-leader"],
 ]);
 
+export const LEADER_NOT_NAMED =
+  "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
+
 type Answer = BatchAnswer & {
   readonly reason?: "no-leader" | "not-leader" | undefined;
   readonly wasNotSent?: boolean;
@@ -36,6 +39,9 @@ type Answer = BatchAnswer & {
 
 /** Answers the requests of a client, which are made for a broker, by gRPC calls to a client address. */
 export class EndpointTransport implements EndpointConnection {
+  /** The bytes of the answer that the client has got last, for `-w protobuf`. */
+  lastAnswer: Uint8Array = EMPTY_BYTES;
+
   constructor(private readonly pool: EndpointPool) {}
 
   request(
@@ -49,7 +55,7 @@ export class EndpointTransport implements EndpointConnection {
     void this.#answer(operation, payload, options).then(callback);
   }
 
-  openWatch(listener: WatchListener, login?: RequestLogin): WatchStream {
+  openWatch(listener: EndpointWatchListener, login?: RequestLogin): EndpointWatch {
     return new EndpointWatch(listener, this.pool, login);
   }
 
@@ -80,7 +86,7 @@ export class EndpointTransport implements EndpointConnection {
     } catch (error) {
       return failed(GrpcCode.UNAVAILABLE, messageOf(error), false);
     }
-    const answer = await callAt(connection, path, request, options);
+    const answer = await this.#callAt(connection, path, request, options);
     if (!answer.ok && TRY_ELSEWHERE.has(answer.code)) this.pool.leave(connection);
     return answer.wasNotSent === true && mayRepeat ? await this.#call(path, request, options, false) : answer;
   }
@@ -91,31 +97,36 @@ export class EndpointTransport implements EndpointConnection {
       const connection = await this.pool.open(address).catch(() => undefined);
       if (connection === undefined) continue;
       using opened = connection;
-      const answer = await callAt(opened, path, request, options);
+      const answer = await this.#callAt(opened, path, request, options);
       if (answer.reason !== "not-leader") return answer;
     }
-    const text = "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
-    return failed(GrpcCode.FAILED_PRECONDITION, text, false);
+    return failed(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_NAMED, false);
+  }
+
+  #callAt(
+    connection: GrpcConnection,
+    path: string,
+    request: Uint8Array,
+    options: CallOptions,
+  ): Promise<Answer> {
+    return new Promise((resolve) => {
+      connection.call(path, request, options, (status, bytes) => {
+        this.lastAnswer = bytes ?? EMPTY_BYTES;
+        resolve(answerOf(status, bytes));
+      });
+    });
   }
 }
 
-function callAt(
-  connection: GrpcConnection,
-  path: string,
-  request: Uint8Array,
-  options: CallOptions,
-): Promise<Answer> {
-  return new Promise((resolve) => {
-    connection.call(path, request, options, (status, bytes) => resolve(answerOf(status, bytes)));
-  });
-}
-
-function answerOf({ code, message, wasNotSent = false }: GrpcStatus, bytes: Uint8Array | undefined): Answer {
+function answerOf(
+  { code, message, wasNotSent = false, wasAnswered = false }: GrpcStatus,
+  bytes: Uint8Array | undefined,
+): Answer {
   // A stream that ends without an answer is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   const reason = REASONS.get(message);
   return {
-    ...failed(code, message, UNSURE.has(code) && !wasNotSent && reason !== "no-leader"),
+    ...failed(code, message, (UNSURE.has(code) || wasAnswered) && !wasNotSent && reason !== "no-leader"),
     reason,
     wasNotSent,
   };

@@ -9,7 +9,13 @@ import {
   type WatchListener,
   type WatchStream,
 } from "@quorate/client";
-import { type GrpcConnection, type GrpcStatus, type GrpcStream, GrpcCode } from "@quorate/grpc";
+import {
+  type GrpcConnection,
+  type GrpcStatus,
+  type GrpcStream,
+  type StreamListener,
+  GrpcCode,
+} from "@quorate/grpc";
 import {
   decodeMessage,
   etcdserverpb,
@@ -22,10 +28,18 @@ import {
 import type { EndpointPool } from "./endpoint-pool";
 
 type WatcherNumber = ReturnType<WatchStream["create"]>;
-type WatcherSpec = Parameters<WatchStream["create"]>[0];
-type Revision = Parameters<WatchStream["create"]>[1];
+type WatcherSpec = Parameters<WatchStream["create"]>[0] & { readonly progressNotify?: boolean };
+export type Revision = Parameters<WatchStream["create"]>[1];
 type WatchItem = Parameters<WatchListener["receive"]>[0][number];
-type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
+export type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
+
+export interface EndpointWatchListener extends Omit<WatchListener, "receive"> {
+  /** Leaves a member that knows no leader, if there is another address. */
+  readonly needsLeader?: boolean;
+  readonly receive?: WatchListener["receive"];
+  /** Takes the place of `receive` for a listener that needs the server's own responses. */
+  readonly responded?: (response: WatchResponse, delivery: number) => void;
+}
 
 interface Watcher {
   readonly spec: WatcherSpec;
@@ -51,7 +65,7 @@ export class EndpointWatch implements WatchStream {
   #hasRenewed = false;
 
   constructor(
-    private readonly listener: WatchListener,
+    private readonly listener: EndpointWatchListener,
     private readonly pool: EndpointPool,
     /** `undefined`: there is no user. */
     private readonly login: RequestLogin | undefined,
@@ -103,14 +117,21 @@ export class EndpointWatch implements WatchStream {
     }
     if (this.#isClosed) return;
     this.#session = this.login?.session;
-    const stream = connection.openStream(grpcPathOf("etcdserverpb.Watch/Watch"), this.#session?.token, {
+    const listener: StreamListener = {
       message: (message) => {
         if (stream === this.#stream) this.#receive(message);
       },
       ended: (status) => {
         if (stream === this.#stream) this.#ended(connection, status);
       },
-    });
+    };
+    const needsLeader = this.listener.needsLeader === true && this.pool.addresses.length > 1;
+    const stream = connection.openStream(
+      grpcPathOf("etcdserverpb.Watch/Watch"),
+      this.#session?.token,
+      listener,
+      needsLeader,
+    );
     this.#stream = stream;
     for (const [number, watcher] of this.#watchers) stream.send(createRequest(number, watcher));
   }
@@ -163,7 +184,9 @@ export class EndpointWatch implements WatchStream {
     this.#delivery += 1;
     this.#unconsumed.push({ delivery: this.#delivery, bytes: message.length });
     if (this.#isFull) this.#stream?.pause();
-    this.listener.receive(this.#itemsOf(response), this.#delivery);
+    const items = this.#itemsOf(response);
+    this.listener.receive?.(items, this.#delivery);
+    this.listener.responded?.(response, this.#delivery);
   }
 
   #itemsOf(response: WatchResponse): WatchItem[] {
@@ -184,7 +207,12 @@ export class EndpointWatch implements WatchStream {
       return [{ kind: "created", watcher: number, next: watcher.next, revision }];
     }
     const events = response.events ?? [];
-    if (events.length === 0) return [{ kind: "progress", revision, watchers: [number] }];
+    if (events.length === 0) {
+      // So a watcher of quiet keys can go on after a compaction.
+      if (watcher.spec.progressNotify === true)
+        watcher.next = Math.max(watcher.next, revision + 1) as Revision;
+      return [{ kind: "progress", revision, watchers: [number] }];
+    }
     watcher.next = (saturatingNumber(events.at(-1)?.kv?.modRevision ?? 0) + 1) as Revision;
     const encoded = events.map((event) => mvccpb.Event.encode(event).finish());
     return [{ kind: "events", watchers: [number], revision, next: watcher.next, events: encoded }];
@@ -200,6 +228,7 @@ function createRequest(number: WatcherNumber, { spec, next }: Watcher): Uint8Arr
     startRevision: next,
     filters: [...(spec.noPut ? [NOPUT] : []), ...(spec.noDelete ? [NODELETE] : [])],
     prevKv: spec.prevKv,
+    progressNotify: spec.progressNotify ?? false,
     watchId: wireId(BigInt(number)),
   };
   return etcdserverpb.WatchRequest.encode({ createRequest }).finish();

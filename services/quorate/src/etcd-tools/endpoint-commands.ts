@@ -1,6 +1,7 @@
 import { copyOf, messageOf, utf8 } from "@quorate/base";
+import { accessReasonOf } from "@quorate/client";
 import { GrpcCode, type GrpcAddress } from "@quorate/grpc";
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import { withClient } from "../connection/connection";
 import { parseOutputFormat, textLine } from "../output/output-format";
@@ -14,6 +15,7 @@ import {
   type Health,
 } from "./endpoint-output";
 import type { EtcdctlFlags } from "./etcdctl-flags";
+import { NO_DEFRAG_OF_FOLDERS } from "./needless-commands";
 import { accessOf, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 import { wholeNumber } from "../terminal/whole-number";
 
@@ -45,16 +47,22 @@ export function endpointCommand(): Command {
 export function defragCommand(): Command {
   return eachMemberCommand("defrag")
     .description("free the unused space of each member at --endpoints")
-    .action(async (flags: MemberFlags) => {
-      await askEach(
-        flags,
-        (text) => `defragment etcd member[${text}]`,
-        async (endpoint, text) => {
-          await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Defragment"));
-          process.stdout.write(textLine(`Finished defragmenting etcd member[${text}]`));
-        },
-      );
+    .addOption(new Option("--data-dir <dir>").hideHelp())
+    .action((flags: MemberFlags) => {
+      if (flags.dataDir) throw new CommandError(NO_DEFRAG_OF_FOLDERS);
+      return defragment(flags);
     });
+}
+
+export async function defragment(flags: MemberFlags): Promise<void> {
+  await askEach(
+    flags,
+    (text) => `defragment etcd member[${text}]`,
+    async (endpoint, text) => {
+      await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Defragment"));
+      process.stdout.write(textLine(`Finished defragmenting etcd member[${text}]`));
+    },
+  );
 }
 
 function eachMemberCommand(name: string): Command {
@@ -145,6 +153,7 @@ async function askEach<T>(
       all.push({ endpoint: address.text, answer: await ask(endpoint, address.text) });
     } catch (error) {
       if (!(error instanceof EndpointError)) throw error;
+      if (accessReasonOf(error.message) === "wrong-password") throw new CommandError(error.message);
       process.stderr.write(textLine(`Failed to ${purpose(address.text)} (${error.message})`));
       hasFailed = true;
     }

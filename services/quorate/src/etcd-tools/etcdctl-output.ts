@@ -1,10 +1,25 @@
-import { printable } from "@quorate/base";
-import type { Alarm, Member, ResponseHeader } from "@quorate/client";
-import type { SnapshotStatus } from "@quorate/etcd-data";
+import { hexId, printable } from "@quorate/base";
+import type { Alarm, Member, ResponseHeader, TransactionResult } from "@quorate/client";
+import type { FileHash, SnapshotStatus } from "@quorate/etcd-data";
 import { etcdserverpb } from "@quorate/protocol";
 import { renderAlarms } from "../admin/members/alarm-command";
-import { MEMBER_HEAD, memberRow, renderMembers } from "../admin/members/member-output";
-import { headerJson } from "../output/kv-json";
+import {
+  areRaftNodes,
+  initialCluster,
+  MEMBER_HEAD,
+  majorityNote,
+  memberRow,
+  type NamedAddition,
+  renderAddition,
+  renderChange,
+  renderMembers,
+} from "../admin/members/member-output";
+import type { Renderer } from "../connection/printed-call";
+import { goQuoted } from "../output/go-quote";
+import { headerFields } from "../output/kv-fields";
+import { headerJson, transactionJson } from "../output/kv-json";
+import { renderTransaction } from "../output/kv-output";
+import { wantsHex, type HexFlags } from "../output/simple-text";
 import { fieldLines, jsonLine, textLines, withoutZeros, type OutputFormat } from "../output/output-format";
 
 /** Writes rows with commas, or as etcdctl's table. Scripts split its lines at "|", so it has no other frame. */
@@ -45,17 +60,77 @@ export function renderSnapshotStatus(status: SnapshotStatus, format: OutputForma
   return renderRows(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"], [row], format);
 }
 
-export function renderEtcdctlMembers(
-  members: readonly Member[],
-  format: OutputFormat,
-  header: ResponseHeader,
-): Uint8Array {
-  if (format === "json" || format === "fields") return renderMembers(members, format, header);
+export function renderFileHash(found: FileHash, format: OutputFormat): Uint8Array {
+  const { hash, hashRevision, compactRevision } = found;
+  if (format === "json") return jsonLine({ hash, hashRevision, compactRevision });
+  const fields = { Hash: hash, "Hash revision": hashRevision, "Compact revision": compactRevision };
+  if (format === "fields") return fieldLines(Object.entries(fields));
   return renderRows(
-    MEMBER_HEAD,
-    members.map((member) => memberRow(member, ",")),
+    Object.keys(fields).map((name) => name.toUpperCase()),
+    [Object.values(fields)],
     format,
   );
+}
+
+export function renderEtcdctlTransaction(result: TransactionResult, format: OutputFormat): Uint8Array {
+  if (format !== "json") return renderTransaction(result, format);
+  const names = {
+    put: "response_put",
+    range: "response_range",
+    delete: "response_delete_range",
+    txn: "response_txn",
+  };
+  return jsonLine(transactionJson(result, names));
+}
+
+export function etcdctlMemberRenderer(flags: HexFlags): Renderer<readonly Member[]> {
+  return (members, format, header) => {
+    if (format === "json" && wantsHex(flags)) return renderMembersInHex(members, header);
+    if (format === "json" || format === "fields") return renderMembers(members, format, header);
+    return renderRows(
+      MEMBER_HEAD,
+      members.map((member) => memberRow(member, ",")),
+      format,
+    );
+  };
+}
+
+function renderMembersInHex(
+  members: readonly Member[],
+  { clusterId, memberId, term }: ResponseHeader,
+): Uint8Array {
+  return jsonLine({
+    header: { cluster_id: hexId(clusterId), member_id: hexId(memberId), raft_term: term },
+    members: members.map(({ id, name, peerUrls, clientUrls, isLearner }) => ({
+      ID: hexId(id),
+      name,
+      peerURLs: peerUrls,
+      // etcdctl 3.5 misspells this name and leaves out the rest, but only with --hex. Scripts may read either spelling.
+      clientURLS: clientUrls.length === 0 ? null : clientUrls,
+      ...withoutZeros({ clientURLs: clientUrls, isLearner }),
+    })),
+  });
+}
+
+/** Start scripts run these lines in a shell, so advice goes to standard error. A raft-node doesn't read etcd's variables. */
+export function renderEtcdctlAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
+  const isThroughBroker = added.cluster !== undefined;
+  if (format !== "simple" || isThroughBroker || areRaftNodes(added.members))
+    return renderAddition(name, added, format);
+  process.stderr.write(textLines(majorityNote(name, added.members)));
+  const variables = {
+    ETCD_NAME: name,
+    ETCD_INITIAL_CLUSTER: initialCluster(name, added),
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: added.member.peerUrls.join(),
+    ETCD_INITIAL_CLUSTER_STATE: "existing",
+  };
+  return Buffer.concat([
+    renderChange(added.member.id, "added to", added, format),
+    textLines([
+      "",
+      ...Object.entries(variables).map(([variable, value]) => `${variable}=${goQuoted(value)}`),
+    ]),
+  ]);
 }
 
 export function renderEtcdctlAlarms(
@@ -63,6 +138,13 @@ export function renderEtcdctlAlarms(
   format: OutputFormat,
   header: ResponseHeader,
 ): Uint8Array {
+  if (format === "fields")
+    return Buffer.concat([
+      fieldLines(headerFields(header)),
+      textLines(
+        alarms.flatMap(({ memberId, type }) => [`"MemberID" : ${memberId}`, `"AlarmType" : ${type}`, ""]),
+      ),
+    ]);
   if (format !== "json") return renderAlarms(alarms, format);
   const shown = alarms.map(({ memberId, type }) =>
     withoutZeros({ memberID: memberId, alarm: etcdserverpb.AlarmType[type] }),

@@ -11,38 +11,49 @@ import { syncDirectory } from "@quorate/files";
 import { CommandError } from "../terminal/command-error";
 
 /**
- * Writes a data folder of etcd, which a member takes over at its start. After a failure, `dataDir` is as it was.
+ * Writes a data folder of etcd, which a member takes over at its start. A failure leaves nothing behind.
  *
  * @throws {CommandError} The folder is not empty.
  * @throws {DamagedDatabaseError}
  */
 export async function writeRestoredFolder(
-  dataDir: string,
+  { dataDir, walDir }: { readonly dataDir: string; readonly walDir: string | undefined },
   reader: DatabaseReader,
   request: RestoreRequest,
 ): Promise<void> {
   if (existsSync(dataDir) && readdirSync(dataDir).length > 0)
     throw new CommandError(`data-dir "${dataDir}" not empty. Choose another --data-dir.`);
   const member = resolve(dataDir, "member");
-  const topmost = mkdirSync(member, { recursive: true, mode: 0o700 }) ?? member;
+  const wal = resolve(walDir || join(member, "wal"));
+  for (const path of [wal, `${wal}.tmp`])
+    if (existsSync(path)) throw new CommandError(`wal-dir "${path}" exists. Choose another --wal-dir.`);
+  const made: string[] = [];
   try {
-    await fill(member, reader, request);
-    for (let made = member; made !== dirname(topmost); made = dirname(made)) syncDirectory(dirname(made));
+    for (const folder of [join(member, "snap"), `${wal}.tmp`]) {
+      const topmost = mkdirSync(folder, { recursive: true, mode: 0o700 }) ?? folder;
+      made.push(topmost);
+      for (let one = folder; one !== dirname(topmost); one = dirname(one)) syncDirectory(dirname(one));
+    }
+    await fill(join(member, "snap"), wal, reader, request);
   } catch (error) {
-    rmSync(topmost, { recursive: true, force: true });
+    for (const folder of made) rmSync(folder, { recursive: true, force: true });
     throw error;
   }
 }
 
 /** The log appears last, so no member starts from what a killed restore has left. */
-async function fill(member: string, reader: DatabaseReader, request: RestoreRequest): Promise<void> {
+async function fill(
+  snap: string,
+  wal: string,
+  reader: DatabaseReader,
+  request: RestoreRequest,
+): Promise<void> {
   const { log, snapshot } = firstLog(request);
-  const [snap, newLog] = [join(member, "snap"), join(member, "wal.tmp")];
+  const newLog = `${wal}.tmp`;
   for (const [folder, { name, bytes }] of [
     [snap, snapshot],
     [newLog, log],
   ] as const) {
-    mkdirSync(folder, { mode: 0o700 });
     writeFileSync(join(folder, name), bytes, { mode: 0o600, flush: true });
   }
   await using database = await open(join(snap, "db"), "wx", 0o600);
@@ -54,6 +65,6 @@ async function fill(member: string, reader: DatabaseReader, request: RestoreRequ
   });
   await database.sync();
   for (const folder of [snap, newLog]) syncDirectory(folder);
-  renameSync(newLog, join(member, "wal"));
-  syncDirectory(member);
+  renameSync(newLog, wal);
+  syncDirectory(dirname(wal));
 }

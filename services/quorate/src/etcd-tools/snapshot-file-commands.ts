@@ -1,6 +1,7 @@
 import {
   DamagedDatabaseError,
   DatabaseReader,
+  fileHash,
   InputFile,
   snapshotStatus,
   type RestoreRequest,
@@ -13,12 +14,13 @@ import { warnOfDatabase } from "../admin/import/stale-database";
 import type { OutputFlags } from "../connection/cluster-command";
 import { parseOutputFormat } from "../output/output-format";
 import { CommandError, usageError } from "../terminal/command-error";
-import { renderSnapshotStatus } from "./etcdctl-output";
+import { renderFileHash, renderSnapshotStatus } from "./etcdctl-output";
 import { writeRestoredFolder } from "./restored-folder";
 import { wholeNumber } from "../terminal/whole-number";
 
 interface RestoreFlags {
   readonly dataDir?: string;
+  readonly walDir?: string;
   readonly name: string;
   readonly initialCluster: string;
   readonly initialAdvertisePeerUrls: string;
@@ -41,11 +43,31 @@ export function snapshotStatusCommand(): Command {
     });
 }
 
+export function hashKvCommand(): Command {
+  return new Command("hashkv")
+    .description("show the hash of the keys in a snapshot, its revision and the compact revision")
+    .argument("<file>")
+    .option("--rev <revision>", "hash up to this revision (the newest)")
+    .action(async (path: string, flags: OutputFlags & { readonly rev?: string }) => {
+      const format = parseOutputFormat(flags.writeOut);
+      const revision = wholeNumber("--rev", flags.rev);
+      using file = new InputFile(path);
+      const found = await withDatabase(file, (reader) => fileHash(reader, revision));
+      if (found === "compacted") throw new CommandError("mvcc: required revision has been compacted");
+      if (found === "future") throw new CommandError("mvcc: required revision is a future revision");
+      process.stdout.write(renderFileHash(found, format));
+    });
+}
+
 export function snapshotRestoreCommand(): Command {
   return new Command("restore")
     .description("make the data folder for a member of a new cluster from a snapshot")
     .argument("<file>")
     .option("--data-dir <dir>", "the new folder; it must be empty or missing (NAME.etcd)")
+    .option(
+      "--wal-dir <dir>",
+      "another folder for the log; it must be missing, and the member needs this flag too",
+    )
     .option("--name <name>", "name of this member", "default")
     .option("--initial-cluster <members>", "all members, as NAME=URL with commas", `default=${PEER_URL}`)
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", PEER_URL)
@@ -59,7 +81,9 @@ export function snapshotRestoreCommand(): Command {
       using file = new InputFile(path);
       if (flags.skipHashCheck !== true) checkSnapshotDigest(file);
       const dataDir = flags.dataDir || `${flags.name}.etcd`;
-      await withDatabase(file, (reader) => writeRestoredFolder(dataDir, reader, request));
+      await withDatabase(file, (reader) =>
+        writeRestoredFolder({ dataDir, walDir: flags.walDir }, reader, request),
+      );
     });
 }
 

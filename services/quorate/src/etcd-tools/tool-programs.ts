@@ -2,28 +2,45 @@ import { Command } from "commander";
 import { alarmCommand } from "../admin/members/alarm-command";
 import { memberChangeCommands, memberListCommand } from "../admin/members/member-commands";
 import type { EtcdTool } from "../called-name";
+import { txnCommand } from "../client/key-commands";
 import { toolVersionText } from "../etcd-version";
 import { kvCommands } from "../etcdctl-commands";
+import { addCompletion } from "../program";
 import { checkTextArguments } from "../terminal/word-bytes";
 import { explainUsageErrors } from "../usage-errors";
+import { checkPerfCommand } from "./check-perf-command";
 import { defragCommand, endpointCommand } from "./endpoint-commands";
-import { addEtcdctlFlags, leavesOf } from "./etcdctl-flags";
-import { renderEtcdctlAlarms, renderEtcdctlMembers } from "./etcdctl-output";
-import { snapshotRestoreCommand, snapshotStatusCommand } from "./snapshot-file-commands";
+import { addEtcdctlFlags, findEndpoints, leavesOf } from "./etcdctl-flags";
+import {
+  etcdctlMemberRenderer,
+  renderEtcdctlAddition,
+  renderEtcdctlAlarms,
+  renderEtcdctlTransaction,
+} from "./etcdctl-output";
+import { etcdctlWatchCommand } from "./etcdctl-watch-command";
+import { makeMirrorCommand } from "./make-mirror-command";
+import { needlessCommand } from "./needless-commands";
+import { hashKvCommand, snapshotRestoreCommand, snapshotStatusCommand } from "./snapshot-file-commands";
 import { snapshotSaveCommand } from "./snapshot-save-command";
-
-/** The exit code of etcd's tools for an invalid argument. An unknown command or flag ends with 1. */
-export const BAD_ARGUMENTS = 128;
-const ABOUT_ARGUMENTS = ["commander.missingArgument", "commander.excessArguments"];
+import { parserExitCode } from "./tool-failures";
 
 /** The commands of `quorate` that etcdctl has in the same form. */
 const SHARED = [
-  ...["put", "get", "del", "txn", "watch", "lease", "lock", "elect", "compact"],
-  ...["move-leader", "user", "role", "auth"],
+  "put",
+  "get",
+  "del",
+  "lease",
+  "lock",
+  "elect",
+  "compact",
+  "move-leader",
+  "user",
+  "role",
+  "auth",
 ];
 
-/** Returns the program `etcdctl` or `etcdutl`. */
-export function toolProgram(name: EtcdTool): Command {
+/** Returns the program `etcdctl` or `etcdutl`. @param given Its command line. */
+export function toolProgram(name: EtcdTool, given: readonly string[]): Command {
   const program = new Command(name)
     .description(`Quorate's stand-in for ${name}.`)
     .version(toolVersionText(name), "--version")
@@ -33,25 +50,42 @@ export function toolProgram(name: EtcdTool): Command {
     .description("work with snapshot files")
     .addCommand(snapshotStatusCommand())
     .addCommand(snapshotRestoreCommand());
-  program.addCommand(snapshot);
+  // `runProgram` answers this command. It stands here for the help text, and for its abbreviations.
+  program.addCommand(snapshot).addCommand(new Command("version").description("print the version"));
   if (name === "etcdctl") {
-    snapshot.addCommand(snapshotSaveCommand());
-    for (const command of clusterCommands()) program.addCommand(command);
+    const online = (command: Command): Command =>
+      command.hook("preAction", (_group, leaf) => findEndpoints(leaf));
+    snapshot.addCommand(online(snapshotSaveCommand()));
+    for (const command of clusterCommands(given)) program.addCommand(online(command));
     leavesOf(program).forEach(addEtcdctlFlags);
-  } else
-    for (const command of snapshot.commands)
+  } else {
+    program.addCommand(hashKvCommand());
+    for (const needless of ["defrag", "migrate", "backup", "check"] as const)
+      program.addCommand(needlessCommand(needless));
+    for (const command of leavesOf(program))
       command.option("-w, --write-out <format>", "simple, json, fields or table (simple)");
-  explainUsageErrors(program, name, (code) => (ABOUT_ARGUMENTS.includes(code) ? BAD_ARGUMENTS : 1));
+  }
+  addCompletion(program);
+  explainUsageErrors(program, name, parserExitCode);
   return program;
 }
 
-function clusterCommands(): Command[] {
+function clusterCommands(given: readonly string[]): Command[] {
   // Not that of `quorate`, which starts a member by default.
   const member = new Command("member").description("list, add, remove, promote and update members");
-  for (const command of [memberListCommand("list", renderEtcdctlMembers), ...memberChangeCommands()])
+  for (const command of [
+    memberListCommand("list", etcdctlMemberRenderer),
+    ...memberChangeCommands(renderEtcdctlAddition),
+  ])
     member.addCommand(command);
+  const check = new Command("check")
+    .description("put the cluster under load")
+    .addCommand(checkPerfCommand())
+    .addCommand(needlessCommand("datascale"));
   return [
     ...[endpointCommand(), defragCommand(), member, alarmCommand(renderEtcdctlAlarms)],
     ...kvCommands().filter((command) => SHARED.includes(command.name())),
+    ...[txnCommand(renderEtcdctlTransaction), etcdctlWatchCommand(given), makeMirrorCommand()],
+    ...[check, needlessCommand("downgrade")],
   ];
 }

@@ -27,21 +27,36 @@ export function deleteJson({ header, deleted, previous }: DeleteResult): JsonObj
   return { header: headerJson(header), ...withoutZeros({ deleted, prev_kvs: previous.map(keyValueJson) }) };
 }
 
-export function transactionJson({ header, succeeded, results }: TransactionResult): JsonObject {
-  const responses = results.map((result) => ({ Response: operationJson(result) }));
+type ResponseNames = Readonly<Record<OperationResult["kind"], string>>;
+
+/** As etcdctl 3.4 calls them. */
+const RESPONSE_NAMES: ResponseNames = {
+  put: "ResponsePut",
+  range: "ResponseRange",
+  delete: "ResponseDeleteRange",
+  txn: "ResponseTxn",
+};
+
+export function transactionJson(
+  { header, succeeded, results }: TransactionResult,
+  names: ResponseNames = RESPONSE_NAMES,
+): JsonObject {
+  const responses = results.map((result) => ({
+    Response: { [names[result.kind]]: operationJson(result, names) },
+  }));
   return { header: headerJson(header), ...withoutZeros({ succeeded, responses }) };
 }
 
-function operationJson(result: OperationResult): Json {
+function operationJson(result: OperationResult, names: ResponseNames): Json {
   switch (result.kind) {
     case "put":
-      return { ResponsePut: putJson(result) };
+      return putJson(result);
     case "range":
-      return { ResponseRange: rangeJson(result) };
+      return rangeJson(result);
     case "delete":
-      return { ResponseDeleteRange: deleteJson(result) };
+      return deleteJson(result);
     case "txn":
-      return { ResponseTxn: transactionJson(result) };
+      return transactionJson(result, names);
   }
 }
 

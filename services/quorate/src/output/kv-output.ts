@@ -5,10 +5,11 @@ import type {
   OperationResult,
   PutResult,
   RangeResult,
+  ResponseHeader,
   TransactionResult,
 } from "@quorate/client";
-import { deleteFields, putFields, rangeFields, transactionFields } from "./kv-fields";
-import { deleteJson, putJson, rangeJson, transactionJson } from "./kv-json";
+import { deleteFields, headerFields, putFields, rangeFields, transactionFields } from "./kv-fields";
+import { deleteJson, headerJson, putJson, rangeJson, transactionJson } from "./kv-json";
 import { fieldLines, jsonLine, table, textLine, type OutputFormat } from "./output-format";
 
 const NEWLINE = Buffer.from("\n");
@@ -76,6 +77,12 @@ function renderOperation(result: OperationResult, format: OutputFormat): Uint8Ar
     case "txn":
       return renderTransaction(result, format);
   }
+}
+
+/** Writes a sentence for people, and the header of the answer for scripts. */
+export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
+  if (format === "json") return jsonLine({ header: headerJson(header) });
+  return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);
 }
 
 export function keyValueLines(kv: KeyValue): Uint8Array[] {

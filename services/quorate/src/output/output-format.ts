@@ -1,6 +1,6 @@
 import { printable } from "@quorate/base";
 import Table from "cli-table3";
-import { usageError } from "../terminal/command-error";
+import { ToolExit, usageError } from "../terminal/command-error";
 import { goQuoted } from "./go-quote";
 
 /** "simple" is for people and pipes, and "table" for people. "json" and "fields" are for scripts, in etcdctl's format. */
@@ -11,7 +11,7 @@ const FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfi
 /** @throws {CommandError} */
 export function parseOutputFormat(text = "simple"): OutputFormat {
   if (FORMATS.includes(text)) return text as OutputFormat;
-  throw usageError(`-w "${text}" is not one of ${FORMATS.join(", ")}.`);
+  throw usageError(`-w "${text}" is not one of ${FORMATS.join(", ")}.`, ToolExit.UNSUPPORTED);
 }
 
 /** For commands that print either JSON or a text for people. @throws {CommandError} The format is "fields", or unknown. */

@@ -24,15 +24,20 @@ export function hexOption(command: Command): Command {
   return command.option("--hex", "print the bytes of keys and values in hexadecimal; only for -w simple");
 }
 
+export function wantsHex({ hex }: HexFlags): boolean {
+  return hex ?? goBoolean(process.env["ETCDCTL_HEX"] ?? "") ?? false;
+}
+
 /**
  * Returns the function that prepares results for the output. As in etcdctl, a pipe gets the bytes of keys and values, and the other
  * formats ignore `--hex`. A terminal gets no control characters.
  */
 export function resultEscaper(
-  { hex = goBoolean(process.env["ETCDCTL_HEX"] ?? "") ?? false }: HexFlags,
+  flags: HexFlags,
   format: OutputFormat,
   isTerminal = process.stdout.isTTY,
 ): <T extends AnyResult>(result: T) => T {
+  const hex = wantsHex(flags);
   if (format !== "simple" || !(hex || isTerminal)) return (result) => result;
   return (result) => escapeResult(result, hex ? inHex : forTerminal);
 }

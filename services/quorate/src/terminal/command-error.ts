@@ -7,7 +7,7 @@ export class CommandError extends Error {
   constructor(
     /** One line, or several. They may quote what others chose. */
     message: string | readonly string[],
-    /** 1: the command failed. 2: a flag or an argument has an invalid value. 5: `etcdctl snapshot save` failed. */
+    /** 1: the command failed. 2: a flag or an argument has an invalid value. 5: a snapshot or a watch of `etcdctl` broke off. */
     readonly exitCode: 1 | 2 | 5 = 1,
     options?: ErrorOptions,
   ) {
@@ -18,7 +18,29 @@ export class CommandError extends Error {
 /** The message is the cluster's own, so the user gets the advice on it, too. */
 export class RelayedError extends CommandError {}
 
-/** Makes the error for an invalid flag or argument. */
-export function usageError(message: string | readonly string[]): CommandError {
-  return new CommandError(message, 2);
+/** The exit codes of etcdctl and etcdutl. */
+export const ToolExit = {
+  FAILED: 1,
+  BAD_CONNECTION: 2,
+  INVALID_INPUT: 3,
+  UNSUPPORTED: 4,
+  INTERRUPTED: 5,
+  BAD_ARGUMENTS: 128,
+} as const;
+
+/** An invalid flag or argument. `quorate` ends with 2 after each of them, but etcd's tools tell several kinds apart. */
+export class UsageError extends CommandError {
+  constructor(
+    message: string | readonly string[],
+    readonly toolExitCode: number,
+  ) {
+    super(message, 2);
+  }
+}
+
+export function usageError(
+  message: string | readonly string[],
+  toolExitCode: number = ToolExit.BAD_ARGUMENTS,
+): CommandError {
+  return new UsageError(message, toolExitCode);
 }

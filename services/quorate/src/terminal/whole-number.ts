@@ -1,4 +1,4 @@
-import { usageError } from "./command-error";
+import { ToolExit, usageError } from "./command-error";
 
 /** Reads the value of a flag or an argument. A missing flag counts as 0. @throws {CommandError} */
 export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity } = {}): number {
@@ -6,5 +6,8 @@ export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity 
   const value = text.trim() === "" ? NaN : Number(text);
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
   const range = max < Infinity ? ` from ${min} to ${max}` : min > -Infinity ? ` of at least ${min}` : "";
-  throw usageError(`${flag} "${text}" is not a whole number${range}.`);
+  throw usageError(
+    `${flag} "${text}" is not a whole number${range}.`,
+    flag.startsWith("--") ? ToolExit.FAILED : ToolExit.BAD_ARGUMENTS,
+  );
 }

@@ -1,9 +1,9 @@
 import { hexId } from "@quorate/base";
-import type { Alarm, QuorateClient } from "@quorate/client";
+import type { Alarm, CallOptions, QuorateClient } from "@quorate/client";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { fieldLines, jsonLine, table, type OutputFormat, textLines } from "../../output/output-format";
-import { printCall, type Renderer } from "../../connection/printed-call";
+import { NO_HEADER, printCall, type Renderer } from "../../connection/printed-call";
 
 /** `quorate alarm list` and `quorate alarm disarm`. */
 export function alarmCommand(render: Renderer<readonly Alarm[]> = renderAlarms): Command {
@@ -12,15 +12,17 @@ export function alarmCommand(render: Renderer<readonly Alarm[]> = renderAlarms):
     .action((flags: OutputFlags) => printCall(flags, (client, options) => client.alarms(options), render));
   const disarm = clusterCommand("disarm")
     .description("deactivate all alarms, and show them")
-    .action((flags: OutputFlags) => printCall(flags, disarmAll, render));
+    .action((flags: OutputFlags) =>
+      printCall(flags, disarmAll, (alarms, format) => render(alarms, format, NO_HEADER)),
+    );
   return new Command("alarm")
     .description("show and deactivate alarms of the cluster")
     .addCommand(list)
     .addCommand(disarm);
 }
 
-async function disarmAll(client: QuorateClient): Promise<readonly Alarm[]> {
-  const active = await client.alarms();
+async function disarmAll(client: QuorateClient, options: CallOptions): Promise<readonly Alarm[]> {
+  const active = await client.alarms(options);
   for (const alarm of active) await client.disarm(alarm);
   return active;
 }

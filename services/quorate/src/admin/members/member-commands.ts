@@ -1,14 +1,16 @@
 import { resolve } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
-import { type Member, type MembershipChange, ClusterMembership } from "@quorate/client";
+import { type CallOptions, type Member, type MembershipChange, ClusterMembership } from "@quorate/client";
 import { Command } from "commander";
 import { recoverMember, RecoveryRefusedError } from "@quorate/member-folder";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { clusterCommand, consistencyOption, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { renderAddition, renderChange, renderMembers, renderStatus } from "./member-output";
-import { parseOutputFormat, textLine } from "../../output/output-format";
-import { printCall, type Renderer } from "../../connection/printed-call";
+import { isSerializable } from "../../client/range-flags";
+import { jsonLine, parseOutputFormat, textLine } from "../../output/output-format";
+import type { HexFlags } from "../../output/simple-text";
+import { printCall, withKnownFormat, type Renderer } from "../../connection/printed-call";
 import { statusRemarks } from "../../connection/cluster-advice";
 import { brokersAround } from "../../connection/local-cluster";
 
@@ -26,31 +28,42 @@ export function memberCommand(): Command {
   return member;
 }
 
-export function memberChangeCommands(): Command[] {
+export function memberChangeCommands(render: typeof renderAddition = renderAddition): Command[] {
   return [
-    addCommand(),
+    addCommand(render),
     changeCommand(
       "remove",
       "removed from",
       "remove a member for ever; its process ends by itself",
-      (client, id) => client.remove(id),
+      (client, id, options) => client.remove(id, options),
     ),
-    changeCommand("promote", "promoted in", "make a learner a voter, once it has caught up", (client, id) =>
-      client.promote(id),
+    changeCommand(
+      "promote",
+      "promoted in",
+      "make a learner a voter, once it has caught up",
+      (client, id, options) => client.promote(id, options),
     ),
-    changeCommand("update", "updated in", "change the peer URLs of a member", (client, id, flags) =>
-      client.update(id, peerUrlsOf(flags)),
+    changeCommand("update", "updated in", "change the peer URLs of a member", (client, id, options, flags) =>
+      client.update(id, peerUrlsOf(flags), options),
     ).option("--peer-urls <urls>", "the new peer URLs, with commas"),
   ];
 }
 
 export function memberListCommand(
   name: string,
-  render: Renderer<readonly Member[]> = renderMembers,
+  rendererOf: (flags: HexFlags) => Renderer<readonly Member[]> = () => renderMembers,
 ): Command {
   return clusterCommand(name)
     .description("list the members")
-    .action((flags: OutputFlags) => printCall(flags, (client, options) => client.members(options), render));
+    .addOption(consistencyOption())
+    .action((flags: OutputFlags & HexFlags & { readonly consistency: string }) => {
+      const serializable = isSerializable(flags.consistency);
+      return printCall(
+        flags,
+        (client, options) => client.members({ ...options, serializable }),
+        rendererOf(flags),
+      );
+    });
 }
 
 /** `quorate move-leader`. */
@@ -60,30 +73,39 @@ export function moveLeaderCommand(): Command {
     .argument("<id>", "in hexadecimal")
     .action(async (text: string, flags: OutputFlags) => {
       const id = memberIdOf(text);
-      const from = await withClient(flags, async (client) => {
-        const { leaderId } = await client.status();
-        await client.membership.moveLeader(id);
-        return leaderId;
-      });
-      process.stdout.write(`Leadership transferred from ${hexId(from)} to ${hexId(id)}\n`);
+      await printCall(
+        withKnownFormat(flags),
+        async (client, options) => {
+          const { leaderId } = await client.status();
+          await client.membership.moveLeader(id, options);
+          return leaderId;
+        },
+        // etcd's answer is empty.
+        (from, format) =>
+          format === "json"
+            ? jsonLine({})
+            : textLine(`Leadership transferred from ${hexId(from)} to ${hexId(id)}`),
+      );
     });
 }
 
-function addCommand(): Command {
+function addCommand(render: typeof renderAddition): Command {
   return clusterCommand("add")
     .description("add a member, and show the variables for its start")
     .argument("<name>", "name of the member")
     .option("--peer-urls <urls>", "peer URLs that no other member has: http://HOST:PORT")
     .option("--learner", "add it as a learner, which can't vote until it is promoted")
     .action(async (name: string, flags: PeerUrlFlags & { readonly learner?: boolean }) => {
-      const format = parseOutputFormat(flags.writeOut);
       const peerUrls = peerUrlsOf(flags);
       const isLearner = flags.learner ?? false;
-      const addition = await withClient(flags, async (client, { cluster }) => ({
-        ...(await client.membership.add({ peerUrls, isLearner })),
-        cluster,
-      }));
-      process.stdout.write(renderAddition(name, addition, format));
+      await printCall(
+        flags,
+        async (client, options, { cluster }) => ({
+          ...(await client.membership.add({ peerUrls, isLearner }, options)),
+          cluster,
+        }),
+        (addition, format) => render(name, addition, format),
+      );
     });
 }
 
@@ -114,22 +136,29 @@ function changeCommand(
   name: string,
   done: string,
   description: string,
-  change: (membership: ClusterMembership, id: bigint, flags: PeerUrlFlags) => Promise<MembershipChange>,
+  change: (
+    membership: ClusterMembership,
+    id: bigint,
+    options: CallOptions,
+    flags: PeerUrlFlags,
+  ) => Promise<MembershipChange>,
 ): Command {
   return clusterCommand(name)
     .description(description)
     .argument("<id>", "in hexadecimal")
     .action(async (text: string, flags: PeerUrlFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
       const id = memberIdOf(text);
-      const result = await withClient(flags, (client) => change(client.membership, id, flags));
-      process.stdout.write(renderChange(id, done, result, format));
+      await printCall(
+        flags,
+        (client, options) => change(client.membership, id, options, flags),
+        (result, format) => renderChange(id, done, result, format),
+      );
     });
 }
 
 /** @throws {CommandError} */
 function peerUrlsOf({ peerUrls }: PeerUrlFlags): string[] {
-  if (peerUrls === undefined) throw usageError("member peer urls not provided. Give --peer-urls.");
+  if (!peerUrls) throw usageError("member peer urls not provided. Give --peer-urls.");
   return peerUrls.split(",");
 }
 

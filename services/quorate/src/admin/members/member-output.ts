@@ -110,14 +110,12 @@ export function renderMembers(
   }
 }
 
-type NamedAddition = MemberAddition & { readonly cluster?: string | undefined };
+export type NamedAddition = MemberAddition & { readonly cluster?: string | undefined };
 
 /** The first line is that of etcdctl. The variables are for a raft-node, which also needs the cluster's name, a broker and a directory. */
 export function renderAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
   const { header, member, members } = added;
   if (format !== "simple") return renderChange(member.id, "", added, format, member);
-  // The peers of a raft-node are reached through a broker.
-  const areRaftNodes = members.some(({ peerUrls }) => peerUrls.some((url) => !url.startsWith("http")));
   return textLines([
     `Member ${padded(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${padded(header.clusterId)}`,
     "",
@@ -125,9 +123,14 @@ export function renderAddition(name: string, added: NamedAddition, format: Outpu
     `QUORATE_MEMBER_ID="${hexId(member.id)}"`,
     `QUORATE_CLUSTER_ID="${hexId(header.clusterId)}"`,
     `QUORATE_INITIAL_CLUSTER_STATE="join"`,
-    ...(areRaftNodes ? [] : startOf(name, added)),
+    ...(areRaftNodes(members) ? [] : startOf(name, added)),
     ...majorityNote(name, members),
   ]);
+}
+
+/** The peers of a raft-node are reached through a broker. */
+export function areRaftNodes(members: readonly Member[]): boolean {
+  return members.some(({ peerUrls }) => peerUrls.some((url) => !url.startsWith("http")));
 }
 
 /** Returns the command that starts an added member. */
@@ -144,7 +147,7 @@ function startOf(name: string, added: NamedAddition): string[] {
 }
 
 /** A new voter counts at once. So a cluster of one takes no writes until the second member runs. */
-function majorityNote(name: string, members: readonly Member[]): string[] {
+export function majorityNote(name: string, members: readonly Member[]): string[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const started = voters.filter((voter) => voter.name !== "");
   if (isMajority(started.length, voters.length)) return [];
@@ -162,7 +165,7 @@ function everywhere(url: string): string {
 }
 
 /** Returns the value of `--initial-cluster` for a new member, as etcdctl prints it. */
-function initialCluster(name: string, { member, members }: MemberAddition): string {
+export function initialCluster(name: string, { member, members }: MemberAddition): string {
   return members
     .flatMap((one) =>
       one.peerUrls.map((url) => `${one.id === member.id ? name : one.name || hexId(one.id)}=${url}`),

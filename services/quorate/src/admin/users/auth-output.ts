@@ -10,6 +10,7 @@ import type {
 import { goQuoted } from "../../output/go-quote";
 import { headerFields } from "../../output/kv-fields";
 import { base64, headerJson } from "../../output/kv-json";
+import { renderDone } from "../../output/kv-output";
 import {
   fieldLines,
   jsonLine,
@@ -36,12 +37,6 @@ export function printChange(
     ({ auth }, options) => change(auth, options),
     (_result, format, header) => renderDone(sentence, format, header),
   );
-}
-
-/** Writes a sentence for people, and the header of the answer for scripts. */
-export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
-  if (format === "json") return jsonLine({ header: headerJson(header) });
-  return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);
 }
 
 /** @param kind The name of the list in JSON: `users` or `roles`. */

@@ -1,0 +1,124 @@
+import { randomBytes } from "node:crypto";
+import { maxOf, messageOf, pause } from "@quorate/base";
+import { prefix, type QuorateClient } from "@quorate/client";
+import { Command } from "commander";
+import { withClient } from "../connection/connection";
+import { withRetries } from "../connection/retries";
+import { textLines } from "../output/output-format";
+import { CommandError, ToolExit, usageError } from "../terminal/command-error";
+import { interruptible } from "../terminal/interruption";
+import { defragment } from "./endpoint-commands";
+import type { EtcdctlFlags } from "./etcdctl-flags";
+
+interface PerfFlags extends Omit<EtcdctlFlags, "cluster"> {
+  readonly load: string;
+  readonly prefix: string;
+  readonly autoCompact?: boolean;
+  readonly autoDefrag?: boolean;
+}
+
+interface Load {
+  readonly names: readonly string[];
+  readonly writesPerSecond: number;
+  readonly writers: number;
+}
+
+export interface Measured {
+  readonly seconds: number;
+  /** The seconds that each successful write took. */
+  readonly times: readonly number[];
+  /** How often each error came. */
+  readonly errors: ReadonlyMap<string, number>;
+}
+
+// The loads, the sizes and the limits for a pass are etcdctl's.
+const LOADS: readonly Load[] = [
+  { names: ["s", "small"], writesPerSecond: 150, writers: 50 },
+  { names: ["m", "medium"], writesPerSecond: 1000, writers: 200 },
+  { names: ["l", "large"], writesPerSecond: 8000, writers: 500 },
+  { names: ["xl", "xLarge"], writesPerSecond: 15_000, writers: 1000 },
+];
+const DURATION_MS = 60_000;
+const KEY_BYTES = 256;
+const VALUE = new Uint8Array(1024);
+
+export function checkPerfCommand(): Command {
+  return new Command("perf")
+    .description("write keys for a minute, say whether the cluster kept up, and delete the keys")
+    .option("--load <size>", "s, m, l or xl: 150, 1000, 8000 or 15000 writes a second", "s")
+    .option("--prefix <prefix>", "where the keys go; there must be none yet", "/etcdctl-check-perf/")
+    .option("--auto-compact", "afterwards, delete the history of all keys of the cluster")
+    .option("--auto-defrag", "afterwards, run defrag")
+    .action(async (flags: PerfFlags) => {
+      const load = LOADS.find(({ names }) => names.includes(flags.load));
+      if (load === undefined)
+        throw usageError(`--load "${flags.load}" is not one of s, m, l, xl.`, ToolExit.UNSUPPORTED);
+      if (flags.prefix === "")
+        throw usageError("--prefix is empty, so the check would delete all keys at its end.");
+      process.exitCode = await withClient(flags, (client) =>
+        interruptible((signal) => check(client, load, flags, signal)),
+      );
+    });
+}
+
+async function check(
+  client: QuorateClient,
+  load: Load,
+  flags: PerfFlags,
+  signal: AbortSignal,
+): Promise<number> {
+  const range = prefix(flags.prefix);
+  if ((await client.range(range, { countOnly: true })).count > 0)
+    throw usageError(
+      `prefix "${flags.prefix}" has keys. Delete them, or give another --prefix.`,
+      ToolExit.INVALID_INPUT,
+    );
+  const lines = verdictOn(await write(client, load, flags.prefix, signal), load.writesPerSecond);
+  const { revision } = await withRetries((options) => client.deleteRange(range, options));
+  if (signal.aborted) throw new CommandError("The check was interrupted. Its keys are deleted.");
+  if (flags.autoCompact === true) await client.compact(revision);
+  if (flags.autoDefrag === true) await defragment(flags);
+  process.stdout.write(textLines(lines));
+  return lines.at(-1) === "PASS" ? 0 : 1;
+}
+
+async function write(
+  client: QuorateClient,
+  load: Load,
+  start: string,
+  signal: AbortSignal,
+): Promise<Measured> {
+  const [times, errors] = [[] as number[], new Map<string, number>()];
+  const beganAt = performance.now();
+  let nextAt = beganAt;
+  const writer = async (): Promise<void> => {
+    while (nextAt < beganAt + DURATION_MS && !signal.aborted) {
+      // Writes that were missed are not made up for.
+      nextAt = Math.max(nextAt + 1000 / load.writesPerSecond, performance.now());
+      await pause(Math.max(0, nextAt - performance.now()));
+      const sentAt = performance.now();
+      await client.put(start + randomBytes(8).toString("hex").padEnd(KEY_BYTES, "0"), VALUE).then(
+        () => times.push((performance.now() - sentAt) / 1000),
+        (error: unknown) => errors.set(messageOf(error), (errors.get(messageOf(error)) ?? 0) + 1),
+      );
+    }
+  };
+  await Promise.all(Array.from({ length: load.writers }, writer));
+  return { seconds: (performance.now() - beganAt) / 1000, times, errors };
+}
+
+/** Returns etcdctl's lines. The last one is PASS or FAIL. */
+export function verdictOn({ seconds, times, errors }: Measured, writesPerSecond: number): string[] {
+  const meanOf = (values: readonly number[]): number =>
+    values.reduce((sum, one) => sum + one, 0) / (values.length || 1);
+  const [rate, slowest, mean] = [times.length / seconds, Math.max(0, maxOf(times)), meanOf(times)];
+  const deviation = Math.sqrt(meanOf(times.map((time) => (time - mean) ** 2)));
+  const lines = [
+    ...(errors.size > 0 ? ["FAIL: too many errors"] : []),
+    ...Array.from(errors, ([text, count]) => `FAIL: ERROR(${text}) -> ${count}`),
+    `${rate > 0.9 * writesPerSecond ? "PASS: Throughput is" : "FAIL: Throughput too low:"} ${Math.ceil(rate)} writes/s`,
+    `${slowest <= 0.5 ? "PASS: Slowest request took" : "Slowest request took too long:"} ${slowest.toFixed(6)}s`,
+    `${deviation <= 0.1 ? "PASS: Stddev is" : "Stddev too high:"} ${deviation.toFixed(6)}s`,
+  ];
+  return [...lines, lines.every((line) => line.startsWith("PASS")) ? "PASS" : "FAIL"];
+}

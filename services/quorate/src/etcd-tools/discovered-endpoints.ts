@@ -1,0 +1,35 @@
+import type { SrvRecord } from "node:dns";
+import { resolveSrv } from "node:dns/promises";
+import { booleanOf } from "../endpoints/endpoint-settings";
+import { CommandError, ToolExit, usageError } from "../terminal/command-error";
+
+export interface DiscoveryFlags {
+  readonly discoverySrv?: string;
+  readonly discoverySrvName?: string;
+  readonly insecureDiscovery?: string;
+}
+
+/** etcdctl would demand the domain in each certificate. To go on without that check would trust more than the user wants. */
+export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: DiscoveryFlags): void {
+  if (discoverySrv && !booleanOf("--insecure-discovery", insecureDiscovery || "true"))
+    throw usageError(
+      "--insecure-discovery=false is not supported. Give --endpoints in place of the domain.",
+      ToolExit.UNSUPPORTED,
+    );
+}
+
+/** Returns a value for `--endpoints` from the SRV records of `--discovery-srv`. @throws {CommandError} */
+export async function discoveredEndpoints(
+  { discoverySrv, discoverySrvName }: DiscoveryFlags,
+  lookUp: (name: string) => Promise<readonly SrvRecord[]> = resolveSrv,
+): Promise<string> {
+  const rest = `${discoverySrvName ? `-${discoverySrvName}` : ""}._tcp.${discoverySrv}`;
+  const services = { https: `_etcd-client-ssl${rest}`, http: `_etcd-client${rest}` };
+  const found = await Promise.all(
+    Object.entries(services).map(async ([scheme, service]) =>
+      (await lookUp(service).catch(() => [])).map(({ name, port }) => `${scheme}://${name}:${port}`),
+    ),
+  );
+  if (found.flat().length > 0) return found.flat().join();
+  throw new CommandError(`DNS gives no SRV records for ${Object.values(services).join(" or ")}.`);
+}

@@ -1,0 +1,190 @@
+import { EMPTY_BYTES, messageOf, pause } from "@quorate/base";
+import {
+  eventOf,
+  operation,
+  prefix,
+  QuorateError,
+  type KeyRange,
+  type Operation,
+  type QuorateClient,
+} from "@quorate/client";
+import { Command, Option } from "commander";
+import { keyPages } from "../admin/export/key-pages";
+import { withClient, withEndpoints } from "../connection/connection";
+import { forEachConcurrently } from "../connection/retries";
+import type { EndpointTransport } from "../endpoints/endpoint-transport";
+import type { WatchResponse } from "../endpoints/endpoint-watch";
+import { printWarning } from "../output/print-warning";
+import { CommandError, usageError } from "../terminal/command-error";
+import { withTerminal } from "../terminal/prompt";
+import { wholeNumber } from "../terminal/whole-number";
+import { wordBytes } from "../terminal/word-bytes";
+import type { EtcdctlFlags } from "./etcdctl-flags";
+import { WatchResponses } from "./watch-responses";
+
+interface MirrorFlags extends EtcdctlFlags {
+  readonly prefix?: Uint8Array;
+  readonly destPrefix?: Uint8Array;
+  readonly noDestPrefix?: boolean;
+  readonly rev?: string;
+  readonly maxTxnOps: string;
+  readonly destCert?: string;
+  readonly destKey?: string;
+  readonly destCacert?: string;
+  readonly destInsecureTransport?: string;
+  readonly destUser?: string;
+  readonly destPassword?: string;
+}
+
+const REPORT_MS = 30_000;
+const RETRY_MS = 500;
+
+export function makeMirrorCommand(): Command {
+  const noDestPrefix = new Option("--no-dest-prefix", "remove --prefix from the keys");
+  noDestPrefix.negate = false; // it is a switch of its own, beside --dest-prefix
+  return new Command("make-mirror")
+    .description("copy keys to another cluster, and then each change; without leases and revisions")
+    .argument("<destination>", "client address of the other cluster")
+    .option("--prefix <prefix>", "copy only the keys with this prefix", wordBytes)
+    .option("--dest-prefix <prefix>", "put this in the place of --prefix", wordBytes)
+    .addOption(noDestPrefix)
+    .option("--rev <revision>", "copy only the changes from this revision on")
+    .option("--max-txn-ops <count>", "split a revision with more changes than this", "128")
+    .option("--dest-cacert <file>", "like --cacert, for the destination")
+    .option("--dest-cert <file>", "like --cert, for the destination")
+    .option("--dest-key <file>", "like --key, for the destination")
+    .option("--dest-insecure-transport [boolean]", "false: use TLS at the destination")
+    .option("--dest-user <name[:password]>", "like --user, for the destination")
+    .option("--dest-password <password>", "like --password, for the destination")
+    .action(async (destination: string, flags: MirrorFlags) => {
+      if (flags.noDestPrefix === true && flags.destPrefix?.length)
+        throw usageError("--dest-prefix and --no-dest-prefix exclude one another.");
+      const destinationFlags = await destinationOf(destination, flags);
+      let isConnected = false;
+      const mirrorTo = (target: QuorateClient): Promise<void> => {
+        isConnected = true;
+        return withClient(flags, (source, { transport }) =>
+          new Mirror(source, target, flags).run(transport!),
+        );
+      };
+      // The variables have the login of the source, which the destination must not get.
+      await withEndpoints(destinationFlags, mirrorTo, {}).catch((error: unknown) => {
+        throw isConnected ? error : destinationError(error);
+      });
+    });
+}
+
+async function destinationOf(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
+  let password = flags.destPassword;
+  if (flags.destUser && !flags.destUser.includes(":") && !password) {
+    // The usual question remembers its answer by the user's name, and both clusters may have a root.
+    password = await withTerminal((terminal) => terminal.askSecret("Destination Password: "));
+    if (!password) throw usageError("The password for the destination is missing. Give --dest-password.");
+  }
+  const given = Object.entries({
+    cacert: flags.destCacert,
+    cert: flags.destCert,
+    key: flags.destKey,
+    insecureTransport: flags.destInsecureTransport,
+    user: flags.destUser,
+    password,
+    dialTimeout: flags.dialTimeout,
+    commandTimeout: flags.commandTimeout,
+  });
+  return { ...Object.fromEntries(given.filter(([, value]) => value)), endpoints };
+}
+
+/** The texts of a connection name the flags of the source. */
+function destinationError(cause: unknown): CommandError {
+  const text = messageOf(cause)
+    .replace(/--(?=cacert|cert|key|user|password|insecure)/g, "--dest-")
+    .replaceAll("--endpoints", "its address");
+  return new CommandError(`The destination has failed: ${text}`, 1, { cause });
+}
+
+/** Waits for a destination that is away. A write with an unknown outcome ends the mirror, because it might still undo a later one. */
+async function written(write: () => Promise<unknown>): Promise<unknown> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await write();
+    } catch (error) {
+      const isAway =
+        error instanceof QuorateError && error.code === "UNAVAILABLE" && error.outcome === "definite";
+      if (!isAway) throw destinationError(error);
+      if (attempt === 1) printWarning("the destination doesn't take writes, so the mirror waits for it");
+      await pause(RETRY_MS);
+    }
+  }
+}
+
+class Mirror {
+  readonly #from: Uint8Array;
+  readonly #to: Uint8Array;
+  readonly #range: KeyRange;
+  readonly #firstRevision: number;
+  readonly #operationsMax: number;
+  #copied = 0;
+
+  constructor(
+    private readonly source: QuorateClient,
+    private readonly target: QuorateClient,
+    flags: MirrorFlags,
+  ) {
+    this.#from = flags.prefix ?? EMPTY_BYTES;
+    this.#to = flags.destPrefix?.length
+      ? flags.destPrefix
+      : flags.noDestPrefix === true
+        ? EMPTY_BYTES
+        : this.#from;
+    this.#range = prefix(this.#from);
+    this.#firstRevision = wholeNumber("--rev", flags.rev);
+    this.#operationsMax = wholeNumber("--max-txn-ops", flags.maxTxnOps, { min: 1 });
+  }
+
+  async run(transport: EndpointTransport): Promise<void> {
+    using _reports = setInterval(() => process.stdout.write(`${this.#copied}\n`), REPORT_MS);
+    const next = this.#firstRevision > 1 ? this.#firstRevision : (await this.#copyKeys()) + 1;
+    using stream = new WatchResponses(transport, this.source.watchLogin(), (response) =>
+      this.#copyChanges(response),
+    );
+    stream.add({ range: this.#range, fromRevision: next, progressNotify: true });
+    await stream.failure;
+  }
+
+  /** @returns The revision of the copy. */
+  async #copyKeys(): Promise<number> {
+    let revision = 0;
+    for await (const page of keyPages(this.source, this.#range, 0)) {
+      await forEachConcurrently(page.keyValues, async ({ key, value }) => {
+        await written(() => this.target.put(this.#renamed(key), value));
+        this.#copied += 1;
+      });
+      ({ revision } = page);
+    }
+    return revision;
+  }
+
+  /** A response has whole revisions, and each becomes a transaction. */
+  async #copyChanges(response: WatchResponse): Promise<void> {
+    if (response.canceled) throw new CommandError("etcdserver: mvcc: required revision has been compacted");
+    const events = response.events.map(eventOf);
+    let operations: Operation[] = [];
+    for (const [at, { type, revision, keyValue }] of events.entries()) {
+      const key = this.#renamed(keyValue.key);
+      operations.push(type === "put" ? operation.put(key, keyValue.value) : operation.delete(key));
+      if (events[at + 1]?.revision === revision && operations.length < this.#operationsMax) continue;
+      await written(() =>
+        this.target
+          .txn()
+          .then(...operations)
+          .commit(),
+      );
+      this.#copied += operations.length;
+      operations = [];
+    }
+  }
+
+  #renamed(key: Uint8Array): Uint8Array {
+    return Buffer.concat([this.#to, key.subarray(this.#from.length)]);
+  }
+}

@@ -1,0 +1,136 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { messageOf } from "@quorate/base";
+import { eventOf, responseHeader, type RequestLogin, type WatchEvent } from "@quorate/client";
+import { etcdserverpb, saturatingNumber, signedId } from "@quorate/protocol";
+import { eventFieldLines, eventJson, renderEvent, type WatchFlags } from "../client/watch-command";
+import type { EndpointTransport } from "../endpoints/endpoint-transport";
+import type { WatchResponse } from "../endpoints/endpoint-watch";
+import { goQuoted } from "../output/go-quote";
+import { headerFields } from "../output/kv-fields";
+import { headerJson } from "../output/kv-json";
+import { fieldLines, jsonLine, parseOutputFormat } from "../output/output-format";
+import { resultEscaper } from "../output/simple-text";
+import { CommandError } from "../terminal/command-error";
+import { WatchResponses, type WatchedKeys } from "./watch-responses";
+
+export interface WatchOrder extends WatchedKeys {
+  /** Runs for each event. Empty: none. */
+  readonly command: readonly string[];
+}
+
+type ResponseRenderer = (response: WatchResponse) => Uint8Array;
+
+interface Watcher {
+  readonly command: readonly string[];
+  readonly canceled: () => void;
+}
+
+/** A watch stream that prints its responses as etcdctl does, and runs the commands of its watchers. */
+export class PrintedWatch implements Disposable {
+  /** Rejects if the server refuses a watcher, or a command fails. */
+  readonly failure: Promise<never>;
+  readonly #stream: WatchResponses;
+  readonly #watchers = new Map<number, Watcher>();
+  /** Watchers that the server has yet to confirm. A request for progress would overtake them. */
+  readonly #starting = new Set<number>();
+  #wantsProgress = false;
+
+  constructor(
+    transport: EndpointTransport,
+    login: RequestLogin | undefined,
+    private readonly render: ResponseRenderer,
+  ) {
+    this.#stream = new WatchResponses(transport, login, (response) => this.#print(response));
+    this.failure = this.#stream.failure;
+  }
+
+  /** Resolves if the server cancels this watcher, because its next revision is compacted. */
+  add({ command, ...keys }: WatchOrder): Promise<void> {
+    const number = this.#stream.add(keys);
+    this.#starting.add(number);
+    return new Promise((canceled) => this.#watchers.set(number, { command, canceled }));
+  }
+
+  progress(): void {
+    this.#wantsProgress = this.#starting.size > 0;
+    if (!this.#wantsProgress) this.#stream.progress();
+  }
+
+  [Symbol.dispose](): void {
+    this.#stream[Symbol.dispose]();
+  }
+
+  async #print(response: WatchResponse): Promise<void> {
+    const { created, canceled, events } = response;
+    const number = Number(signedId(response.watchId));
+    if (this.#starting.delete(number) && this.#wantsProgress) this.progress();
+    if (created && !canceled) return;
+    const { revision } = responseHeader(response);
+    for (const [own, watcher] of this.#watchers) {
+      // The id -1 stands for all watchers.
+      if (number !== own && number !== -1) continue;
+      if (canceled)
+        process.stderr.write("watch was canceled (etcdserver: mvcc: required revision has been compacted)\n");
+      else if (events.length === 0) process.stdout.write(`progress notify: ${revision}\n`);
+      await new Promise((written) => process.stdout.write(this.render(response), written));
+      for (const event of events) await runFor(eventOf(event), revision, watcher.command);
+      if (canceled && this.#watchers.delete(own)) watcher.canceled();
+    }
+  }
+}
+
+/** @throws {CommandError} The format is unknown. */
+export function responseRenderer(flags: WatchFlags): ResponseRenderer {
+  if (flags.writeOut === "protobuf")
+    return ({ header = null, events, canceled, compactRevision }) =>
+      etcdserverpb.WatchResponse.encode({
+        header,
+        events,
+        ...(canceled && { canceled, compactRevision }),
+      }).finish();
+  const format = parseOutputFormat(flags.writeOut);
+  const shown = resultEscaper(flags, format);
+  return (response) => {
+    const [header, events] = [responseHeader(response), response.events.map(eventOf)];
+    if (format === "fields")
+      return Buffer.concat([fieldLines(headerFields(header)), ...events.map(eventFieldLines)]);
+    if (format !== "json") return Buffer.concat(events.map((event) => renderEvent(shown(event), format)));
+    return jsonLine({
+      Header: headerJson(header),
+      Events: events.map(eventJson),
+      CompactRevision: saturatingNumber(response.compactRevision),
+      Canceled: response.canceled,
+      Created: false,
+    });
+  };
+}
+
+/** The variables have Go's quotes, as in etcdctl. @throws {CommandError} The command fails, which ends the watch. */
+async function runFor(
+  { type, keyValue }: WatchEvent,
+  revision: number,
+  [program, ...args]: readonly string[],
+): Promise<void> {
+  if (program === undefined) return;
+  const env = {
+    ...process.env,
+    ETCD_WATCH_REVISION: String(revision),
+    ETCD_WATCH_EVENT_TYPE: goQuoted(type.toUpperCase()),
+    ETCD_WATCH_KEY: goQuoted(keyValue.key),
+    ETCD_WATCH_VALUE: goQuoted(keyValue.value),
+  };
+  let failure: string;
+  try {
+    const child = spawn(program, args, { stdio: ["ignore", "inherit", "inherit"], env });
+    await once(child, "exit");
+    if (child.exitCode === 0) return;
+    failure = child.signalCode ?? `exit status ${child.exitCode}`;
+  } catch (error) {
+    const isTooLarge = (error as NodeJS.ErrnoException).code === "E2BIG";
+    failure = isTooLarge ? "the value is too large for a variable" : messageOf(error);
+  }
+  throw new CommandError(
+    `The command ${program} has failed at revision ${keyValue.modRevision}: ${failure}.`,
+  );
+}
