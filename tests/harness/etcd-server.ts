@@ -21,6 +21,8 @@ export function etcdProgram(): string | undefined {
 }
 
 export interface EtcdServerOptions {
+  /** Default: {@link etcdProgram}. */
+  readonly program?: string;
   /** A file from which each member is restored first, with etcd's own tool. */
   readonly snapshot?: string;
   /** Where the members reach each other. Default: 127.0.0.1. */
@@ -50,9 +52,8 @@ export class EtcdServer implements AsyncDisposable {
   static async start(
     memberCount: number,
     flags: readonly string[] = [],
-    { snapshot, advertised }: EtcdServerOptions = {},
+    { program = etcdProgram(), snapshot, advertised }: EtcdServerOptions = {},
   ): Promise<EtcdServer> {
-    const program = etcdProgram();
     if (program === undefined) throw new Error("Cannot start etcd: it is not installed");
     const folder = await temporaryFolder("etcd");
     const ports = await freePorts(memberCount * 2);
