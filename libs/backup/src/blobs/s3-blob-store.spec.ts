@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -50,6 +50,30 @@ describe("S3BlobStore", () => {
     const { bytes } = await store.write("large", pieces(part, part, part));
     expect(bytes).toBe(3 * part.length);
     expect((await contentOf(store, "large")).equals(Buffer.concat([part, part, part]))).toBe(true);
+  });
+
+  it("keeps a space in its prefix, and still finds what 0.1 has stored below an escape", async () => {
+    const warnings: string[] = [];
+    const at = (prefix: string) =>
+      openBlobStore(`s3://backups/spaces/${prefix}?endpoint=${endpoint}`, {
+        warn: (text) => warnings.push(text),
+      });
+    for (const prefix of ["new one", "old%2520one"]) {
+      await using store = await at(prefix);
+      await store.write("a", pieces(Buffer.from(prefix)));
+    }
+    expect([readdirSync(join(directory, "backups/spaces")), warnings]).toEqual([
+      ["new one", "old%20one"],
+      [],
+    ]);
+    await using old = await at("old one");
+    expect(String(await contentOf(old, "a"))).toBe("old%2520one");
+    expect(warnings).toEqual([expect.stringContaining("old%20one/ at 127.0.0.1 is used")]);
+    await using stray = await at("new%2520one");
+    await stray.write("a", pieces(Buffer.from("stray")));
+    await using moved = await at("new one");
+    expect(String(await contentOf(moved, "a"))).toBe("new one");
+    expect(warnings[1]).toContain("has objects too");
   });
 
   it("reports errors of its bucket without secrets", async () => {

@@ -22,6 +22,7 @@ import {
 } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
 import { bodyOf, hasCode, S3Bucket, type Failure, type S3Limits } from "./s3-bucket";
+import { openWhereBackupsAre } from "./s3-escaped-prefix";
 
 /** The size of a part, which is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
 export const PART_BYTES = 16 * 1024 * 1024;
@@ -49,7 +50,7 @@ export class S3BlobStore implements BlobStore {
     warn?: (text: string) => void,
   ): Promise<BlobStoreLocation> {
     const location = await S3Bucket.locate(address, limits, warn);
-    return { ...location, open: async () => new S3BlobStore(await location.open()) };
+    return { ...location, open: async () => new S3BlobStore(await openWhereBackupsAre(location, warn)) };
   }
 
   /** S3 can't check and create a blob in one step. Only this process uses these names, so that is safe. */

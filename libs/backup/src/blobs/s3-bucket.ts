@@ -53,6 +53,8 @@ export type Failure = S3ServiceException & { readonly code?: string; readonly ca
 export interface S3BucketLocation extends Omit<BlobStoreLocation, "open"> {
   /** @throws {BlobStoreError} There is no such bucket, or the credentials don't allow its use. */
   open(): Promise<S3Bucket>;
+  /** Opens the prefix with its escapes left in, such as `a%20b` for `a b`. `undefined`: it has none. */
+  readonly openEscaped: (() => Promise<S3Bucket>) | undefined;
 }
 
 /** Sends requests for the objects below one prefix of a bucket, on S3 or a compatible server. */
@@ -84,10 +86,15 @@ export class S3Bucket implements AsyncDisposable {
     warn: (text: string) => void = () => undefined,
   ): Promise<S3BucketLocation> {
     const place = await s3Place(address, warn);
+    const { escapedPrefix: prefix, fallback } = place;
+    const escaped = { ...place, prefix, ...(fallback && { fallback: { ...fallback, prefix } }) };
+    const opener = (at: S3Place) => (): Promise<S3Bucket> =>
+      S3Bucket.#openOrFallBack(at, { ...LIMITS, ...limits }, warn);
     return {
       place: textOf(place),
       address: addressOf(place),
-      open: () => S3Bucket.#openOrFallBack(place, { ...LIMITS, ...limits }, warn),
+      open: opener(place),
+      openEscaped: prefix === place.prefix ? undefined : opener(escaped),
     };
   }
 
@@ -202,10 +209,15 @@ function textOf({ bucket, prefix, endpoint }: S3Place): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
 
-function addressOf({ bucket, prefix, endpoint = "https://s3.amazonaws.com", region }: S3Place): string {
+function addressOf({
+  bucket,
+  escapedPrefix,
+  endpoint = "https://s3.amazonaws.com",
+  region,
+}: S3Place): string {
   // Colons and slashes need no escape in a query, and messages show this address.
   const query = new URLSearchParams({ endpoint, region }).toString().replace(/%3A|%2F/g, decodeURIComponent);
-  return `s3://${bucket}/${prefix}?${query}`;
+  return `s3://${bucket}/${escapedPrefix}?${query}`;
 }
 
 function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void> {
@@ -258,7 +270,7 @@ export function hasCode(error: unknown, codes: readonly unknown[]): boolean {
   return codes.includes(((error as Error).cause as Failure | undefined)?.name);
 }
 
-function isForbidden(error: unknown): boolean {
+export function isForbidden(error: unknown): boolean {
   return ((error as Error).cause as Failure | undefined)?.$response?.statusCode === 403;
 }
 

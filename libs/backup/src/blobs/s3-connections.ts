@@ -14,23 +14,23 @@ export type Proxies = Readonly<Record<string, string>>;
 /** For a proxy, these are addresses of its own machine. */
 const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
 
-export function connectionsOf(trust: SecureContext | undefined, proxies: Proxies | undefined): Connections {
+export function connectionsOf(trust: SecureContext, proxies: Proxies | undefined): Connections {
   const httpAgent = { ...(proxies && { proxyEnv: proxies }) };
-  return { httpAgent, httpsAgent: { ...httpAgent, ...(trust && { secureContext: trust }) } };
+  return { httpAgent, httpsAgent: { ...httpAgent, secureContext: trust } };
 }
 
-/** Trusts the certificates in the file `bundle` beside the usual ones, so that a bundle meant for another server does no harm. */
+/** Trusts the CAs of Node and of the system. Those in the file `bundle` come on top, so that a bundle meant for another server does no harm. */
 export async function trustWith(
   bundle: string | undefined,
   warn: (text: string) => void,
-): Promise<SecureContext | undefined> {
-  if (!bundle) return undefined;
+): Promise<SecureContext> {
+  const ca = new Set([...getCACertificates(), ...getCACertificates("system")]);
   try {
-    return createSecureContext({ ca: [...getCACertificates(), await readFile(bundle)] });
+    if (bundle) ca.add(await readFile(bundle, "utf8"));
   } catch (error) {
     warn(`the CA bundle for S3 is ignored, because it can't be read: ${messageOf(error)}`);
-    return undefined;
   }
+  return createSecureContext({ ca: [...ca] });
 }
 
 /** Returns the proxy variables in the form that Node reads as the AWS tools do; `undefined` if they name no proxy. */

@@ -13,7 +13,8 @@ const [credentialsFile, tokenFile] = [join(home, "credentials"), join(home, "tok
 mkdirSync(join(home, ".aws"));
 writeFileSync(
   join(home, ".aws", "config"),
-  "[default]\nregion = eu-west-1\n[profile ops]\nregion = eu-north-1\nendpoint_url = http://files:9000\n",
+  "[default]\nregion = eu-west-1\n[profile ops]\nregion = eu-north-1\nendpoint_url = http://files:9000\n" +
+    "[profile own]\nservices = ours\nendpoint_url = http://all\n[services ours]\nsts =\n  endpoint_url = http://sts\ns3 =\n  endpoint_url = http://ours\n",
 );
 writeFileSync(
   credentialsFile,
@@ -41,6 +42,8 @@ describe("the settings of the AWS tools", () => {
     [{ HOME: "/dev/null" }, "us-east-1", undefined],
     [FILES, "eu-west-1", undefined],
     [{ ...FILES, AWS_PROFILE: "ops" }, "eu-north-1", "http://files:9000"],
+    [{ ...FILES, AWS_PROFILE: "own" }, "us-east-1", "http://ours"],
+    [{ ...FILES, AWS_PROFILE: "own", AWS_ENDPOINT_URL: "http://b" }, "us-east-1", "http://b"],
     [{ ...FILES, AWS_DEFAULT_REGION: "a", AWS_ENDPOINT_URL: "http://b" }, "a", "http://b"],
     [
       {
@@ -150,6 +153,15 @@ describe("the settings of the AWS tools", () => {
 });
 
 describe("an address of S3", () => {
+  it.each(["a b", "Zürich", "a+b", "100%", "5%abc d"])(
+    "keeps the prefix %j, also for other processes",
+    async (prefix) => {
+      useAwsEnvironment({});
+      const { address } = await locateBlobStore(`s3://b/${prefix}`);
+      expect((await placeOf({}, address)).prefix).toBe(`${prefix}/`);
+    },
+  );
+
   it("has endpoint, region and prefix", async () => {
     const address = "s3://b/a/c/?endpoint=http://127.0.0.1:9000&region=eu-north-1";
     expect(await placeOf({ AWS_REGION: "x", AWS_ENDPOINT_URL: "x" }, address)).toMatchObject({

@@ -10,6 +10,8 @@ export interface S3Place {
   readonly bucket: string;
   /** A prefix for all names, with a slash at the end; empty: none. */
   readonly prefix: string;
+  /** The prefix as it stands in a URL, with `%20` for a space. */
+  readonly escapedPrefix: string;
   /** `undefined`: Amazon's own, which depends on the region. */
   readonly endpoint: string | undefined;
   readonly region: string;
@@ -38,7 +40,7 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
   if (url.host === "") throw new BlobStoreError(shown, "it names no bucket");
   const unknown = [...url.searchParams.keys()].find((name) => name !== "endpoint" && name !== "region");
   if (unknown !== undefined) throw new BlobStoreError(shown, `it has no parameter "${unknown}"`);
-  const profile = await readProfile(shown);
+  const profile = await readProfile(shown, warn);
   // The SDK would not read AWS_DEFAULT_REGION, and has no default.
   const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile["region"] || "us-east-1";
   const address =
@@ -48,11 +50,13 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
   if (endpoint === null || !/^https?:$/.test(endpoint.protocol))
     throw new BlobStoreError(shown, "its endpoint is no address such as https://host:port");
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
+  const escapedPrefix = path === "" ? "" : `${path}/`;
   const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
   const direct = connectionsOf(trust, undefined);
   const plain: S3Place = {
     bucket: url.host,
-    prefix: path === "" ? "" : `${path}/`,
+    prefix: escapedPrefix.replace(/(?:%[\da-f]{2})+/gi, unescaped),
+    escapedPrefix,
     endpoint: AMAZON.includes(endpoint.host) ? undefined : endpoint.origin,
     region: url.searchParams.get("region") || region,
     credentials: credentialsIn(region, direct),
@@ -71,6 +75,14 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
   };
 }
 
+function unescaped(escapes: string): string {
+  try {
+    return decodeURIComponent(escapes);
+  } catch {
+    return escapes; // they are not UTF-8, so the percent sign was meant as it is
+  }
+}
+
 /** Returns the path that comes before the bucket in each request. Some providers show an endpoint with the bucket in it. */
 function pathOf(endpoint: URL, bucket: string, warn: (text: string) => void): string {
   const path = endpoint.pathname.replace(/\/+$/, "");
@@ -82,7 +94,10 @@ function pathOf(endpoint: URL, bucket: string, warn: (text: string) => void): st
 }
 
 /** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
-async function readProfile(shown: string): Promise<Readonly<Record<string, string | undefined>>> {
+async function readProfile(
+  shown: string,
+  warn: (text: string) => void,
+): Promise<Readonly<Record<string, string | undefined>>> {
   const { env } = process;
   const folder = join(env["HOME"] ?? homedir(), ".aws");
   const filepath = env["AWS_SHARED_CREDENTIALS_FILE"] || join(folder, "credentials");
@@ -94,7 +109,11 @@ async function readProfile(shown: string): Promise<Readonly<Record<string, strin
       shown,
       `there is no profile "${name}" (AWS_PROFILE) in ${filepath} and ${configFilepath}`,
     );
-  return { ...credentialsFile[name], ...configFile[name] };
+  const profile = { ...credentialsFile[name], ...configFile[name] };
+  const services = profile["services"] && configFile[`services.${profile["services"]}`];
+  if (profile["services"] && !services)
+    warn(`${configFilepath} has no section [services ${profile["services"]}], so it is ignored`);
+  return { ...profile, endpoint_url: (services && services["s3.endpoint_url"]) || profile["endpoint_url"] };
 }
 
 /**
