@@ -8,7 +8,8 @@ import { readReplicas } from "../../services/member/src/joining/stateful-set";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { TestAuthority } from "../harness/test-authority";
 
-const authority = new TestAuthority("kubernetes");
+// An intermediate CA, whose root the pod doesn't get.
+const authority = new TestAuthority("kubernetes", new TestAuthority("company"));
 
 /** Asks a server that answers like an API server that is busy at first. tests/kubernetes asks the real one. */
 async function ask(spec: object, changes: Readonly<Record<string, string>> = {}): Promise<number> {

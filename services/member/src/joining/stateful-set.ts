@@ -39,7 +39,11 @@ export async function readReplicas(set: string, account: string, env: Environmen
   const signal = AbortSignal.timeout(ANSWER_MS);
   for (; ; await pause(RETRY_MS, systemClock)) {
     const answer = await new Promise<IncomingMessage | NodeJS.ErrnoException>((resolve) => {
-      get({ host, port, path, ca, headers, signal, agent: false }, resolve).on("error", resolve);
+      // Go trusts an intermediate CA without its root, and so Kubernetes may give only that.
+      get({ host, port, path, ca, allowPartialTrustChain: true, headers, signal, agent: false }, resolve).on(
+        "error",
+        resolve,
+      );
     });
     if (!("headers" in answer)) {
       if (!PASSING.includes(answer.code ?? "")) throw answer;
