@@ -67,6 +67,11 @@ describe("what watches a cluster", () => {
     },
   );
 
+  // Each of the two folders must work when it is copied alone.
+  it("has the same alerts in the chart", () => {
+    expect(page("infra/helm/quorate/alerts.yaml")).toBe(read("alerts.yaml"));
+  });
+
   it("has panels with unique ids", () => {
     const ids = dashboard.panels.map(({ id }) => id);
     expect(new Set(ids).size).toBe(ids.length);

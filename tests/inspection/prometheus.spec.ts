@@ -1,7 +1,9 @@
 import { readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { stringify } from "yaml";
 import { QuorateClient } from "@quorate/client";
 
+import { RELEASE, renderChart } from "../deployment/chart/render-chart";
 import { COMPOSE_FOLDER } from "../deployment/compose-file";
 import { run } from "../harness/child-process";
 import { release, stallSyncs } from "../harness/disk-faults";
@@ -21,6 +23,20 @@ interface Alert {
 const ALERTS = join(COMPOSE_FOLDER, "observability/alerts.yaml");
 const REPOSITORY = "https://example.com/quorate/";
 const patience = { withinMs: 120_000, everyMs: 500 };
+
+const chart = renderChart({
+  tls: { insecure: true },
+  serviceMonitor: { enabled: true },
+  prometheusRule: { enabled: true },
+});
+const CHART_RULES = stringify(chart.find(({ kind }) => kind === "PrometheusRule")!.spec, { lineWidth: 0 });
+/** The labels that the Prometheus operator gives to the targets of the chart's ServiceMonitor. */
+const OF_THE_OPERATOR = {
+  namespace: RELEASE.Namespace,
+  service: chart.find(({ kind, spec }) => kind === "Service" && JSON.stringify(spec).includes('"metrics"'))!
+    .metadata.name,
+  endpoint: "metrics",
+};
 
 function suite(): void {
   const scene = new Scene();
@@ -52,12 +68,16 @@ function suite(): void {
     );
 
     // The rules are those that users get, without the minutes of waiting.
-    const rules = readFileSync(ALERTS, "utf8")
-      .replace(/^ +for: .*\n/gm, "")
-      .replaceAll("[5m]", "[15s]");
+    const rules = {
+      "alerts.yaml": readFileSync(ALERTS, "utf8"),
+      "chart.yaml": CHART_RULES,
+      "other-release.yaml": CHART_RULES.replaceAll(RELEASE.Name, "other"),
+    };
+    for (const [name, text] of Object.entries(rules))
+      writeFileSync(join(scene.folder, name), text.replace(/^ +for: .*\n/gm, "").replaceAll("[5m]", "[15s]"));
     const members = scene.cluster.founders.map((instance) => ({
       targets: [scene.address(instance)],
-      labels: { instance },
+      labels: { instance, ...OF_THE_OPERATOR },
     }));
     const config = {
       global: {
@@ -65,13 +85,12 @@ function suite(): void {
         evaluation_interval: "1s",
         external_labels: { quorate_repository: REPOSITORY },
       },
-      rule_files: ["alerts.yaml"],
+      rule_files: Object.keys(rules),
       scrape_configs: [
         { job_name: "quorate", static_configs: members },
         { job_name: "inner", static_configs: [{ targets: [agent] }] },
       ],
     };
-    writeFileSync(join(scene.folder, "alerts.yaml"), rules);
     writeFileSync(join(scene.folder, "prometheus.yaml"), JSON.stringify(config));
     scene.launch("prometheus", [
       "prometheus",
@@ -90,7 +109,9 @@ function suite(): void {
   async function firing(alertname: string, wanted: Alert["labels"]): Promise<Alert | undefined> {
     const { alerts } = await ask<{ alerts: Alert[] }>("alerts");
     return alerts.find(({ labels }) =>
-      Object.entries({ alertname, ...wanted }).every(([name, value]) => labels[name] === value),
+      Object.entries({ alertname, release: undefined, ...wanted }).every(
+        ([name, value]) => labels[name] === value,
+      ),
     );
   }
 
@@ -176,6 +197,18 @@ function suite(): void {
       }),
     ]);
     expect(await firing("QuorateGatewayDown", { instance: "m3" })).toBeDefined();
+  });
+
+  it("warns of that follower by the rules of its Helm release, and of no other", async () => {
+    for (const name of ["QuorateMemberDown", "QuorateGatewayDown"])
+      await eventually(name, patience, () =>
+        firing(name, { release: RELEASE.Name, namespace: RELEASE.Namespace }),
+      );
+    const { alerts } = await ask<{ alerts: Alert[] }>("alerts");
+    // The other release has no pods at all.
+    expect(alerts.filter(({ labels }) => labels["release"] === "other")).toMatchObject([
+      { labels: { alertname: "QuorateWithoutLeader" } },
+    ]);
   });
 }
 

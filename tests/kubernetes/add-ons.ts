@@ -63,7 +63,7 @@ export function volume(name: string, path: string, accessMode: string): object {
   mkdirSync(path, { recursive: true });
   const anyNode = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "Exists" }] };
   const spec = {
-    capacity: { storage: "10Gi" },
+    capacity: { storage: "30Gi" },
     accessModes: [accessMode],
     local: { path },
     nodeAffinity: { required: { nodeSelectorTerms: [anyNode] } },

@@ -88,7 +88,9 @@ export class Release {
   }
 
   upgrade(values: string, flags = ""): Promise<string> {
-    return this.follow(`${CHART_MANUAL.quote("--reuse-values", { "members.replicas=5": values })} ${flags}`);
+    return this.follow(
+      `${CHART_MANUAL.quote("members.replicas=5", { "members.replicas=5": values })} ${flags}`,
+    );
   }
 
   kubectl(words: string): Promise<string> {

@@ -8,6 +8,21 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
+# The account of all pods.
+serviceAccount:
+  # auto: only if there are annotations.
+  create: auto
+  # Default: the name of the StatefulSet if the chart creates the account, and else the namespace's default account.
+  name: ""
+  # Such as the role for S3: eks.amazonaws.com/role-arn
+  annotations: {}
+
+# More labels for all pods.
+podLabels: {}
+# Changes to the security contexts of all pods and containers. The chart's README has the defaults. An empty text removes a field.
+podSecurityContext: {}
+containerSecurityContext: {}
+
 cluster:
   # Name of the cluster. It can't change later: ids are derived from it, and it is part of every subject.
   token: quorate
@@ -24,11 +39,12 @@ members:
   # Lets members read the scale of their StatefulSet, so that they leave before their pods end. It needs the right to create a Role.
   # auto: true for a new release, and unchanged in an upgrade.
   readScale: auto
-  # Flags of `quorate member` by their names, as text: quota-backend-bytes: "4294967296"
+  # Flags of `quorate member` by their names: quota-backend-bytes: 4294967296
   # auto-compaction-mode is space, unless it or auto-compaction-retention is given. auto-heal is on.
   settings: {}
   storage:
-    size: 10Gi
+    # Three times the quota, plus 4Gi. Default: 30Gi for a new release, and unchanged in an upgrade.
+    size: ""
     # Default: the storage class of the Kubernetes cluster.
     className: ""
     # A member's claim when replicas is lowered: Retain or Delete. With Delete, scaling to 0 deletes all data.
@@ -105,6 +121,14 @@ serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
+  # The label job of the members' metrics. etcd's alerts and dashboards select a job that contains "etcd". Default: the name of the Service.
+  job: ""
+
+# Quorate's alerts for this release. They need the ServiceMonitor.
+prometheusRule:
+  enabled: false
+  # Default: those of the ServiceMonitor.
+  labels: {}
 
 # Backup agents: beside each member's broker (stacked), or pods of their own (external). One of them makes the backups.
 backups:
@@ -119,7 +143,7 @@ backups:
   encryptionSecret: ""
   # The id of a backup in the target or claim. A new cluster begins with it. It has no effect while any member has data.
   restore: ""
-  # Flags of `backup-agent` by their names, as text: full-schedule: "0 3 * * *"
+  # Flags of `backup-agent` by their names: full-schedule: "0 3 * * *"
   settings: {}
   # For the external topology.
   replicas: 2

@@ -40,7 +40,10 @@ const SECURE: Mapping = {
   tls: { client: { secretName: "client-certificate" }, peer: { secretName: "peer-certificate" } },
   members: { settings: { "quota-backend-bytes": "4294967296", "auto-compaction-retention": "1h" } },
   networkPolicy: { monitoring: [{ namespaceSelector: { matchLabels: { name: "monitoring" } } }] },
-  serviceMonitor: { enabled: true },
+  serviceMonitor: { enabled: true, job: "etcd-store" },
+  prometheusRule: { enabled: true },
+  serviceAccount: { annotations: { role: "backups" } },
+  podLabels: { team: "storage" },
   backups: { ...BACKUPS, target: "s3://bucket/prefix?region=here" },
 };
 const PLAIN: Mapping = { tls: { insecure: true } };
@@ -54,6 +57,8 @@ const OWN_BROKERS: Mapping = {
   ...EXTERNAL,
   tls: { client: { secretName: "client-certificate" } },
   cluster: { eventPrefixes: ["config/", "/a b/"] },
+  serviceMonitor: { enabled: true },
+  networkPolicy: SECURE["networkPolicy"],
   brokers: { tlsSecret: "brokers", usersSecret: "users", clientCertSecret: "broker-client" },
 };
 const OTHER_BROKERS: Mapping = {
@@ -150,7 +155,7 @@ describe("the values of the chart", () => {
     [{ topologie: "stacked" }, "should NOT have additional properties"],
     [{ topology: "both" }, ".topology should be equal to one of the allowed values"],
     [{ members: { founders: 6 } }, ".members.founders should be equal to one of the allowed values"],
-    [{ members: { settings: { "quota-backend-bytes": 1 } } }, "should be string,boolean"],
+    [{ members: { settings: { "quota-backend-bytes": [1] } } }, "should be string,boolean"],
     [{ members: { settings: { "data-dir": "/elsewhere" } } }, "property name 'data-dir' is invalid"],
     [{ members: { settings: { "initial-cluster": "a=b" } } }, "property name 'initial-cluster' is invalid"],
     [{ members: { terminationGracePeriodSeconds: 5 } }, "should be >= 20"],
@@ -198,7 +203,7 @@ describe("the values of the chart", () => {
   });
 
   it("are the same in the schema and in values.yaml", () => {
-    const inSchema = schemaPaths(schema).filter((path) => path !== "global");
+    const inSchema = schemaPaths(schema).filter((path) => path !== "global" && path !== "enabled");
     expect(inSchema.sort()).toEqual(
       leavesOf(readChartFile("values.yaml"))
         .map(([path]) => path.join("."))
@@ -560,6 +565,7 @@ function another(path: Path, value: unknown): unknown {
     antiAffinity: "preferred",
     whenScaled: "Delete",
     readScale: "false",
+    create: "true",
   };
   if (typeof value === "string") return choices[path.at(-1)!] ?? `${value}x`;
   if (typeof value === "number") return value + 1;

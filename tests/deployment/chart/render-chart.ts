@@ -62,7 +62,8 @@ export function renderChartTexts(
   const chart = readChartFile("Chart.yaml");
   const dot = {
     Values: valuesOf(given),
-    Release: RELEASE,
+    Release: { ...RELEASE, IsUpgrade: installed.length > 0 },
+    Files: { Get: (name: string) => readFileSync(join(chartFolder, name), "utf8") },
     Chart: { Name: chart["name"], Version: chart["version"], AppVersion: chart["appVersion"] },
   };
   const shown = files.filter((file) => !file.startsWith("_"));
@@ -129,7 +130,9 @@ class Renderer {
     let before: readonly unknown[] = [];
     for (const { name, operands } of commands) {
       const args = [...operands.map((operand) => this.#operand(operand, dot, scope)), ...before];
-      before = [name === undefined ? args[0] : this.#call(name, args)];
+      const [first, ...rest] = args;
+      if (name !== undefined) before = [this.#call(name, args)];
+      else before = [typeof first === "function" ? Reflect.apply(first, undefined, rest) : first];
     }
     return before[0];
   }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 
 /** The chart refuses its values. */
 export class ChartFailure extends Error {
@@ -21,6 +21,8 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   int: (arg) => Math.trunc(numberOf(arg)),
   float64: (arg) => Number(arg) || 0,
   mulf: (a, b) => numberOf(a) * numberOf(b),
+  divf: (a, b) => numberOf(a) / numberOf(b),
+  ceil: (arg) => Math.ceil(numberOf(arg)),
   until: (count) => Array.from({ length: numberOf(count) }, (_, at) => at),
   list: (...args) => args,
   append: (list, item) => [...(list as readonly unknown[]), item],
@@ -28,6 +30,17 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   dict: (...args) =>
     Object.fromEntries(args.flatMap((key, at) => (at % 2 === 0 ? [[key as string, args[at + 1]]] : []))),
   set: (map, key, value) => Object.assign(map as object, { [key as string]: value }),
+  unset: (map, key) => Reflect.deleteProperty(map as object, key as string),
+  has: (item, list) => (list as readonly unknown[]).includes(item),
+  kindIs: (kind, value) =>
+    !Array.isArray(value) &&
+    typeof value === { bool: "boolean", string: "string", map: "object" }[kind as string],
+  toJson: (value) => JSON.stringify(value),
+  fromYaml: (text) => parse(text as string) as unknown,
+  replace: (part, other, text) => (text as string).replaceAll(part as string, other as string),
+  regexMatch: (pattern, text) => new RegExp(pattern as string).test(text as string),
+  regexReplaceAll: (pattern, text, other) =>
+    (text as string).replace(new RegExp(pattern as string, "g"), other as string),
   deepCopy: (value) => JSON.parse(JSON.stringify(value)) as unknown,
   join: (separator, list) => (list as readonly unknown[]).map(printed).join(separator as string),
   splitList: (separator, text) => (text as string).split(separator as string),
@@ -48,7 +61,9 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
     `\n${" ".repeat(numberOf(spaces))}${(text as string).replaceAll("\n", `\n${" ".repeat(numberOf(spaces))}`)}`,
   printf: (format, ...args) => {
     const left = [...args];
-    return (format as string).replace(/%[sd]/g, () => printed(left.shift()));
+    return (format as string).replace(/%[sdq]/g, (verb) =>
+      verb === "%q" ? JSON.stringify(left.shift()) : printed(left.shift()),
+    );
   },
   sha256sum: (text) =>
     createHash("sha256")

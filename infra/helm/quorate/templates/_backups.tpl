@@ -47,13 +47,13 @@ args:
   {{- if $backups.claimName }}
   - --target=/backups
   {{- else }}
-  - --target={{ $backups.target }}
+  - {{ printf "--target=%s" $backups.target | quote }}
   {{- end }}
   {{- if $backups.encryptionSecret }}
   - --encryption-key-file=/encryption/key
   {{- end }}
   {{- range $name, $value := $backups.settings }}
-  - {{ printf "--%s=%s" $name ($value | toString) | quote }}
+  - {{ printf "--%s=%s" $name (include "quorate.flagValue" (dict "name" $name "value" $value)) | quote }}
   {{- end }}
 env:
   - name: POD_NAME
@@ -63,7 +63,7 @@ env:
 {{- with $backups.credentialsSecret }}
 envFrom:
   - secretRef:
-      name: {{ . }}
+      name: {{ . | quote }}
       optional: {{ $isBesideMember }}
 {{- end }}
 ports:
@@ -119,19 +119,19 @@ volumeMounts:
 {{- with .Values.backups.claimName }}
 - name: backups
   persistentVolumeClaim:
-    claimName: {{ . }}
+    claimName: {{ . | quote }}
 {{- end }}
 {{- with .Values.backups.credentialsSecret }}
 - name: backup-credentials
   secret:
-    secretName: {{ . }}
+    secretName: {{ . | quote }}
     defaultMode: 0440
     optional: true
 {{- end }}
 {{- with .Values.backups.encryptionSecret }}
 - name: encryption
   secret:
-    secretName: {{ . }}
+    secretName: {{ . | quote }}
     defaultMode: 0440
     # A missing key must not keep a member from starting. The agent makes no backup without it.
     optional: true

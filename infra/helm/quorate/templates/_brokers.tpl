@@ -58,7 +58,7 @@
 {{- if $brokers.usersSecret }}
 - name: broker-users
   secret:
-    secretName: {{ $brokers.usersSecret }}
+    secretName: {{ $brokers.usersSecret | quote }}
     defaultMode: 0440
     items:
       {{- range $user := .users }}
@@ -69,7 +69,7 @@
 {{- with $brokers.tlsSecret }}
 - name: broker-ca
   secret:
-    secretName: {{ . }}
+    secretName: {{ . | quote }}
     items:
       - key: ca.crt
         path: ca.crt
@@ -77,7 +77,7 @@
 {{- with $brokers.clientCertSecret }}
 - name: broker-client
   secret:
-    secretName: {{ . }}
+    secretName: {{ . | quote }}
     defaultMode: 0440
 {{- end }}
 {{- end -}}

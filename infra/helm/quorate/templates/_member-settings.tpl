@@ -29,7 +29,7 @@ During an upgrade, pods of the earlier build read it too. So a new option belong
 */ -}}
 {{- define "quorate.sharedSettings" -}}
 {{- $tls := .Values.tls -}}
-initial-cluster-token: {{ .Values.cluster.token }}
+initial-cluster-token: {{ .Values.cluster.token | quote }}
 data-dir: /data/quorate
 listen-client-urls: {{ include "quorate.clientScheme" . }}://0.0.0.0:2379
 listen-peer-urls: {{ include "quorate.peerScheme" . }}://0.0.0.0:2380
@@ -63,6 +63,6 @@ peer-transport-security:
 shutdown-delay-ms: 1000
 {{- end }}
 {{- range $name, $value := .Values.members.settings }}
-{{ $name }}: {{ $value | toString | quote }}
+{{ $name }}: {{ include "quorate.flagValue" (dict "name" $name "value" $value) | quote }}
 {{- end }}
 {{- end -}}

@@ -1,18 +1,50 @@
+{{- /* The defaults of both security contexts are not in values.yaml, because `helm upgrade --reuse-values` would leave them out. */ -}}
 {{- define "quorate.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 10001
-runAsGroup: 10001
-fsGroup: 10001
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile:
-  type: RuntimeDefault
+{{- $own := dict "runAsNonRoot" true "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- include "quorate.changed" (dict "own" $own "given" (index .Values "podSecurityContext")) -}}
 {{- end -}}
 
 {{- define "quorate.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities:
-  drop: [ALL]
+{{- $own := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
+{{- include "quorate.changed" (dict "own" $own "given" (index .Values "containerSecurityContext")) -}}
+{{- end -}}
+
+{{- /* The fields of own, changed by those of given. Null or an empty text removes a field. */ -}}
+{{- define "quorate.changed" -}}
+{{- $fields := .own -}}
+{{- range $name, $value := .given -}}
+{{- if has (toJson $value) (list "null" (quote "")) -}}
+{{- $_ := unset $fields $name -}}
+{{- else if and (kindIs "map" $value) (index $fields $name) -}}
+{{- $_ := set $fields $name (fromYaml (include "quorate.changed" (dict "own" (index $fields $name) "given" $value))) -}}
+{{- else -}}
+{{- $_ := set $fields $name $value -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $fields -}}
+{{- end -}}
+
+{{- /* A dictionary with root and component. A given label never replaces one by which the pods are selected. */ -}}
+{{- define "quorate.podLabels" -}}
+{{- $selector := include "quorate.selector" . -}}
+{{- $selector -}}
+{{- range $name, $value := index .root.Values "podLabels" -}}
+{{- if not (index (fromYaml $selector) $name) }}
+{{ quote $name }}: {{ include "quorate.text" $value | quote }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Pods get an account of their own only on request, because the default one may carry their pull secrets or their identity for S3. */ -}}
+{{- define "quorate.createsAccount" -}}
+{{- $account := default (dict) (index .Values "serviceAccount") -}}
+{{- $given := toString $account.create -}}
+{{- if or (eq $given "true") (and (ne $given "false") $account.annotations) }}true{{ end -}}
+{{- end -}}
+
+{{- define "quorate.account" -}}
+{{- $account := default (dict) (index .Values "serviceAccount") -}}
+{{- default (ternary "default" (include "quorate.name" .) (not (include "quorate.createsAccount" .))) $account.name -}}
 {{- end -}}
 
 {{- /* Probes are answered on the metrics port: it needs no certificate, and the kubelet has none. */ -}}
@@ -68,7 +100,7 @@ podAntiAffinity:
 {{- if .root.Values.members.spreadOver -}}
 topologySpreadConstraints:
   - maxSkew: 1
-    topologyKey: {{ .root.Values.members.spreadOver }}
+    topologyKey: {{ .root.Values.members.spreadOver | quote }}
     whenUnsatisfiable: ScheduleAnyway
     labelSelector:
       matchLabels:

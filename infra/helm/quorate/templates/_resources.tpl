@@ -30,3 +30,22 @@ two. The one that still has the chart's default then follows the other.
 {{- end -}}
 {{- toYaml $resources -}}
 {{- end -}}
+
+{{- /* Kubernetes refuses to change the volumes of a StatefulSet, so an installed one keeps its size. Charts of 0.1 had the default 10Gi. */ -}}
+{{- define "quorate.volumeSize" -}}
+{{- if .Values.members.storage.size -}}
+{{- .Values.members.storage.size -}}
+{{- else -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) -}}
+{{- range .spec.volumeClaimTemplates }}{{ .spec.resources.requests.storage }}{{ end -}}
+{{- else -}}
+{{- ternary "10Gi" "30Gi" .Release.IsUpgrade -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The GiB that a member's volume needs: three times the quota, plus 4. */ -}}
+{{- define "quorate.neededGi" -}}
+{{- $quota := float64 (index (default (dict) .Values.members.settings) "quota-backend-bytes") -}}
+{{- add 4 (int (ceil (divf (mulf 3 (default 8589934592 $quota)) 1073741824))) -}}
+{{- end -}}

@@ -15,8 +15,9 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorate.selector" $part | nindent 8 }}
+        {{- include "quorate.podLabels" $part | nindent 8 }}
     spec:
+      serviceAccountName: {{ include "quorate.account" . | quote }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -89,8 +89,9 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorate.selector" $part | nindent 8 }}
+        {{- include "quorate.podLabels" $part | nindent 8 }}
     spec:
+      serviceAccountName: {{ include "quorate.account" . | quote }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
@@ -169,7 +170,7 @@ spec:
         {{- with $brokers.usersSecret }}
         - name: users
           secret:
-            secretName: {{ . }}
+            secretName: {{ . | quote }}
             items:
               - key: permissions.conf
                 path: permissions.conf
@@ -177,13 +178,13 @@ spec:
         {{- with $brokers.tlsSecret }}
         - name: tls
           secret:
-            secretName: {{ . }}
+            secretName: {{ . | quote }}
             defaultMode: 0440
         {{- end }}
         {{- with $brokers.clientCertSecret }}
         - name: client
           secret:
-            secretName: {{ . }}
+            secretName: {{ . | quote }}
             items:
               - key: ca.crt
                 path: ca.crt

@@ -20,8 +20,9 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorate.selector" $gateway | nindent 8 }}
+        {{- include "quorate.podLabels" $gateway | nindent 8 }}
     spec:
+      serviceAccountName: {{ include "quorate.account" . | quote }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -88,7 +89,7 @@ spec:
         {{- with $tls.secretName }}
         - name: client-tls
           secret:
-            secretName: {{ . }}
+            secretName: {{ . | quote }}
             defaultMode: 0440
         {{- end }}
         {{- with include "quorate.brokerVolumes" (dict "root" . "users" (list "gateway")) }}
@@ -110,8 +111,9 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorate.selector" $fanout | nindent 8 }}
+        {{- include "quorate.podLabels" $fanout | nindent 8 }}
     spec:
+      serviceAccountName: {{ include "quorate.account" . | quote }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -27,20 +27,21 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorate.selector" $part | nindent 8 }}
+        {{- include "quorate.podLabels" $part | nindent 8 }}
       annotations:
         checksum/settings: {{ include "quorate.sharedSettings" . | sha256sum }}
         {{- with $members.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      serviceAccountName: {{ include "quorate.account" . | quote }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ $members.terminationGracePeriodSeconds }}
       securityContext:
         {{- include "quorate.podSecurity" . | nindent 8 }}
       {{- with $members.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
@@ -123,12 +124,12 @@ spec:
           envFrom:
             {{- with $witness.credentialsSecret }}
             - secretRef:
-                name: {{ . }}
+                name: {{ . | quote }}
                 optional: true
             {{- end }}
             {{- if and $restores .Values.backups.credentialsSecret }}
             - secretRef:
-                name: {{ .Values.backups.credentialsSecret }}
+                name: {{ .Values.backups.credentialsSecret | quote }}
                 optional: true
             {{- end }}
           {{- end }}
@@ -220,20 +221,20 @@ spec:
         {{- with $witness.claimName }}
         - name: witness
           persistentVolumeClaim:
-            claimName: {{ . }}
+            claimName: {{ . | quote }}
         {{- end }}
         - name: tmp
           emptyDir: {}
         {{- with .Values.tls.client.secretName }}
         - name: client-tls
           secret:
-            secretName: {{ . }}
+            secretName: {{ . | quote }}
             defaultMode: 0440
         {{- end }}
         {{- with .Values.tls.peer.secretName }}
         - name: peer-tls
           secret:
-            secretName: {{ . }}
+            secretName: {{ . | quote }}
             defaultMode: 0440
         {{- end }}
         {{- with include "quorate.brokerVolumes" (dict "root" . "users" (list "member" "admin")) }}
@@ -248,8 +249,8 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $members.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ $members.storage.size }}
+            storage: {{ include "quorate.volumeSize" . }}

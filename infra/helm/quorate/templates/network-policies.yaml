@@ -45,6 +45,25 @@ spec:
         {{- toYaml . | nindent 8 }}
     {{- end }}
 {{- end }}
+{{- if and $isExternal .Values.backups.enabled .Values.networkPolicy.monitoring }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-backups-metrics
+  labels:
+    {{- include "quorate.labels" (dict "root" . "component" "backups") | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "quorate.selector" (dict "root" . "component" "backups") | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 2382
+      from:
+        {{- toYaml .Values.networkPolicy.monitoring | nindent 8 }}
+{{- end }}
 ---
 # Members, and services in pods of their own, connect only to their brokers, and directly to members.
 apiVersion: networking.k8s.io/v1
@@ -57,7 +76,7 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: quorate
-      app.kubernetes.io/instance: {{ .Release.Name }}
+      app.kubernetes.io/instance: {{ .Release.Name | quote }}
   policyTypes: [Ingress, Egress]
   {{- if $isExternal }}
   ingress: []

@@ -14,7 +14,6 @@ rules:
     resourceNames: [{{ $name }}]
     verbs: [get]
 ---
-# The pods have no account of their own, because the default one may carry their pull secrets or their identity for S3.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
@@ -27,7 +26,7 @@ roleRef:
   name: {{ $name }}-scale
 subjects:
   - kind: ServiceAccount
-    name: default
+    name: {{ include "quorate.account" . | quote }}
     namespace: {{ .Release.Namespace | quote }}
 {{- if .Values.networkPolicy.enabled }}
 ---

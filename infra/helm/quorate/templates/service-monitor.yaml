@@ -1,8 +1,9 @@
 {{- if .Values.serviceMonitor.enabled }}
+{{- $name := include "quorate.name" . }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ include "quorate.name" . }}
+  name: {{ $name }}
   labels:
     {{- include "quorate.labels" (dict "root" . "component" "member") | nindent 4 }}
     {{- with .Values.serviceMonitor.labels }}
@@ -11,14 +12,46 @@ metadata:
 spec:
   selector:
     matchLabels:
-      {{- include "quorate.selector" (dict "root" . "component" "member") | nindent 6 }}
+      app.kubernetes.io/name: quorate
+      app.kubernetes.io/instance: {{ .Release.Name | quote }}
   endpoints:
     - port: metrics
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
-    {{- if and .Values.backups.enabled (eq .Values.topology "stacked") }}
+      {{- with index .Values.serviceMonitor "job" }}
+      relabelings:
+        - action: replace
+          targetLabel: job
+          replacement: {{ quote . }}
+      {{- end }}
+    {{- if eq .Values.topology "external" }}
+    - port: gateway
+      path: /metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+    {{- end }}
+    {{- if .Values.backups.enabled }}
     - port: backups
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
     {{- end }}
+{{- if eq .Values.topology "external" }}
+{{- range $component, $port := ternary (dict "gateway" 2381) (dict "gateway" 2381 "backups" 2382) (not .Values.backups.enabled) }}
+{{- $part := dict "root" $ "component" $component }}
+---
+# A ServiceMonitor finds pods only through a Service.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-{{ $component }}-metrics
+  labels:
+    {{- include "quorate.labels" $part | nindent 4 }}
+spec:
+  clusterIP: None
+  selector:
+    {{- include "quorate.selector" $part | nindent 4 }}
+  ports:
+    - name: {{ $component }}
+      port: {{ $port }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -212,7 +212,7 @@ function optionOf(
   // An empty token is a token of its own. Any other empty text means that the flag is not given.
   if (known?.value === "text" && value === "" && name !== "initial-cluster-token") return [];
   if (switches.has(option)) {
-    const isOn = goBoolean(value ?? "true");
+    const isOn = value === "on" || value === "off" ? value === "on" : goBoolean(value ?? "true");
     return isOn === undefined ? [`--${option}=${value}`] : [isOn ? `--${option}` : `--no-${option}`];
   }
   if (value === undefined) return [`--${option}`];

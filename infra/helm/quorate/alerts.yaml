@@ -1,0 +1,172 @@
+# Set the external label `quorate_repository` to the address of your copy of this repository, with a slash at its end.
+# Then each alert links to its section of the manual.
+groups:
+  - name: quorate
+    rules:
+      - alert: QuorateWithoutLeader
+        expr: max by (job) (etcd_server_has_leader) == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewithoutleader"
+          summary: No gateway knows a leader, so nothing is written.
+          description: A majority of the members is down or cut off, or no broker is there.
+      - alert: QuorateMemberDown
+        # The other members tell it, so it also fires when service discovery has dropped the member.
+        expr: max by (To, member) (quorate_peer_up) == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratememberdown"
+          summary: "No other member reaches {{ $labels.member }} ({{ $labels.To }})."
+      - alert: QuorateStandbyLags
+        expr: max by (To, member) (quorate_standby_lag_seconds) > 10
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratestandbylags"
+          summary: "The standby {{ $labels.member }} is {{ $value | humanizeDuration }} behind."
+      - alert: QuorateHalfServesAlone
+        expr: quorate_witness_claimed == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratehalfservesalone"
+          summary: "{{ $labels.instance }} says that half of the voters serve alone. New writes may be on one disk."
+      - alert: QuorateWitnessUnavailable
+        expr: quorate_witness_available == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewitnessunavailable"
+          summary: "{{ $labels.instance }} can't use the witness, so the cluster has no reserve."
+      - alert: QuorateGatewayDown
+        expr: up{job="quorate"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quorategatewaydown"
+          summary: "{{ $labels.instance }} does not answer."
+      - alert: QuorateLeaderChanges
+        expr: max(increase(etcd_server_leader_changes_seen_total[15m])) > 4
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quorateleaderchanges"
+          summary: The leadership changes again and again; look at disks and network of the members.
+      - alert: QuorateAlarm
+        expr: max by (server_id, alarm_type) (etcd_debugging_server_alarms) == 1
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratealarm"
+          summary: "The alarm {{ $labels.alarm_type }} is active, of member {{ $labels.server_id }}."
+      - alert: QuorateEntryHeld
+        expr: max by (instance) (quorate_held_entry) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quorateentryheld"
+          summary: "The member of {{ $labels.instance }} can't apply an entry of its log, and waits there."
+          description: Its log names the entry and the reason.
+      - alert: QuorateRequestsVoided
+        expr: increase(quorate_voided_requests_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoraterequestsvoided"
+          summary: No member could apply a request, and it changed nothing.
+          description: The members' logs name the request. Please report it.
+      - alert: QuorateNearlyFull
+        expr: etcd_mvcc_db_total_size_in_use_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratenearlyfull"
+          summary: "{{ $labels.instance }} has used four fifths of its quota."
+          description: Compact the history, delete, or raise --quota-backend-bytes on all members.
+      - alert: QuorateQuotaNearlyUsed
+        # A client may well use all of its rate.
+        expr: max by (resource) (quorate_quota_fullest_ratio{resource!~".*-rate"}) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratequotanearlyused"
+          summary: "A prefix or user has used {{ $value | humanizePercentage }} of its quota on {{ $labels.resource }}."
+          description: "`quorate doctor` names it."
+      - alert: QuorateQueueHasDeadJobs
+        expr: max(quorate_queues_dead_jobs) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratequeuehasdeadjobs"
+          summary: "Work queues have given up {{ $value }} jobs."
+          description: "`quorate queue list` names the queues, and `quorate queue dead` tells why."
+      - alert: QuorateQueueWaits
+        expr: max(quorate_queues_oldest_job_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratequeuewaits"
+          summary: "A job has waited {{ $value | humanizeDuration }} for a worker."
+          description: "`quorate doctor` names the queue."
+      - alert: QuorateDiskFull
+        expr: quorate_disk_free_bytes < clamp_max(0.1 * quorate_disk_size_bytes, 16 * 2 ^ 30)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratediskfull"
+          summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free."
+      - alert: QuorateDiskSlow
+        expr: histogram_quantile(0.5, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.025
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratediskslow"
+          summary: "A sync on the disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
+      - alert: QuorateCertificateExpires
+        expr: quorate_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratecertificateexpires"
+          summary: "The certificate of {{ $labels.flag }} on {{ $labels.instance }} has less than two weeks left."
+      - alert: QuorateWatcherLags
+        expr: quorate_watch_lag_revisions > 10000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewatcherlags"
+          summary: "A watch client of {{ $labels.instance }} is {{ $value }} revisions behind."
+      - alert: QuorateWritesFail
+        expr: sum by (instance) (rate(etcd_server_proposals_failed_total[5m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewritesfail"
+          summary: "Writes through {{ $labels.instance }} get no answer."
+      - alert: QuorateBackupLate
+        # An agent without a broker counts only if no other agent makes the backups.
+        expr: max(quorate_backup_late) > sum(quorate_backup_active * (1 - quorate_backup_late))
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackuplate"
+          summary: There was no backup for too long.
+          description: "`quorate backup status` says what the last attempt failed with."
+      - alert: QuorateBackupWithoutAgent
+        expr: sum(quorate_backup_active) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupwithoutagent"
+          summary: Backup agents run, and none of them makes backups.
+          description: They cannot agree on one, or the cluster does not answer.
+      - alert: QuorateBackupFails
+        expr: sum(increase(quorate_backup_runs_total{outcome="failed"}[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupfails"
+          summary: A backup failed within the last hour.
+      - alert: QuorateBackupNotRestorable
+        expr: sum(increase(quorate_backup_verifications_total{outcome="failed"}[1d])) > 0
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupnotrestorable"
+          summary: A backup that was to be verified could not be restored, or held something else than the cluster.
