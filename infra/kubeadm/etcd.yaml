@@ -62,7 +62,7 @@ spec:
       resources:
         requests:
           cpu: 100m
-          memory: 100Mi
+          memory: 512Mi
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:

@@ -18,6 +18,10 @@
       # Hardened nodes give the data folder to etcd:etcd, with the mode 700.
       add: [DAC_OVERRIDE]
       drop: [ALL]
+# kubeadm requests 100Mi, which is less than an idle member takes. This suits 100 nodes: see docs/tasks/sizing.md.
+- op: add
+  path: /spec/containers/0/resources/requests/memory
+  value: 512Mi
 # Time for a member to transfer its leadership and stop its broker.
 - op: add
   path: /spec/terminationGracePeriodSeconds
