@@ -16,6 +16,7 @@ import { ensureNatsServer } from "../scripts/nats-server.mjs";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "./licences.mjs";
 import { manualPages } from "./manual-pages.mjs";
 import { run, tell } from "./run.mjs";
+import { SBOM_FILE, sbomOf } from "./sbom.mjs";
 import { shippable, SHIPPED } from "./shipped-programs.mjs";
 import { VERSION } from "./version.mjs";
 
@@ -25,7 +26,7 @@ export const ARCHIVE = `quorate-${VERSION}-linux-x64`;
 const COMMAND = `#!/bin/sh
 file=$(readlink -f "$0")
 here=\${file%/*}
-PATH="$here:$PATH" exec "$here/../lib/node_modules/quorate/services/quorate/bin/quorate" "$@"
+QUORATE_CALLED_AS=\${0##*/} PATH="$here:$PATH" exec "$here/../lib/node_modules/quorate/services/quorate/bin/quorate" "$@"
 `;
 /** Parts of the dependencies that only their builds, or other systems, need. */
 const NEEDLESS = {
@@ -46,7 +47,7 @@ export async function layOutProgram(work, packed) {
   const lib = join(folder, "lib");
   for (const path of [bin, lib]) mkdirSync(path, { recursive: true });
   // Without a file of its own, npm would install into the next project above.
-  writeFileSync(join(lib, "package.json"), "{}\n");
+  writeFileSync(join(lib, "package.json"), JSON.stringify({ name: "installed", version: VERSION }));
   await run("npm", ["install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", packed], {
     cwd: lib,
   });
@@ -55,7 +56,9 @@ export async function layOutProgram(work, packed) {
   cpSync(node, join(modules, "quorate/services/quorate/runtime/node"));
   for (const [name, paths] of Object.entries(NEEDLESS))
     for (const path of paths) rmSync(join(modules, name, path), { recursive: true, force: true });
-  writeFileSync(join(folder, LICENCES_FILE), licencesOf(lib));
+  const licences = licencesOf(lib);
+  writeFileSync(join(folder, LICENCES_FILE), licences);
+  writeFileSync(join(folder, SBOM_FILE), await sbomOf(lib, licences));
   const versions = Object.entries({ quorate: VERSION, ...SHIPPED });
   writeFileSync(join(folder, "VERSIONS"), versions.map((pair) => `${pair.join(" ")}\n`).join(""));
   for (const name of ["package.json", "package-lock.json"]) rmSync(join(lib, name));

@@ -2,7 +2,16 @@
 //   npm run release [-- --only packages,archive,debian,image] [--folder FOLDER]
 // Without --only, it leaves out the parts that this machine can't make.
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { hash } from "node:crypto";
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -12,7 +21,9 @@ import { archive, layOutProgram } from "./archive.mjs";
 import { debianPackage } from "./debian.mjs";
 import { image } from "./image.mjs";
 import { pack } from "./packages.mjs";
+import { SBOM_FILE } from "./sbom.mjs";
 import { SHIPPED_TEXT } from "./shipped-programs.mjs";
+import { VERSION } from "./version.mjs";
 
 const PARTS = ["packages", "archive", "debian", "image"];
 
@@ -51,6 +62,16 @@ try {
   rmSync(work, { recursive: true, force: true });
 }
 
+writeChecksums();
+
+/** For `sha256sum --check`. It also lists the parts of this version that an earlier call has made. */
+function writeChecksums() {
+  const lines = readdirSync(folder, { withFileTypes: true })
+    .filter((entry) => entry.isFile() && entry.name.startsWith("quorate") && entry.name.includes(VERSION))
+    .map(({ name }) => `${hash("sha256", readFileSync(join(folder, name)))}  ${name}\n`);
+  writeFileSync(join(folder, "SHA256SUMS"), lines.join(""));
+}
+
 /** Returns why this machine can't make a part, or `undefined` if it can. */
 function lackOf(part) {
   const works = (program, ...args) => spawnSync(program, args, { stdio: "ignore" }).status === 0;
@@ -67,6 +88,7 @@ async function makePackages() {
   const program = await pack(folder, work);
   if (!parts.includes("archive") && !parts.includes("debian")) return;
   const laidOut = await layOutProgram(join(work, "program"), program);
+  copyFileSync(join(laidOut, SBOM_FILE), join(folder, `quorate-${VERSION}-${SBOM_FILE}`));
   await Promise.all([
     parts.includes("archive") ? archive(folder, laidOut) : undefined,
     parts.includes("debian") ? debianPackage(folder, laidOut, join(work, "debian")) : undefined,

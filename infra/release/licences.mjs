@@ -4,7 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
-const ROCKSDB = "node_modules/@nxtedition/rocksdb/deps/rocksdb/rocksdb";
+export const ROCKSDB = "node_modules/@nxtedition/rocksdb/deps/rocksdb/rocksdb";
 const LICENCE_FILE = /^(?:licen[cs]e|copying|notice)/i;
 
 export const LICENCES_FILE = "THIRD-PARTY-LICENSES.txt";
