@@ -1,7 +1,15 @@
 // Collects the files of this machine that the given programs need, as a base image for places without a registry.
-import { spawnSync } from "node:child_process";
-import { copyFileSync, chmodSync, existsSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { execFileSync, spawnSync } from "node:child_process";
+import {
+  copyFileSync,
+  chmodSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  realpathSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
 
 /** The user of all programs. As a number, Kubernetes can tell that it is not root. */
 export const USER_ID = 10001;
@@ -12,11 +20,14 @@ const CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt";
  * @param folder The root of the image.
  * @param programs Paths here, by the paths in the image.
  * @param libraries Shared libraries that come into the image later. Their dependencies are copied now.
+ * @param system For programs of another architecture: the folder with the unpacked packages that have their libraries.
  */
-export function layOutBase(folder, programs, libraries = []) {
+export function layOutBase(folder, programs, libraries = [], system = undefined) {
   const sources = Object.values(programs);
   for (const [path, source] of Object.entries(programs)) place(folder, path, source);
-  const needed = [...new Set([...sources, ...libraries].flatMap(sharedLibraries))];
+  const users = [...sources, ...libraries];
+  if (system !== undefined) placeForeignLibraries(folder, users, system);
+  const needed = system === undefined ? [...new Set(users.flatMap(sharedLibraries))] : [];
   for (const path of [...needed, ...copyrightFiles([...sources, ...needed, CERTIFICATES])])
     place(folder, path, path);
   if (existsSync(CERTIFICATES)) place(folder, CERTIFICATES, CERTIFICATES);
@@ -53,6 +64,27 @@ function sharedLibraries(path) {
   const missing = /^\s*(\S+) => not found/m.exec(stdout);
   if (missing !== null) throw new Error(`${path} needs ${missing[1]}, which is not here.`);
   return [...stdout.matchAll(/(?:=> |^\s*)(\/\S+) \(0x/gm)].map(([, library]) => library);
+}
+
+/** `ldd` would have to run the programs, so this reads their headers. It also places the licences of the packages. */
+function placeForeignLibraries(folder, users, system) {
+  const inImage = (path) => path.slice(path.indexOf("/"));
+  const files = new Set(users);
+  for (const file of files) {
+    const headers = execFileSync("readelf", ["--dynamic", "--program-headers", file], {
+      encoding: "utf8",
+      env: { ...process.env, LC_ALL: "C" },
+    });
+    for (const [, name] of headers.matchAll(/(?:Shared library: \[|program interpreter: )(.+)\]/g)) {
+      const [path] = globSync(`*/{,usr/}lib/*/${basename(name)}`, { cwd: system });
+      if (path === undefined)
+        throw new Error(`${file} needs ${name}, which none of the fetched packages has.`);
+      place(folder, name.startsWith("/") ? name : inImage(path), join(system, path));
+      files.add(join(system, path));
+    }
+  }
+  for (const path of globSync("*/usr/share/doc/*/copyright", { cwd: system }))
+    place(folder, inImage(path), join(system, path));
 }
 
 function place(folder, path, source) {

@@ -7,24 +7,29 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { shippable, SHIPPED } from "../release/shipped-programs.mjs";
-import { ensureNatsServer } from "../scripts/nats-server.mjs";
+import { ownLibraries, ownPlatform } from "../release/platforms.mjs";
+import { SHIPPED } from "../release/shipped-programs.mjs";
 import { layOutBase, USER_ID } from "./base-files.mjs";
-import { bundlePrograms, rocksdbLibrary } from "./bundle-programs.mjs";
-import { docker, imageSize, importImage } from "./docker.mjs";
-import { findLocalProgram } from "./local-programs.mjs";
+import { bundlePrograms } from "./bundle-programs.mjs";
+import { ARCHITECTURES, docker, imageSize, importImage } from "./docker.mjs";
 
 const here = dirname(fileURLToPath(import.meta.url));
-const BASE = "quorate-base:local";
-const BROKER = "quorate-nats:local";
 
 const { values: options } = parseArgs({
   options: {
     base: { type: "string" },
     broker: { type: "string" },
     tag: { type: "string", default: "quorate:local" },
+    // A release passes its `Platform`, as JSON.
+    "platform-files": { type: "string" },
   },
 });
+const given = options["platform-files"] && JSON.parse(options["platform-files"]);
+const arch = given?.arch ?? process.arch;
+const PLATFORM_FLAG = `--platform=linux/${ARCHITECTURES[arch]}`;
+const [BASE, BROKER] = ["base", "nats"].map(
+  (name) => `quorate-${name}:${arch === process.arch ? "local" : arch}`,
+);
 
 // All files of an image are readable by everybody, whatever the umask here.
 process.umask(0o022);
@@ -45,30 +50,34 @@ try {
 /** Node, and a shell, which ends a member's broker together with the member. */
 async function makeBase(root) {
   mkdirSync(root);
-  const programs = {
-    "/usr/local/bin/node": shippable("node", findLocalProgram("node")),
-    "/bin/sh": findLocalProgram("sh"),
-  };
-  layOutBase(root, programs, [rocksdbLibrary(), await ensureNatsServer({ current: true })]);
+  const { node, shell, engines, natsServer, system } = given ?? (await ownPlatform());
+  layOutBase(
+    root,
+    { "/usr/local/bin/node": node, "/bin/sh": shell },
+    [...Object.values(engines), natsServer],
+    system,
+  );
   const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-  tell(BASE, await importImage(BASE, root, [`ENV PATH=${path}`, 'CMD ["node"]']));
+  tell(BASE, await importImage(BASE, root, [`ENV PATH=${path}`, 'CMD ["node"]'], ARCHITECTURES[arch]));
 }
 
 /** Has the layout of the public image of that name, so that it can replace it. */
 async function makeBroker(root) {
   mkdirSync(root);
-  layOutBase(root, { "/nats-server": await ensureNatsServer({ current: true }) });
+  const { natsServer, system } = given ?? (await ownPlatform());
+  layOutBase(root, { "/nats-server": natsServer }, [], system);
   const changes = [`USER ${USER_ID}`, "EXPOSE 4222 6222 8222", 'ENTRYPOINT ["/nats-server"]'];
-  tell(BROKER, await importImage(BROKER, root, changes));
+  tell(BROKER, await importImage(BROKER, root, changes, ARCHITECTURES[arch]));
 }
 
 async function buildImage(context) {
   mkdirSync(context);
-  await bundlePrograms(context);
+  await bundlePrograms(context, given ?? ownLibraries());
   cpSync(join(here, "Dockerfile"), join(context, "Dockerfile"));
   const args = { BASE: options.base ?? BASE, BROKER: options.broker ?? BROKER };
   docker([
     "build",
+    PLATFORM_FLAG,
     "--target=bundled",
     ...Object.entries(args).map(([name, value]) => `--build-arg=${name}=${value}`),
     ...(options.base === undefined ? [`--label=quorate.node=${SHIPPED.node}`] : []),
@@ -83,7 +92,14 @@ async function buildImage(context) {
 function buildEtcdImage() {
   const tag = options.tag.replace(/(:[^:/]+)?$/, "/etcd$1");
   const file = join(here, "etcd.Dockerfile");
-  docker(["build", `--file=${file}`, `--build-arg=QUORATE=${options.tag}`, `--tag=${tag}`, here]);
+  docker([
+    "build",
+    PLATFORM_FLAG,
+    `--file=${file}`,
+    `--build-arg=QUORATE=${options.tag}`,
+    `--tag=${tag}`,
+    here,
+  ]);
   tell(tag, true);
 }
 

@@ -2,9 +2,10 @@
 //   node infra/images/bundle-programs.mjs FOLDER     for the Dockerfile beside this
 import { chmodSync, copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "../release/licences.mjs";
+import { ownLibraries } from "../release/platforms.mjs";
 import { bundleProgram, PARTS, PROGRAMS, THREADS } from "../scripts/bundle-programs.mjs";
 import { root } from "../scripts/projects.mjs";
 
@@ -12,39 +13,22 @@ import { root } from "../scripts/projects.mjs";
 const PROGRAMS_FOLDER = "opt/quorate";
 const COMMANDS = [...PROGRAMS, "quorate-health"];
 
-/** The path of the RocksDB library for this platform. The binding can't find it from within a bundle. */
-export function rocksdbLibrary() {
-  const user = createRequire(join(root, "libs/storage-rocksdb/package.json"));
-  const binding = user.resolve("@nxtedition/rocksdb");
-  return createRequire(binding)("node-gyp-build").path(dirname(binding));
-}
-
-/** Copies the library into the bundle and requires it by its new path. */
-const rocksdbBinding = {
-  name: "rocksdb-binding",
-  setup({ onLoad }) {
-    onLoad({ filter: /@nxtedition[\\/]rocksdb[\\/]binding\.js$/ }, () => ({
-      contents: `module.exports = require(${JSON.stringify(rocksdbLibrary())});`,
-    }));
-  },
-};
-
-/** The same for the library that talks to a service manager. */
-const koffiBinding = {
+/** koffi can't find its native library from within a bundle. This copies the library there, and requires it by its new path. */
+const koffiBinding = ({ arch, koffi }) => ({
   name: "koffi-binding",
-  setup({ onLoad }) {
-    onLoad({ filter: /@koromix[\\/]koffi-[^\\/]+[\\/]index\.js$/ }, () => ({
-      contents: `module.exports = require("./${process.platform}_${process.arch}/koffi.node");`,
-    }));
+  setup({ onResolve }) {
+    onResolve({ filter: /^@koromix\/koffi-/ }, ({ path }) =>
+      path.endsWith(`-linux-${arch}`) ? { path: koffi } : { path, external: true },
+    );
   },
-};
+});
 
 /**
  * Writes two trees for the root of the image: `programs`, and `owned` with the folders for volumes, which belong to the user.
  *
  * @param folder Empty or missing.
  */
-export async function bundlePrograms(folder) {
+export async function bundlePrograms(folder, libraries) {
   const programs = join(folder, "programs", PROGRAMS_FOLDER);
   const entryPoints = Object.fromEntries([
     ...PROGRAMS.map((name) => [name, `services/${name}/src/main.ts`]),
@@ -56,10 +40,11 @@ export async function bundlePrograms(folder) {
     assetNames: "[name]",
     // Its module for `import` can't be part of a bundle of this format.
     alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
-    plugins: [rocksdbBinding, koffiBinding],
+    plugins: [koffiBinding(libraries)],
   });
+  for (const [name, file] of Object.entries(libraries.engines)) copyFileSync(file, join(programs, name));
   copyFileSync(join(root, "LICENSE"), join(programs, "LICENSE"));
-  writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + nativeLicences());
+  writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + nativeLicences(libraries.arch));
   const commands = join(folder, "programs/usr/local/bin");
   mkdirSync(commands, { recursive: true });
   for (const name of COMMANDS) {
@@ -80,5 +65,5 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     console.error("Say where to: node infra/images/bundle-programs.mjs FOLDER");
     process.exit(2);
   }
-  await bundlePrograms(resolve(folder));
+  await bundlePrograms(resolve(folder), ownLibraries());
 }

@@ -1,6 +1,6 @@
 // Builds what a release consists of, in the folder `dist`:
-//   npm run release [-- --only packages,archive,debian,image] [--folder FOLDER]
-// Without --only, it leaves out the parts that this machine can't make.
+//   npm run release [-- --only packages,archive,debian,image] [--arch x64,arm64] [--folder FOLDER]
+// Without --only and --arch, it leaves out the parts and architectures that this machine can't make.
 import { spawnSync } from "node:child_process";
 import { hash } from "node:crypto";
 import {
@@ -15,12 +15,14 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { ARCHITECTURES } from "../images/docker.mjs";
 import { root } from "../scripts/projects.mjs";
 import { ensureNatsServer } from "../scripts/nats-server.mjs";
 import { archive, layOutProgram } from "./archive.mjs";
 import { debianPackage } from "./debian.mjs";
 import { image } from "./image.mjs";
 import { pack } from "./packages.mjs";
+import { nameFor, ownPlatform, releasePlatform } from "./platforms.mjs";
 import { SBOM_FILE } from "./sbom.mjs";
 import { SHIPPED_TEXT } from "./shipped-programs.mjs";
 import { VERSION } from "./version.mjs";
@@ -30,16 +32,15 @@ const PARTS = ["packages", "archive", "debian", "image"];
 const { values: options } = parseArgs({
   options: {
     folder: { type: "string", default: join(root, "dist") },
+    arch: { type: "string" },
     only: { type: "string" },
   },
 });
-const wanted = options.only?.split(",") ?? PARTS;
-const unknown = wanted.filter((part) => !PARTS.includes(part));
-if (unknown.length > 0) {
-  console.error(`--only ${unknown.join()} is none of ${PARTS.join(", ")}.`);
-  process.exit(2);
-}
-const parts = wanted.filter((part) => {
+// The images of all architectures have the same name. This machine's come last, so that Docker keeps them under that name.
+const architectures = chosen("arch", Object.keys(ARCHITECTURES)).sort(
+  (a, b) => (a === process.arch) - (b === process.arch),
+);
+const parts = chosen("only", PARTS).filter((part) => {
   const lack = lackOf(part);
   if (lack === undefined) return true;
   console.error(`Cannot make the part "${part}": ${lack}.`);
@@ -57,7 +58,13 @@ const folder = resolve(options.folder);
 mkdirSync(folder, { recursive: true });
 const work = mkdtempSync(join(tmpdir(), "quorate-release-"));
 try {
-  await Promise.all([makePackages(), parts.includes("image") ? image(folder) : undefined]);
+  const program = parts.join() === "image" ? undefined : await pack(folder, work);
+  for (const arch of parts.some((part) => part !== "packages") ? architectures : []) {
+    await makeFiles(program, arch).catch((error) => {
+      console.error(`Cannot make all files for ${arch}. ${error.message}`);
+      if (options.arch !== undefined || arch === process.arch) process.exitCode = 1;
+    });
+  }
 } finally {
   rmSync(work, { recursive: true, force: true });
 }
@@ -76,21 +83,44 @@ function writeChecksums() {
 function lackOf(part) {
   const works = (program, ...args) => spawnSync(program, args, { stdio: "ignore" }).status === 0;
   if (part === "packages") return undefined;
-  if (process.platform !== "linux" || process.arch !== "x64") return "it needs Linux on x86-64";
+  if (process.platform !== "linux" || !(process.arch in ARCHITECTURES))
+    return "it needs Linux on x86-64 or arm64";
   if (part === "debian" && !works("dpkg-shlibdeps", "--version")) return "it needs dpkg-dev";
   if (part === "image" && !works("docker", "version")) return "Docker is missing or doesn't answer";
   return undefined;
 }
 
-/** The npm packages, and what is made of them. */
-async function makePackages() {
-  if (parts.join() === "image") return;
-  const program = await pack(folder, work);
+/** Returns the names that a flag lists, or all of them without the flag. */
+function chosen(flag, all) {
+  const wanted = [...new Set(options[flag]?.split(",") ?? all)];
+  const unknown = wanted.filter((name) => !all.includes(name));
+  if (unknown.length === 0) return wanted;
+  console.error(`--${flag} ${unknown.join()} is none of ${all.join(", ")}.`);
+  process.exit(2);
+}
+
+async function makeFiles(program, arch) {
+  const platform = await releasePlatform(arch, join(work, arch)).catch((error) => {
+    if (options.arch !== undefined || arch !== "x64" || arch !== process.arch) throw error;
+    console.error(`The files for x64 will need AVX2. ${error.message}`);
+    return ownPlatform();
+  });
+  const jobs = [makePackages(program, platform), parts.includes("image") && image(folder, platform)];
+  await Promise.allSettled(jobs); // the next architecture must not begin while one of them still runs
+  await Promise.all(jobs);
+}
+
+/** Makes the archive and the Debian package of the npm package `program`. */
+async function makePackages(program, platform) {
   if (!parts.includes("archive") && !parts.includes("debian")) return;
-  const laidOut = await layOutProgram(join(work, "program"), program);
-  copyFileSync(join(laidOut, SBOM_FILE), join(folder, `quorate-${VERSION}-${SBOM_FILE}`));
+  const laidOut = await layOutProgram(join(work, "program"), program, platform);
+  copyFileSync(
+    join(laidOut, SBOM_FILE),
+    join(folder, nameFor(platform, `quorate-${VERSION}-sbom`, ".cdx.json")),
+  );
   await Promise.all([
-    parts.includes("archive") ? archive(folder, laidOut) : undefined,
-    parts.includes("debian") ? debianPackage(folder, laidOut, join(work, "debian")) : undefined,
+    parts.includes("archive") && archive(folder, laidOut),
+    parts.includes("debian") &&
+      debianPackage(folder, laidOut, join(work, `debian-${platform.arch}`), platform),
   ]);
 }

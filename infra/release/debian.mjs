@@ -1,6 +1,7 @@
 // The Debian package: the program in /usr/lib/quorate, a unit with a user and a data folder of its own, completions and manual pages.
 import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { ARCHITECTURES } from "../images/docker.mjs";
 import { root } from "../scripts/projects.mjs";
 import { LICENCES_FILE } from "./licences.mjs";
 import { run, tell } from "./run.mjs";
@@ -8,9 +9,9 @@ import { SHIPPED_TEXT } from "./shipped-programs.mjs";
 import { VERSION } from "./version.mjs";
 
 const MAINTAINER = "The Quorate developers <quorate@localhost>";
-const control = ({ depends, kibibytes }) => `Package: quorate
+const control = ({ architecture, depends, kibibytes }) => `Package: quorate
 Version: ${VERSION}
-Architecture: amd64
+Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Section: database
 Priority: optional
@@ -58,7 +59,8 @@ const SETTINGS = `# Settings of the member that "systemctl start quorate" runs: 
  * @param program The folder of the archive.
  * @param work A folder that doesn't exist yet.
  */
-export async function debianPackage(target, program, work) {
+export async function debianPackage(target, program, work, { arch, system }) {
+  const architecture = ARCHITECTURES[arch];
   const write = (path, text, mode = 0o644) => {
     const file = join(work, path);
     mkdirSync(dirname(file), { recursive: true });
@@ -102,14 +104,15 @@ export async function debianPackage(target, program, work) {
   for (const name of readdirSync(pages)) write(`usr/share/man/man1/${name}`, readFileSync(join(pages, name)));
   await run("sh", ["-c", "gzip -9n man/man1/* doc/quorate/changelog"], { cwd: join(work, "usr/share") });
   const kibibytes = Number.parseInt(await run("du", ["-sk", "--apparent-size", work]));
-  write("DEBIAN/control", control({ depends: await librariesNeeded(work), kibibytes }));
-  const path = join(target, `quorate_${VERSION}_amd64.deb`);
+  const depends = await librariesNeeded(work, architecture, system);
+  write("DEBIAN/control", control({ architecture, depends, kibibytes }));
+  const path = join(target, `quorate_${VERSION}_${architecture}.deb`);
   await run("dpkg-deb", ["--root-owner-group", "-Zgzip", "-z6", "--build", work, path]);
   tell(path);
 }
 
 /** Returns the packages, with their versions, that have the symbols which the native files need. So apt refuses a system that is too old. */
-async function librariesNeeded(work) {
+async function librariesNeeded(work, architecture, system) {
   const files = readdirSync(work, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /^(?:node|nats-server|.*\.node)$/.test(entry.name))
     .map(({ parentPath, name }) => join(parentPath, name));
@@ -117,7 +120,10 @@ async function librariesNeeded(work) {
   const cwd = `${work}-source`;
   mkdirSync(join(cwd, "debian"), { recursive: true });
   writeFileSync(join(cwd, "debian/control"), "");
-  const output = await run("dpkg-shlibdeps", ["-O", "--warnings=0", ...files], { cwd });
+  // It takes the libraries of the packages in that directory before those of this machine.
+  if (system !== undefined) cpSync(system, join(cwd, "debian"), { recursive: true, verbatimSymlinks: true });
+  const env = { ...process.env, DEB_HOST_ARCH: architecture };
+  const output = await run("dpkg-shlibdeps", ["-O", "--warnings=0", ...files], { cwd, env });
   return /^shlibs:Depends=(.+)$/m.exec(output)[1];
 }
 

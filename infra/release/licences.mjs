@@ -23,12 +23,12 @@ export function packageLicences(folders) {
 }
 
 /** Returns the sections for the programs and native libraries that the archive, the Debian package and the image bring along. */
-export function nativeLicences() {
-  const native = [`node-linux-${process.arch}`, "@nxtedition/rocksdb", "koffi"].map(
-    (name) => `node_modules/${name}`,
-  );
+export function nativeLicences(arch) {
+  const ownNode = `node-linux-${process.arch}`;
+  const native = [ownNode, "@nxtedition/rocksdb", "koffi"].map((name) => `node_modules/${name}`);
   return [
-    packageLicences(native),
+    // Node has the same version and licence on each architecture.
+    packageLicences(native).replace(ownNode, `node-linux-${arch}`),
     ...["node-addon-api", "node-api-headers"].map((name) =>
       section(`${name}, in koffi`, licenceTexts(`node_modules/koffi/vendor/${name}`)),
     ),

@@ -38,6 +38,9 @@ const SOURCES = Object.fromEntries(
   projects().map(({ name, folder }) => [`@quorate/${name}`, `./${folder}/src/index.ts`]),
 );
 
+/** This package looks for its native library beside itself. */
+const NATIVE = ["koffi"];
+
 /** The code that browsers run. Gateways carry it as text, so a program stays one file. */
 async function bundlePage() {
   const { outputFiles, metafile } = await build({
@@ -186,18 +189,22 @@ async function bundlePrograms() {
       ]),
     ),
   );
-  // These packages look for their native libraries beside themselves.
-  const external = ["@nxtedition/rocksdb", "koffi"];
   const packages = await bundleProgram(Object.fromEntries([...programs, ...parts, ...threads]), root, {
-    external,
+    external: NATIVE,
   });
   const folder = join(root, "services/quorate/dist");
   await writeFile(join(folder, LICENCES_FILE), packageLicences(packages));
   await writeNodePackages(join(folder, "node-packages.json"));
 }
 
+/** For `engine.mjs`, which may run on the system's Node, and where tsc has not run. */
+function bundleEngineFile() {
+  const entryPoints = { "engine-file.bundle": "libs/storage-rocksdb/src/engine-file.ts" };
+  return bundle(entryPoints, join(root, "libs/storage-rocksdb/dist"), { target: "node20", external: NATIVE });
+}
+
 export function bundleAll() {
-  return Promise.all([bundlePrograms(), bundleClient(), bundleTestcontainers()]);
+  return Promise.all([bundlePrograms(), bundleEngineFile(), bundleClient(), bundleTestcontainers()]);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await bundleAll();

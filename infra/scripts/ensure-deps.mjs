@@ -8,6 +8,8 @@ import { runStep } from "./run-step.mjs";
 
 /** npm writes this list of what it has installed as its last step, so an interrupted installation has none. */
 const INSTALLED_LIST = "node_modules/.package-lock.json";
+/** It is optional only so that a plain `npm ci` survives its install script. */
+const BINDING = "node_modules/@nxtedition/rocksdb";
 // Not in node_modules, which `npm ci` removes.
 const lockPath = join(root, ".nx", "install.lock");
 const NODE_MAJOR_MIN = 24;
@@ -26,7 +28,10 @@ export function npmArguments(folder, { tools }) {
   const installed = packagesIn(INSTALLED_LIST);
   const wrong = Object.entries(packagesIn("package-lock.json"))
     // npm leaves out the optional packages of other platforms.
-    .filter(([path, { optional }]) => path.includes("node_modules/") && (!optional || path in installed))
+    .filter(
+      ([path, { optional }]) =>
+        path.includes("node_modules/") && (!optional || path in installed || path === BINDING),
+    )
     .filter(
       ([path, { version }]) =>
         !(path in installed) || installed[path].version !== version || !existsSync(join(folder, path)),
@@ -47,10 +52,11 @@ async function install(tools) {
   // `npm_execpath` is the npm that runs this script; without it, the one on PATH.
   const npm = process.env.npm_execpath;
   const [program, ...first] = npm !== undefined && npm.endsWith(".js") ? ["node", npm] : ["npm"];
-  const quiet = ["--loglevel=error", "--no-progress", "--no-audit", "--no-fund"];
+  // No package needs its install script, and that of RocksDB's binding fails on the processors that it has no prebuilt file for.
+  const flags = ["--ignore-scripts", "--loglevel=error", "--no-progress", "--no-audit", "--no-fund"];
   const title = args[0] === "ci" ? "Installing packages" : "Installing the packages of the tests and checks";
   const options = { cwd: root, env: installEnvironment(), stdio: ["ignore", 2, 2] };
-  const { code, error } = await runStep(title, program, [...first, ...args, ...quiet], options);
+  const { code, error } = await runStep(title, program, [...first, ...args, ...flags], options);
   if (code !== 0) {
     throw new Error(
       `npm ${args[0]} failed (${error?.message ?? `exit code ${code}`}). Fix what it reports above and try again.`,

@@ -24,8 +24,8 @@ const DOWNLOAD_MS_MAX = 60_000;
 
 /** npm scripts have this folder first on their PATH. */
 const ownCopy = join(root, "node_modules/.bin/nats-server");
-const architecture = process.arch === "x64" ? "amd64" : process.arch;
-const platform = `${process.platform}-${architecture}`;
+const ownArchitecture = process.arch === "x64" ? "amd64" : process.arch;
+const platform = `${process.platform}-${ownArchitecture}`;
 
 /**
  * Returns the path of nats-server, and fetches it first if the checkout has no current one.
@@ -72,7 +72,7 @@ export async function fetchNatsServer(target, sources) {
 }
 
 /** Takes Debian's package from the mirror that this system uses, with apt's settings for proxies. */
-function fromDebianMirror(folder) {
+export function fromDebianMirror(folder, architecture = ownArchitecture) {
   const mirror = run("apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)")
     .split("\n")
     .find((uri) => /\/debian(?:\.list)?\/?$/.test(uri));

@@ -1,4 +1,5 @@
 import type * as binding from "@nxtedition/rocksdb/binding";
+import { engineFile } from "./engine-file";
 import { engineErrorOf } from "./native-errors";
 
 let loaded: typeof binding | undefined;
@@ -19,7 +20,7 @@ export function engine(): typeof binding {
   calls[0]! += 1;
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import()` is asynchronous
-    return (loaded ??= require("@nxtedition/rocksdb/binding") as typeof binding);
+    return (loaded ??= require(engineFile()) as typeof binding);
   } catch (cause) {
     throw engineErrorOf(cause);
   }

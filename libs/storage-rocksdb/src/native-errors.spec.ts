@@ -6,12 +6,15 @@ describe("engineErrorOf", () => {
   it.each([
     ["/lib/libc.so.6: version `GLIBC_2.34' not found (required by x.node)", "too old, and lacks GLIBC_2.34."],
     ["/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found", "too old, and lacks GLIBCXX_3.4.30."],
-    [
-      "No native build was found for arch=arm64\n    loaded from: x",
-      "engine: No native build was found for arch=arm64. On",
-    ],
   ])("explains %j", (message, text) => {
     expect(engineErrorOf(failed(message)).message).toContain(text);
+  });
+
+  it("names the system's libraries only if the loader has failed", () => {
+    expect(engineErrorOf(failed("no libstdc++\n  at x", "ERR_DLOPEN_FAILED")).message).toContain(
+      ": no libstdc++. On Linux",
+    );
+    expect(engineErrorOf(failed("no make")).message).toBe("Cannot load the storage engine: no make");
   });
 });
 

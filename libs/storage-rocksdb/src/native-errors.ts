@@ -75,11 +75,11 @@ export function engineErrorOf(cause: unknown): StorageError {
   const text = textOf(cause).split("\n")[0]!;
   const lacking = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
   const why = lacking === undefined ? text : `a library of this system is too old, and lacks ${lacking}`;
-  return new StorageOpenError(
-    `Cannot load the storage engine: ${why}. On Linux it needs x86-64, glibc 2.34 and GLIBCXX 3.4.30, as in Debian 12 and ` +
-      "Ubuntu 22.04. Use such a system, or the container image",
-    { cause },
-  );
+  const isOfLoader = lacking !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
+  const remedy = isOfLoader
+    ? ". On Linux it needs glibc 2.34 and GLIBCXX 3.4.30, as in Debian 12 and Ubuntu 22.04. Use such a system, or the container image"
+    : "";
+  return new StorageOpenError(`Cannot load the storage engine: ${why}${remedy}`, { cause });
 }
 
 export function readErrorOf(directory: string, cause: unknown): StorageError {

@@ -3,16 +3,11 @@ import { type KeyValueIterator } from "@quorate/storage";
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import * as binding from "@nxtedition/rocksdb/binding";
 import { keyValueStoreContract } from "../../storage/testing/key-value-store.contract";
+import { engine } from "./engine";
 import { RocksKeyValueStore } from "./rocks-key-value-store";
 
-// Makes it possible to replace a function of the module.
-jest.mock("@nxtedition/rocksdb/binding", () => ({
-  __esModule: true,
-  ...jest.requireActual<object>("@nxtedition/rocksdb/binding"),
-}));
-
+const binding = engine();
 const root = mkdtempSync(join(tmpdir(), "quorate-rocks-"));
 let places = 0;
 const newDirectory = (): string => join(root, String((places += 1)));

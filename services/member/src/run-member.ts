@@ -8,7 +8,7 @@ import {
   explained,
   keepMemoryLimit,
 } from "@quorate/service";
-import { startExitCode } from "@quorate/raft-node";
+import { loadEngine, startExitCode } from "@quorate/raft-node";
 import { parseMemberOptions, type ParsedMemberOptions } from "./options/member-options";
 import { MemberProcess } from "./member-process";
 import { ServiceNotices } from "./status/service-notices";
@@ -26,6 +26,11 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const pretty = logFormat === undefined ? undefined : logFormat === "console";
   const logger = startLog({ service: "quorate", name, level: logLevel, outputs: logOutputs, pretty });
   keepMemoryLimit(given.options.memoryLimit, logger);
+  try {
+    loadEngine(); // now, because it may have to be compiled, and a handler of a signal would have to wait for that
+  } catch (error) {
+    refuseStart(error, logger);
+  }
   dieOfStopSignal();
   const stopEarly = (): never => process.exit(0);
   process.once("SIGTERM", stopEarly).once("SIGINT", stopEarly);

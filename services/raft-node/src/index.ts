@@ -17,7 +17,7 @@ export { continueCluster } from "./startup/restore/log-behind-state";
 export { storedIdentityOf } from "./startup/stored-identity";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
-export { loadEngine } from "@quorate/storage-rocksdb";
+export { loadEngine, processorLevel } from "@quorate/storage-rocksdb";
 export type { PeerAccess } from "./healing/ask-leader";
 export { BaseHost, type HostOptions } from "./lifecycle/base-host";
 export type { WatchedHost } from "./lifecycle/rival-cluster-monitor";

@@ -16,6 +16,7 @@ import {
   explained,
   keepMemoryLimit,
 } from "@quorate/service";
+import { loadEngine } from "@quorate/storage-rocksdb";
 import { SINCE } from "@quorate/state-machine";
 import type { ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
@@ -98,6 +99,7 @@ export class NodeProcess {
         ],
         registry: pageMetrics(() => this.#running),
       });
+      loadEngine(); // before the threads, which then neither choose nor compile it
       const host = this.dependencies.host ?? (await this.#decide());
       options = this.options;
       this.#running = await startNode(options, {

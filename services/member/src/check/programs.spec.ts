@@ -47,11 +47,10 @@ describe("checks of what a process runs on", () => {
     expect(checkNode("20.18.3").state).toBe("error");
   });
 
-  it("needs AVX2 where the system reports it", () => {
-    if (process.arch !== "x64") return;
-    expect(checkProcessor(file("flags\t\t: fpu avx avx2 sse\n")).state).toBe("ok");
-    expect(checkProcessor(file("flags\t\t: fpu avx avx512f sse4\n")).state).toBe("error");
-    expect(checkProcessor(join(folder, "none")).state).toBe("ok");
+  it("needs x86-64-v2, but no AVX2", () => {
+    expect(checkProcessor("avx2").state).toBe("ok");
+    expect(checkProcessor("v2").state).toBe("ok");
+    expect(checkProcessor("older").state).toBe("error");
   });
 
   it("warns of a low limit of open files", () => {

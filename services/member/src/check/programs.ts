@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
-import { loadEngine } from "@quorate/raft-node";
+import { loadEngine, processorLevel } from "@quorate/raft-node";
 import { findNatsServer } from "@quorate/programs";
 import { failure, ok, warning, type Finding } from "./finding";
 import { isOlder, oldProgramAdvice } from "./versions";
@@ -43,17 +43,12 @@ export function checkNode(version = process.versions.node): Finding {
   return advice === undefined ? ok("node", version) : warning("node", advice);
 }
 
-/**
- * Checks that the processor has AVX2, which the storage engine needs. Without it, a process ends with an illegal instruction.
- *
- * @param path Linux's description of the processor. On other systems the check always succeeds.
- */
-export function checkProcessor(path = "/proc/cpuinfo"): Finding {
-  if (process.arch !== "x64" || !existsSync(path)) return ok("processor", process.arch);
-  const flags = /^flags\s*:(.*)$/m.exec(readFileSync(path, "utf8"))?.[1]?.split(" ") ?? [];
-  if (flags.length === 0 || flags.includes("avx2")) return ok("processor", `${process.arch} with AVX2`);
+/** Checks that one of the storage engine's builds runs on the processor. */
+export function checkProcessor(level = processorLevel()): Finding {
+  if (level === undefined) return ok("processor", process.arch);
+  if (level !== "older") return ok("processor", level === "avx2" ? "x64 with AVX2" : "x86-64-v2");
   return failure("processor", {
-    text: "it has no AVX2, which the storage engine needs: a member would end with an illegal instruction",
+    text: "it is older than x86-64-v2, which the storage engine needs",
     remedy: "Use another machine, or let the hypervisor pass on the processor's features.",
   });
 }

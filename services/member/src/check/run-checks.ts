@@ -56,7 +56,7 @@ export function checkPrograms({ data, startsBroker }: CheckPlan): Finding[] {
   ];
 }
 
-/** On the wrong processor, loading the engine may end this process. */
+/** On the wrong processor, the engine would only repeat the finding. */
 function engineFindings(): Finding[] {
   const processor = checkProcessor();
   return processor.state === "ok" ? [processor, checkEngine()] : [processor];

@@ -20,6 +20,7 @@ import {
   isPortFree,
   PortReservations,
 } from "@quorate/programs";
+import { loadEngine } from "@quorate/raft-node";
 import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
@@ -45,6 +46,7 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   if (stopped.length > 0) console.log(`Stopped processes of a killed supervisor: ${stopped.join(", ")}.`);
   await checkClientUrls(options.clientUrls);
   const natsServer = await checkBroker(options.natsUrl);
+  loadEngine(); // it may have to be compiled, which takes longer than the members may take to start
   const topology = openDataDirectory(options);
   if (flags.witness === true) mkdirSync(ownWitnessIn(options.dataDir), { recursive: true });
   if (options.detach) console.log(await runDetached(options));

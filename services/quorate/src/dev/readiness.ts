@@ -9,7 +9,8 @@ export interface ReadinessOptions {
   readonly clientUrls: readonly string[];
 }
 
-const READY_MS = 60_000;
+/** Under an emulator, a start takes most of a minute. */
+const READY_MS = 120_000;
 const RETRY_MS = 100;
 const ATTEMPT_MS = 2_000;
 

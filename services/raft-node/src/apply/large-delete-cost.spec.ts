@@ -14,16 +14,17 @@ import {
 
 /** The costly steps of a deletion. Making one array of bytes takes the engine longer than storing a row. */
 const mockWork = { arrays: 0, comparisons: 0 };
-jest.mock("@nxtedition/rocksdb/binding", () => {
-  const real = jest.requireActual<{
+jest.mock("../../../../libs/storage-rocksdb/src/engine", () => {
+  const actual = jest.requireActual<{ engine(): unknown }>("../../../../libs/storage-rocksdb/src/engine");
+  const real = actual.engine() as {
     db_get_many_sync(...all: unknown[]): unknown[];
     iterator_nextv_sync(...all: unknown[]): { rows: unknown[] };
-  }>("@nxtedition/rocksdb/binding");
+  };
   const count = (rows: unknown[]): unknown[] => {
     mockWork.arrays += rows.filter((row) => ArrayBuffer.isView(row)).length;
     return rows;
   };
-  return {
+  const counting = {
     ...real,
     db_get_many_sync: (...all: unknown[]) => count(real.db_get_many_sync(...all)),
     iterator_nextv_sync: (...all: unknown[]) => {
@@ -31,6 +32,7 @@ jest.mock("@nxtedition/rocksdb/binding", () => {
       return { ...chunk, rows: count(chunk.rows) };
     },
   };
+  return { ...actual, engine: () => counting };
 });
 jest.mock("../../../../libs/base/src/bytes", () => {
   const real = jest.requireActual<typeof import("@quorate/base")>("../../../../libs/base/src/bytes");

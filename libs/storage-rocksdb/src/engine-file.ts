@@ -1,0 +1,61 @@
+// RocksDB's binding comes with prebuilt files for macOS, and for Linux on x86-64 with AVX2. Other processors get the portable engine, which
+// is compiled from the same sources. Archives and images bring it along. Elsewhere the first process that needs it compiles it.
+/* eslint-disable quorate/no-blocking-calls -- runs once, before a process opens its first database */
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import { BINDING, fetchedBinding, packageFolder } from "./portable/binding-package";
+import { compiledEngine } from "./portable/compile";
+import type { Architecture } from "./portable/makefile";
+import { processorLevel } from "./portable/processor";
+
+export { compiledEngine };
+
+const CHOICE = "quorate.engine-file";
+/** The root of the checkout or of the package `quorate`, or the folder of the programs in an image. */
+const PROGRAM_FOLDER = __dirname.replace(/(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/, "");
+
+/**
+ * Returns the module with RocksDB's binding for this processor. Threads that start later inherit the choice.
+ *
+ * @throws {Error} There is none, and none can be compiled.
+ */
+export function engineFile(): string {
+  const file = (getEnvironmentData(CHOICE) as string | undefined) ?? chooseFile();
+  setEnvironmentData(CHOICE, file);
+  return file;
+}
+
+function chooseFile(): string {
+  const { platform, arch } = process;
+  if (platform !== "linux") return prebuilt();
+  if (arch !== "x64" && arch !== "arm64") throw new Error(`it needs x86-64 or arm64, and this is ${arch}`);
+  // A C library that can't tell the level is too old for every engine, and the loader says so.
+  const level = arch === "x64" ? (processorLevel() ?? "avx2") : undefined;
+  if (level === "older")
+    throw new Error(
+      "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
+    );
+  const shipped = join(PROGRAM_FOLDER, `rocksdb-${level === "avx2" ? level : arch}.node`);
+  if (existsSync(shipped)) return shipped;
+  return level === "avx2" ? prebuilt() : portable(arch, shipped);
+}
+
+function prebuilt(): string {
+  if (packageFolder(BINDING.name) !== undefined) return `${BINDING.name}/binding`;
+  return join(fetchedBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
+}
+
+/** An installed package keeps a copy as `shipped`, because its service may run as another user, without a cache. */
+function portable(architecture: Architecture, shipped: string): string {
+  const file = compiledEngine(architecture);
+  if (!PROGRAM_FOLDER.includes("/node_modules/")) return file;
+  try {
+    const next = `${shipped}.${crypto.randomUUID()}`;
+    writeFileSync(next, readFileSync(file), { flush: true });
+    renameSync(next, shipped);
+  } catch {
+    // The package belongs to another user.
+  }
+  return file;
+}

@@ -1,0 +1,72 @@
+/* eslint-disable quorate/no-blocking-calls -- runs once, before a process opens its first database */
+import { spawnSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
+import { homedir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+
+/** The same as in `package-lock.json`. */
+export const BINDING = {
+  name: "@nxtedition/rocksdb",
+  version: "12.2.12",
+  integrity:
+    "sha512-Y2FIp8O5F0F7MwFuAON9tAzhOIbPdZUj4O2sI/ddtxLlp9H9La/kaKGQRdEMl4oy3GFe5UmNZIQmI5dp9jWRqw==",
+} as const;
+
+const FETCH_MS = 10 * 60_000;
+
+/** Returns the folder of an installed npm package. */
+export function packageFolder(name: string): string | undefined {
+  try {
+    return dirname(createRequire(__filename).resolve(`${name}/package.json`));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns a folder in the user's cache, and makes it if need be. */
+export function cacheFolder(name: string): string {
+  try {
+    const cache = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
+    const folder = resolve(cache, "quorate/rocksdb", `${BINDING.version}-${name}`);
+    mkdirSync(folder, { recursive: true });
+    return folder;
+  } catch (cause) {
+    const remedy = "Set XDG_CACHE_HOME to a writable folder, or use an archive or image of a release";
+    throw new Error(
+      `RocksDB is not installed for this processor, and this user has no cache to prepare it in. ${remedy}`,
+      { cause },
+    );
+  }
+}
+
+/**
+ * Returns the folder of the binding's package in the cache, and fetches it first if need be. The package's install script fails wherever
+ * its prebuilt file doesn't run. npm then leaves the package out, since it is optional.
+ */
+export function fetchedBinding(): string {
+  const folder = join(cacheFolder("sources"), "package");
+  if (existsSync(folder)) return folder;
+  const wanted = `${BINDING.name}@${BINDING.version}`;
+  process.stderr.write(`Fetching the npm package ${wanted}, once.\n`);
+  const work = mkdtempSync(`${folder}-`);
+  const run = (program: string, ...args: string[]): void => {
+    // It runs in the user's project, whose .npmrc may name a registry.
+    const { status, error } = spawnSync(program, args, { stdio: ["ignore", "ignore", 2], timeout: FETCH_MS });
+    if (status !== 0) throw new Error(`${wanted} can't be fetched: ${error?.message ?? `${program} failed`}`);
+  };
+  try {
+    run("npm", "pack", wanted, "--prefer-offline", "--loglevel=error", "--pack-destination", work);
+    const file = join(work, readdirSync(work)[0]!);
+    if (`sha512-${hash("sha512", readFileSync(file), "base64")}` !== BINDING.integrity)
+      throw new Error(`the registry's ${wanted} has a wrong checksum`);
+    run("tar", "-xzf", file, "--no-same-owner", "-C", work);
+    renameSync(join(work, "package"), folder);
+  } catch (error) {
+    if (!existsSync(folder)) throw error; // otherwise another process was faster
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+  return folder;
+}

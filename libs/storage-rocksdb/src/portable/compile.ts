@@ -1,0 +1,81 @@
+/* eslint-disable quorate/no-blocking-calls -- runs once, before a process opens its first database */
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { BINDING, cacheFolder, fetchedBinding, packageFolder } from "./binding-package";
+import { type Architecture, makefile, recipeName } from "./makefile";
+
+/** Of one core of a Xeon at 2 GHz. */
+const COMPILE_MINUTES = 11;
+const COMPILER_BYTES = 1.2 * 2 ** 30;
+const TOOLS =
+  "It needs g++ 12 or newer, make, util-linux, and zstd's static library: apt install g++ make libzstd-dev";
+
+/** What compiles for another architecture than this machine's. */
+export interface CrossTools {
+  readonly compiler: string;
+  /** A folder with zstd's headers and `libzstd.a` for that architecture. */
+  readonly zstd: string;
+}
+
+/**
+ * Returns the path of the portable engine in the user's cache. If it isn't there, this call compiles it, and says so on standard error.
+ *
+ * @throws {Error} It can't be compiled.
+ */
+export function compiledEngine(architecture: Architecture, cross?: CrossTools): string {
+  const folder = cacheFolder(recipeName(architecture, systemRelease()));
+  const engine = join(folder, "engine.node");
+  if (existsSync(engine)) return engine;
+  prepareFolder(folder, architecture, cross);
+  const make = (...words: string[]): boolean => {
+    // Members may start at once. With the lock, one does the work, and the others then find it done. `make` ends with this process.
+    const command = ["--pdeathsig=TERM", "flock", "--no-fork", "lock", "make", "--silent", ...words];
+    if (cross !== undefined) command.push(`CXX=${cross.compiler}`);
+    return spawnSync("setpriv", command, { cwd: folder, stdio: ["ignore", 2, 2] }).status === 0;
+  };
+  const jobs = Math.max(
+    1,
+    Math.min(availableParallelism(), Math.floor(process.availableMemory() / COMPILER_BYTES)),
+  );
+  process.stderr.write(
+    `Compiling RocksDB for ${architecture === "x64" ? "x86-64 without AVX2" : architecture}, once, in ${folder}.\n` +
+      `That takes about ${Math.ceil(COMPILE_MINUTES / jobs)} min on a server, and several times as long on a small board. ` +
+      "If you stop it, the next start goes on from there.\n",
+  );
+  if (!make("tools")) throw new Error(`RocksDB must be compiled for this processor. ${TOOLS}`);
+  if (!make(`--jobs=${jobs}`))
+    throw new Error(
+      `RocksDB's compilation in ${folder} failed, for the reason above. The next start goes on from there`,
+    );
+  return engine;
+}
+
+function prepareFolder(folder: string, architecture: Architecture, cross: CrossTools | undefined): void {
+  const binding = packageFolder(BINDING.name) ?? fetchedBinding();
+  const links = {
+    binding,
+    "napi-macros": packageFolder("napi-macros"),
+    "node-api-headers": packageFolder("node-api-headers"),
+    zstd: cross?.zstd,
+  };
+  // Another process may be compiling here, so each file is replaced in one step.
+  const next = join(folder, `new-${crypto.randomUUID()}`);
+  for (const [name, target] of Object.entries(links)) {
+    if (target === undefined) continue;
+    symlinkSync(target, next);
+    renameSync(next, join(folder, name));
+  }
+  writeFileSync(
+    next,
+    makefile(architecture, readFileSync(join(binding, "deps/rocksdb/rocksdb.gyp"), "utf8")),
+  );
+  renameSync(next, join(folder, "Makefile"));
+}
+
+/** A home or a cache of CI may be shared with an older system. */
+function systemRelease(): string {
+  const text = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
+  return text.match(/^(?:VERSION_)?ID=.*/gm)?.join() ?? "";
+}
