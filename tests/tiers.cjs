@@ -38,6 +38,8 @@ const TIERS = {
   kubernetes: ["tests/kubernetes/"],
   /** `npm run test:memory`. These need a control group, and the whole machine. No other command runs them. */
   memory: ["tests/memory/"],
+  /** `npm run test:processors`. Emulated clusters need the whole machine. No other command runs them. */
+  processors: ["tests/release/processors.spec.ts"],
 };
 
 /** The specs of the tiers `integration` and `system` that `.ci/run` runs. Only `.ci/run --all` runs the others. */
@@ -84,7 +86,7 @@ const tierOf = (path) =>
 exports.runs = (tier, path) => {
   const own = tierOf(path);
   if (tier === own) return true;
-  if (own === "kubernetes" || own === "memory") return false;
+  if (["kubernetes", "memory", "processors"].includes(own)) return false;
   if (tier === undefined || tier === "all") return true;
   return own !== "quick" && tier === (isIn(GATE, path) && !isIn(NOT_IN_GATE, path) ? "gate" : "after-gate");
 };

@@ -56,6 +56,7 @@ export class MemberCluster implements AsyncDisposable {
   /** All processes, also those of a member that was started again while they still ran. */
   readonly #children: ChildProcess[] = [];
   readonly #programs = new Map<string, string>();
+  readonly #archives = new Map<string, string>();
   readonly #earlierLogs = new Map<string, string>();
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
@@ -135,6 +136,11 @@ export class MemberCluster implements AsyncDisposable {
     this.#programs.set(name, program);
   }
 
+  /** Lets the member run an unpacked archive from its next start on, with its Node and its broker. */
+  installArchive(name: string, folder: string): void {
+    this.#archives.set(name, folder);
+  }
+
   /** The cluster's name, as its native clients use it. */
   get name(): string {
     return TOKEN;
@@ -165,10 +171,15 @@ export class MemberCluster implements AsyncDisposable {
   /** @param more Flags that override those of the plan. */
   start(name: string, ...more: readonly string[]): void {
     const { flags, environment } = this.planOf(name);
-    const args = [this.#programOf(name), "member", ...SMALL_BALLAST, ...flags, ...more];
+    const args = ["member", ...SMALL_BALLAST, ...flags, ...more];
     const env = { ...process.env, ...this.options.environment, ...environment };
+    const archive = this.#archives.get(name);
     // The script `bin/quorate` gives Node this flag too. Without it, a member starts twice.
-    const child = spawn(nodeExecutable, ["--max-semi-space-size=8", ...args], {
+    const [program, ...first] =
+      archive === undefined
+        ? [nodeExecutable, "--max-semi-space-size=8", this.#programOf(name)]
+        : [join(archive, "bin/quorate")];
+    const child = spawn(program, [...first, ...args], {
       stdio: ["ignore", "pipe", "pipe"],
       env,
     });

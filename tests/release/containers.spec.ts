@@ -18,7 +18,7 @@ const isSkipped = missing !== undefined && !isRequired();
     "has a Debian package, whose unit runs a member as its own user",
     async () => {
       const stopwatch = new Stopwatch("Debian package");
-      const file = await releaseFile(/\.deb$/);
+      const file = await releaseFile(/amd64\.deb$/);
       await using image = await debianImage();
       await using machine = await Container.start(image.tag, {
         // systemd mounts and writes control groups.

@@ -1,38 +1,22 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { missingLines, stepsOf, WalkThroughShell, type Step } from "../e2e/walk-through";
-import { findProgram } from "../harness/etcd-server";
-import { eventually } from "../harness/eventually";
+import { stepsOf } from "../e2e/walk-through";
 import { freePorts } from "../harness/ports";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 import { runToEnd as runCommand } from "./installed-member";
 import { CLEAN_ENVIRONMENT, install } from "./local-member";
+import { NOT_RUN, runExamples } from "./page-examples";
 import { BUILD_MS, releaseFile } from "./release-files";
 
 const CLIENTS = "docs/tasks/clients";
 const STEP_MS = 60_000;
 const PAGES_MS = 300_000;
 
-/** Blocks that this test doesn't run, by the beginning of their first command. */
-const NOT_RUN: readonly { readonly command: string; readonly reason: string }[] = [
-  { command: "npm start", reason: "it starts the cluster that runs here already" },
-  { command: "npm test", reason: "it runs this test" },
-  { command: "npm install --save-dev", reason: "the packages are here already" },
-  { command: "quorate member --name m1", reason: "it is one of three machines" },
-  ...(findProgram("etcdctl") === undefined
-    ? [{ command: "etcdctl", reason: "etcdctl is not installed" }]
-    : []),
-  ...(findProgram("nats") === undefined
-    ? [{ command: "nats ", reason: "the nats tool is not installed" }]
-    : []),
-];
 /** What readers of `integration-tests.md` have besides the packages of a release. */
 const TOOLS = ["jest", "@swc", ".bin/jest"];
-/** The mark of commands that the reader must end. */
-const ENDLESS = "# until Ctrl-C";
 
 // Goal: the examples in the README and the user pages work for those who have installed the packages. Method: the packages are installed in
 // an empty folder, where their `quorate dev` runs a cluster. One shell for each page runs its examples in order: shell blocks, and
@@ -83,21 +67,7 @@ describe("the examples for users", () => {
 
   it.each(pages)(
     "of %s work as written",
-    async (page) => {
-      await using shell = new WalkThroughShell({
-        directory: folder.path,
-        scratch: folder.path,
-        environment: {
-          PATH: `${join(folder.path, "node_modules/.bin")}:${CLEAN_ENVIRONMENT.PATH}`,
-          // Keeps npx from searching the registry for a package of this name.
-          npm_config_offline: "true",
-        },
-      });
-      for (const step of stepsOf(withPrograms(withFiles(readPage(page))))) {
-        if (NOT_RUN.some(({ command }) => step.title.startsWith(command))) continue;
-        await (step.commands.includes(ENDLESS) ? runInBackground(shell, step) : runToEnd(shell, step));
-      }
-    },
+    (page) => runExamples(readPage(page), { folder: folder.path, node: nodeExecutable, stepMs: STEP_MS }),
     PAGES_MS,
   );
 
@@ -133,43 +103,5 @@ describe("the examples for users", () => {
       .replaceAll(":7379", `:${sparePorts[0]}`)
       .replaceAll(":7380", `:${sparePorts[1]}`)
       .replaceAll(":7222", `:${sparePorts[2]}`);
-  }
-
-  /** Writes the files of a page: blocks that begin with a comment of nothing but a file's name. */
-  function withFiles(page: string): string {
-    return page.replaceAll(
-      /^```[jt]s\n(\/\/ (\S+\.[jt]s)\n.*?)^```$/gms,
-      (_block, text: string, name: string) => {
-        writeFileSync(join(folder.path, name), text);
-        return "";
-      },
-    );
-  }
-
-  /** Replaces programs, which begin with an import, by shell blocks that run them. The system's Node may not know TypeScript. */
-  function withPrograms(page: string): string {
-    let count = 0;
-    return page.replaceAll(/^```ts\n(import .*?)^```$/gms, (_block, program: string) => {
-      count += 1;
-      writeFileSync(join(folder.path, `example-${count}.mts`), program);
-      return `\`\`\`sh\n${nodeExecutable} example-${count}.mts\n\`\`\``;
-    });
-  }
-
-  async function runToEnd(shell: WalkThroughShell, step: Step): Promise<void> {
-    const output = await shell.run(step, STEP_MS);
-    const missing = missingLines(step.expected ?? "", output);
-    if (missing.length > 0)
-      throw new Error(`"${step.title}" did not print\n${missing.join("\n")}\nbut\n${output}`);
-  }
-
-  /** Runs a command until it has printed the expected output. The shell ends it. */
-  async function runInBackground(shell: WalkThroughShell, step: Step): Promise<void> {
-    const output = join(folder.path, "endless.out");
-    const commands = `{\n${step.commands}} > ${output} 2>&1 &\n`;
-    await shell.run({ ...step, commands }, STEP_MS);
-    await eventually(`"${step.title}" to print what the page shows`, { withinMs: STEP_MS }, () => {
-      return missingLines(step.expected ?? "", readFileSync(output, "utf8")).length === 0;
-    });
   }
 });

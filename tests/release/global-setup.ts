@@ -17,7 +17,9 @@ export default async function setUp(): Promise<void> {
   offerRelease(folder.path);
   const missing = whatIsMissing();
   if (missing !== undefined) process.stderr.write(`tests/release uses no containers: ${missing}\n`);
-  process.stderr.write("Building the release, which takes about a minute. Other tests run meanwhile.\n");
+  process.stderr.write(
+    "Building the release, which takes some minutes, and far longer the first time. Other tests run meanwhile.\n",
+  );
   void build(folder.path, missing === undefined).catch((error: unknown) => noteResult(String(error)));
 }
 
@@ -29,9 +31,12 @@ async function build(folder: string, hasDocker: boolean): Promise<void> {
     ...(hasDocker ? ["image"] : []),
   ];
   const script = join(repositoryRoot, "infra/release/build-release.mjs");
+  const architectures = process.env["QUORATE_TIER"] === "processors" ? "x64,arm64" : process.arch;
   const stopwatch = new Stopwatch("release");
   const { exitCode, stdout, stderr } = await stopwatch.measure("built in", () =>
-    run(nodeExecutable, [script, "--only", parts.join(), "--folder", folder], { timeoutMs: BUILD_MS }),
+    run(nodeExecutable, [script, "--only", parts.join(), "--arch", architectures, "--folder", folder], {
+      timeoutMs: BUILD_MS,
+    }),
   );
   stopwatch.note();
   noteResult(exitCode === 0 ? "" : `The release can't be built:\n${stdout}${stderr}`);

@@ -113,7 +113,7 @@ describe("a release", () => {
       );
       for (const end of [".tgz", "linux-x64.tar.gz", "sbom.cdx.json"])
         expect(checked.stdout).toContain(`${end}: OK`);
-      const { components } = JSON.parse(readFileSync(await releaseFile(/sbom/), "utf8")) as {
+      const { components } = JSON.parse(readFileSync(await releaseFile(/sbom\.cdx/), "utf8")) as {
         components: { name: string; version: string }[];
       };
       const names = components
@@ -137,7 +137,7 @@ describe("a release", () => {
   (existsSync("/usr/bin/lintian") ? it : it.skip)(
     "has a Debian package that names the libraries it needs, and that lintian accepts",
     async () => {
-      const file = await releaseFile(/\.deb$/);
+      const file = await releaseFile(/amd64\.deb$/);
       const { stdout } = await runToEnd(["dpkg-deb", "--field", file, "Depends"], CLEAN_ENVIRONMENT);
       // As docs/start/install.md promises. Version 12 of libstdc++ has GLIBCXX 3.4.30.
       expect(stdout).toMatch(/libc6 \(>= 2\.34\).*libstdc\+\+6 \(>= 12\)/);

@@ -11,8 +11,8 @@ const TEMPORARY_VARIABLE = "QUORATE_RELEASE_TEMPORARY";
 const RESULT = "result.txt";
 const TIMES = "times.txt";
 
-/** npm copies hundreds of megabytes, and most of them are compressed twice. */
-export const BUILD_MS = 20 * 60_000;
+/** npm copies hundreds of megabytes, and most of them are compressed twice. The first release also compiles RocksDB twice. */
+export const BUILD_MS = 60 * 60_000;
 
 export function offerRelease(folder: string): void {
   process.env[FOLDER_VARIABLE] = folder;
