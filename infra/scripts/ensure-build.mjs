@@ -13,8 +13,9 @@ const stampPath = join(root, "node_modules/.cache/quorate/programs");
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const [library] = process.argv.slice(2);
-  // npm says where a package comes from only when it packs it. A checkout has no use for types.
-  const isPacked = library !== undefined || process.env.npm_package_resolved !== undefined;
+  // npm says where a package comes from when it packs it, and when `npx quorate` links a checkout. A checkout has no use for types.
+  const { npm_package_resolved: origin, npm_command: command } = process.env;
+  const isPacked = library !== undefined || (origin !== undefined && command !== "exec");
   // `npm start` leaves out the tools that write types.
   if (isPacked) await ensureDependencies({ tools: true });
   await ensureProgramsBuilt();
