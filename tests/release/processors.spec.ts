@@ -79,7 +79,11 @@ describe("a release on other processors", () => {
     const withoutCompiler = { XDG_CACHE_HOME: join(project, "cache"), CXX: "false" };
 
     expect(await check({ ...withoutAvx2, ...withoutCompiler })).toMatch(
-      /^Fetching.*about \d+ min.*libzstd-dev/s,
+      /^Fetching.*apt install g\+\+ make libzstd-dev/s,
+    );
+    // This compiler passes the check of the tools, but writes no file.
+    expect(await check({ ...withoutAvx2, ...withoutCompiler, CXX: "true" })).toMatch(
+      /^Compiling RocksDB.*about \d+ min.*failed/s,
     );
     expect(await check(withoutCompiler)).toContain("it loads");
     // The release has left the portable engine in this user's cache.

@@ -36,9 +36,14 @@ function chooseFile(): string {
     throw new Error(
       "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
     );
-  const shipped = join(PROGRAM_FOLDER, `rocksdb-${level === "avx2" ? level : arch}.node`);
-  if (existsSync(shipped)) return shipped;
-  return level === "avx2" ? prebuilt() : portable(arch, shipped);
+  if (level === "avx2" && existsSync(shipped(level))) return shipped(level);
+  if (level === "avx2" && packageFolder(BINDING.name) !== undefined) return prebuilt();
+  if (existsSync(shipped(arch))) return shipped(arch);
+  return level === "avx2" ? prebuilt() : portable(arch);
+}
+
+function shipped(processor: Architecture | "avx2"): string {
+  return join(PROGRAM_FOLDER, `rocksdb-${processor}.node`);
 }
 
 function prebuilt(): string {
@@ -46,14 +51,14 @@ function prebuilt(): string {
   return join(fetchedBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
 }
 
-/** An installed package keeps a copy as `shipped`, because its service may run as another user, without a cache. */
-function portable(architecture: Architecture, shipped: string): string {
+/** An installed package keeps a copy, because its service may run as another user, without a cache. */
+function portable(architecture: Architecture): string {
   const file = compiledEngine(architecture);
   if (!PROGRAM_FOLDER.includes("/node_modules/")) return file;
   try {
-    const next = `${shipped}.${crypto.randomUUID()}`;
+    const next = `${shipped(architecture)}.${crypto.randomUUID()}`;
     writeFileSync(next, readFileSync(file), { flush: true });
-    renameSync(next, shipped);
+    renameSync(next, shipped(architecture));
   } catch {
     // The package belongs to another user.
   }

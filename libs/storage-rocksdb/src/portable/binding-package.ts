@@ -33,12 +33,16 @@ export function cacheFolder(name: string): string {
     mkdirSync(folder, { recursive: true });
     return folder;
   } catch (cause) {
-    const remedy = "Set XDG_CACHE_HOME to a writable folder, or use an archive or image of a release";
-    throw new Error(
-      `RocksDB is not installed for this processor, and this user has no cache to prepare it in. ${remedy}`,
-      { cause },
-    );
+    throw cacheError(cause);
   }
+}
+
+export function cacheError(cause: unknown): Error {
+  const problem = `RocksDB must be prepared for this processor, but this user can't write to the cache (${(cause as Error).message})`;
+  return new Error(
+    `${problem}. Set XDG_CACHE_HOME to a writable folder, or use an archive or image of a release`,
+    { cause },
+  );
 }
 
 /**

@@ -3,12 +3,13 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { BINDING, cacheFolder, fetchedBinding, packageFolder } from "./binding-package";
+import { BINDING, cacheError, cacheFolder, fetchedBinding, packageFolder } from "./binding-package";
 import { type Architecture, makefile, recipeName } from "./makefile";
 
 /** Of one core of a Xeon at 2 GHz. */
 const COMPILE_MINUTES = 11;
 const COMPILER_BYTES = 1.2 * 2 ** 30;
+const ENDING_WITH_PARENT = ["setpriv", "--pdeathsig=TERM"] as const;
 const TOOLS =
   "It needs g++ 12 or newer, make, util-linux, and zstd's static library: apt install g++ make libzstd-dev";
 
@@ -28,24 +29,31 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
   const folder = cacheFolder(recipeName(architecture, systemRelease()));
   const engine = join(folder, "engine.node");
   if (existsSync(engine)) return engine;
-  prepareFolder(folder, architecture, cross);
-  const make = (...words: string[]): boolean => {
-    // Members may start at once. With the lock, one does the work, and the others then find it done. `make` ends with this process.
-    const command = ["--pdeathsig=TERM", "flock", "--no-fork", "lock", "make", "--silent", ...words];
-    if (cross !== undefined) command.push(`CXX=${cross.compiler}`);
-    return spawnSync("setpriv", command, { cwd: folder, stdio: ["ignore", 2, 2] }).status === 0;
-  };
+  try {
+    prepareFolder(folder, architecture, cross);
+  } catch (error) {
+    throw ["EACCES", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "")
+      ? cacheError(error)
+      : error;
+  }
+  const succeeds = (program: string, ...args: string[]): boolean =>
+    spawnSync(program, args, { cwd: folder, stdio: ["ignore", 2, 2] }).status === 0;
+  const make = ["make", "--silent", ...(cross === undefined ? [] : [`CXX=${cross.compiler}`])];
+  if (!succeeds(...ENDING_WITH_PARENT, ...make, "tools"))
+    throw new Error(`RocksDB must be compiled for this processor. ${TOOLS}`);
   const jobs = Math.max(
     1,
     Math.min(availableParallelism(), Math.floor(process.availableMemory() / COMPILER_BYTES)),
   );
   process.stderr.write(
     `Compiling RocksDB for ${architecture === "x64" ? "x86-64 without AVX2" : architecture}, once, in ${folder}.\n` +
-      `That takes about ${Math.ceil(COMPILE_MINUTES / jobs)} min on a server, and several times as long on a small board. ` +
+      `All parts take about ${Math.ceil(COMPILE_MINUTES / jobs)} min on a server, and several times as long on a small board. ` +
       "If you stop it, the next start goes on from there.\n",
   );
-  if (!make("tools")) throw new Error(`RocksDB must be compiled for this processor. ${TOOLS}`);
-  if (!make(`--jobs=${jobs}`))
+  // Members may start at once. One does the work, and the others then find it done.
+  if (!succeeds("flock", "--nonblock", "lock", "true"))
+    process.stderr.write("Waiting for another process that compiles it.\n");
+  if (!succeeds(...ENDING_WITH_PARENT, "flock", "--no-fork", "lock", ...make, `--jobs=${jobs}`))
     throw new Error(
       `RocksDB's compilation in ${folder} failed, for the reason above. The next start goes on from there`,
     );

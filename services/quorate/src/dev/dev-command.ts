@@ -46,11 +46,20 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   if (stopped.length > 0) console.log(`Stopped processes of a killed supervisor: ${stopped.join(", ")}.`);
   await checkClientUrls(options.clientUrls);
   const natsServer = await checkBroker(options.natsUrl);
-  loadEngine(); // it may have to be compiled, which takes longer than the members may take to start
+  prepareEngine();
   const topology = openDataDirectory(options);
   if (flags.witness === true) mkdirSync(ownWitnessIn(options.dataDir), { recursive: true });
   if (options.detach) console.log(await runDetached(options));
   else await supervise({ ...options, cluster: topology.cluster }, natsServer, flags.supervised ?? false);
+}
+
+/** The engine may have to be compiled, which takes longer than the members may take to start. @throws {CommandError} */
+function prepareEngine(): void {
+  try {
+    loadEngine();
+  } catch (error) {
+    throw new CommandError(messageOf(error));
+  }
 }
 
 /** @throws {CommandError} An address for a gateway is in use. */
