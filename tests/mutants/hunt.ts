@@ -81,6 +81,7 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
       [
         require.resolve("jest/bin/jest", { paths: [ROOT] }),
         ...["--config", resolve(ROOT, "tests/mutants/jest.config.cjs"), ...specsOf(suite)],
+        ...(mutant.needsWitness && suite === "lives" ? ["--testNamePattern", "witness"] : []),
         ...[
           "--runInBand",
           "--bail",

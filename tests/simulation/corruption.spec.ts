@@ -1,4 +1,6 @@
 import { utf8 } from "@quorate/base";
+import type { MemberId } from "@quorate/raft";
+import { MemoryStore } from "../../libs/witness/testing/memory-store";
 import type { SimulatedMember } from "./simulated-member";
 import { SmallCluster } from "./small-cluster";
 
@@ -61,6 +63,36 @@ describe("a simulated member with a state that its log does not explain", () => 
     expect(cluster.alarms).toEqual([[victim.id], [victim.id]]);
     expect(await cluster.write(3, KEY)).toBe(3);
   }, 60_000);
+
+  it.each(["leader", "follower"])(
+    "stops all writes of two voters, since their witness can't tell that it is the %s",
+    async (role) => {
+      const store = new MemoryStore();
+      let names = 0;
+      const cluster = new SmallCluster(1, {
+        configuration: { incoming: [11n, 12n] as MemberId[], outgoing: [], learners: [] },
+        witness: {
+          address: "file:///store",
+          access: { open: async () => store, drawName: () => `${(names += 1)}` },
+        },
+      });
+      await cluster.pass(10_000);
+      expect(cluster.leader.node!.witness.facts?.state).toBe("open");
+      expect(await cluster.write(5, KEY)).toBe(5);
+      const [leader, follower] = [cluster.leader, cluster.followers[0]!];
+      (role === "leader" ? leader : follower).plant("latest", KEY, undefined);
+      await cluster.write(1, KEY);
+      await cluster.pass(5000);
+      expect(cluster.alarms).toEqual([[0n], [0n]]);
+      expect(await cluster.write(2, KEY)).toBe(0);
+      // A claim makes the leader a quorum, but doesn't make it right.
+      follower.crash(false);
+      await cluster.pass(15_000);
+      expect(leader.node!.witness.facts?.state).toBe("claimed");
+      expect(await cluster.write(2, KEY)).toBe(0);
+      expect(cluster.fenced.size).toBe(0);
+    },
+  );
 
   it("stops all writes while it is unknown which members are right, and no longer", async () => {
     const cluster = new SmallCluster(1);

@@ -8,7 +8,7 @@ import {
   type ScheduleItem,
   type Victim,
 } from "./schedule";
-import { drawWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
+import { drawDamageScenario, drawWitnessFaults, type WITNESS_FAULTS } from "./draw-witness-faults";
 import { OPERATOR_ACTIONS } from "./simulated-operator";
 import { streamOf } from "./streams";
 import { drawScenario } from "./scenarios";
@@ -108,10 +108,12 @@ const OFTEN: readonly Drawn[] = ["crash", "crash", "crash-at"];
 
 /** Draws all events of a seed: the kinds of faults, their times, targets and lengths, and the operators' actions. */
 export function drawSchedule(seed: number, options: ScheduleOptions): Schedule {
+  const { hasWitness = false, losesLogs, endMs } = options;
+  const damage = hasWitness && losesLogs ? drawDamageScenario(streamOf(seed, "damage"), endMs) : undefined;
   const items: ScheduleItem[] = [
-    ...(drawScenario(seed, options) ?? drawFaults(streamOf(seed, "faults"), options)),
+    ...(damage ?? drawScenario(seed, options) ?? drawFaults(streamOf(seed, "faults"), options)),
     ...drawOperations(streamOf(seed, "operations"), options),
-    ...(options.hasWitness === true ? drawWitnessFaults(streamOf(seed, "witness"), options.endMs) : []),
+    ...(hasWitness && damage === undefined ? drawWitnessFaults(streamOf(seed, "witness"), endMs) : []),
   ];
   items.push(...drawUpsets(streamOf(seed, "upsets"), items, options));
   return items.sort((left, right) => left.atMs - right.atMs);

@@ -36,6 +36,33 @@ export function drawWitnessFaults(prng: Prng, endMs: number): ScheduleItem[] {
   return items;
 }
 
+/**
+ * Draws a scenario in which a disk loses data and a half is lost. Among random faults that hardly happens, because a disk may lose data
+ * only while the cluster has its reserve. Returns `undefined` for most seeds.
+ */
+export function drawDamageScenario(prng: Prng, endMs: number): ScheduleItem[] | undefined {
+  if (!randomChance(prng, 0.25)) return undefined;
+  const items: ScheduleItem[] = [];
+  const add = (atMs: number, forMs: number, fault: Fault): void => {
+    if (atMs < endMs) items.push({ atMs, forMs: Math.min(forMs, endMs - atMs), ...fault });
+  };
+  for (let atMs = randomInteger(prng, 4000, 7000); atMs < endMs; atMs += randomInteger(prng, 9000, 14_000)) {
+    const victim = pick(prng);
+    const crash = { kind: "crash", victim, powerLoss: true, pick: randomInteger(prng, 1, 20) } as const;
+    // The others have claimed the object before the victim returns, or not yet.
+    const downMs = randomPick(prng, [50, 50, 1500, 4000]);
+    // Then only the anchor tells the victim of the lost entries.
+    if (randomChance(prng, 0.5)) add(atMs - 800, 800, { kind: "slow-sync", victim, disk: "state" });
+    add(atMs, downMs, { ...crash, loses: randomPick(prng, ["log", "log", "log", "state"] as const) });
+    const lostAtMs = atMs + downMs + randomPick(prng, [-20, -20, randomInteger(prng, 0, 300)]);
+    const how = randomPick(prng, ["crash", "cut", "cut-with-gateway"] as const);
+    add(lostAtMs, randomInteger(prng, 1000, 6000), { kind: "lose-half", how, pick: pick(prng) });
+    if (randomChance(prng, 0.3)) add(lostAtMs + 500, 200, { ...crash, loses: "nothing" });
+    if (randomChance(prng, 0.3)) add(atMs + 1, randomInteger(prng, 1000, 6000), faultOfStore(prng));
+  }
+  return items;
+}
+
 function faultOfHalf(prng: Prng): Fault {
   if (randomChance(prng, 0.2)) return { kind: "stop", victim: pick(prng) };
   const how = randomPick(prng, ["crash", "cut", "cut-with-gateway"] as const);

@@ -52,7 +52,7 @@ const SEEDS_BY_WITNESS_MARK = {
   "a half claimed the witness": 100,
   "a half was lost in a change": 100,
   "a half served alone in the end": 100,
-  "the witness was claimed while a member was in repair": MANY,
+  "the witness was claimed while a member was in repair": 100,
   "both objects of a joint configuration were claimed": SOME,
 } as const;
 

@@ -33,7 +33,7 @@ export class SmallCluster {
     const prng = seededPrng(seed);
     const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
     this.network = network;
-    this.members = IDS.map(
+    this.members = (options.configuration?.incoming ?? IDS).map(
       (memberId, at) =>
         new SimulatedMember(
           {

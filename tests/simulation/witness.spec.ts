@@ -156,6 +156,21 @@ describe("a simulated cluster with a witness", () => {
     await cluster.expectNothingLost();
   });
 
+  it("stops if the member that has served alone loses the end of its log", async () => {
+    const cluster = await started(9);
+    const [leftOut, alone] = [followerOf(cluster), cluster.leader!];
+    leftOut.crash();
+    await cluster.timeToWrite();
+    await cluster.pass(5000);
+    alone.crash();
+    alone.member!.loseLog(6);
+    for (const host of [alone, leftOut]) {
+      host.start();
+      await cluster.pass(10_000);
+      expect([cluster.leader?.name, alone.member!.isRepairing]).toEqual([undefined, true]);
+    }
+  });
+
   it("serves on while the store is down, and says so", async () => {
     const cluster = await started(3);
     for (const { name } of cluster.hosts) cluster.witness.faults.set(name, "down");

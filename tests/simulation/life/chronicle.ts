@@ -5,7 +5,7 @@ import { firstEntry, type Data, type Holder, type Origin } from "./data";
 import { WitnessObjects } from "./witness-objects";
 
 /** "sites": the operator also runs standbys, switches and failovers. "witness": all members run with `--witness`. */
-export const TOPOLOGIES = ["plain", "sites", "witness"] as const;
+export const TOPOLOGIES = ["plain", "sites", "witness", "both"] as const;
 export type Topology = (typeof TOPOLOGIES)[number];
 
 /** The time, the random values and the past of one seed. */
@@ -42,8 +42,8 @@ export class Chronicle {
   ) {
     this.prng = seededPrng(seed);
     this.isApart = randomChance(this.prng, 0.25);
-    this.hasSites = topology === "sites";
-    this.hasWitness = topology === "witness";
+    this.hasSites = topology === "sites" || topology === "both";
+    this.hasWitness = topology === "witness" || topology === "both";
     this.objects = new WitnessObjects(this.prng);
   }
 

@@ -106,7 +106,8 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
   if (typeof remedy === "string") return followText(machine, remedy, world);
   switch (remedy.kind) {
     case "start":
-      return removeLost(machine.node!, remedy.members);
+      // The attempt to follow other advice may have stopped this member.
+      return machine.node && removeLost(machine.node, remedy.members);
     case "restore-majority":
       return restoreMajority(machine, world);
     case "replace-member":

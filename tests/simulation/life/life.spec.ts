@@ -8,6 +8,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     ...FIRST_SEEDS.map((first) => [first, "plain"] as const),
     [1, "sites"] as const,
     [1, "witness"] as const,
+    [1, "both"] as const,
   ])(
     "keep all rules and reach full health, from seed %i on (%s)",
     async (first, topology) => {
@@ -45,6 +46,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
 
   it.each([
     [111, "a majority of four voters has gone on without the recovered copy"],
+    [280, "a member that has joined starts again without its data"],
     [4839, "each half has claimed one object of a joint configuration"],
     [7723, "a learner is recovered while the witness is open"],
     [79714, "the clone of a member that was just recovered lacks the first write"],

@@ -28,14 +28,16 @@ export async function runLife(
   // Most clusters get their object before the first accident.
   for (let ticks = hasWitness && randomChance(world.prng, 0.8) ? 14 : 0; ticks > 0; ticks -= 1)
     await accidents.tick();
-  const operator = hasSites ? sites : hasWitness ? witness : undefined;
-  const operatorChance = operator ? randomPick(world.prng, hasSites ? [0.4, 0.7, 1] : [0.2, 0.5, 0.8]) : 0;
+  const hasOperator = hasSites || hasWitness;
+  const nextOperator = (): SiteOperator | WitnessOperator =>
+    hasSites && hasWitness ? randomPick(world.prng, [sites, witness]) : hasSites ? sites : witness;
+  const operatorChance = hasOperator ? randomPick(world.prng, hasSites ? [0.4, 0.7, 1] : [0.2, 0.5, 0.8]) : 0;
   for (let left = randomInteger(world.prng, 3, 24); left > 0; left -= 1) {
     // Some accidents wait for a healing, and strike in the middle of it.
     const awaitsLearner = randomChance(world.prng, 0.3);
     let ticks = awaitsLearner ? 8 : randomPick(world.prng, [0, 1, 1, 2, 5, 12]);
     for (; ticks > 0 && !(awaitsLearner && world.nodes.some(isLearner)); ticks -= 1) await accidents.tick();
-    if (operator && randomChance(world.prng, operatorChance)) await operator.act(accidents.machines);
+    if (hasOperator && randomChance(world.prng, operatorChance)) await nextOperator().act(accidents.machines);
     else accidents.happen();
   }
   for (let ticks = accidents.hasStaging ? 30 : 0; ticks > 0; ticks -= 1) await accidents.tick();

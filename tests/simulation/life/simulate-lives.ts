@@ -1,4 +1,4 @@
-// Runs seeds of the members' lives: `FIRST COUNT [sites|witness]`. A single seed prints all that happens.
+// Runs seeds of the members' lives: `FIRST COUNT [sites|witness|both]`. A single seed prints all that happens.
 import { inspect } from "node:util";
 import { TOPOLOGIES } from "./chronicle";
 import { runLife } from "./run-life";
