@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "../release/licences.mjs";
-import { ownLibraries } from "../release/platforms.mjs";
+import { ownLibraries, placeEngines } from "../release/platforms.mjs";
 import { bundleProgram, PARTS, PROGRAMS, THREADS } from "../scripts/bundle-programs.mjs";
 import { root } from "../scripts/projects.mjs";
 
@@ -42,7 +42,7 @@ export async function bundlePrograms(folder, libraries) {
     alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
     plugins: [koffiBinding(libraries)],
   });
-  for (const [name, file] of Object.entries(libraries.engines)) copyFileSync(file, join(programs, name));
+  placeEngines(libraries.engines, programs);
   copyFileSync(join(root, "LICENSE"), join(programs, "LICENSE"));
   writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + nativeLicences(libraries.arch));
   const commands = join(folder, "programs/usr/local/bin");

@@ -14,6 +14,7 @@ import { basename, join } from "node:path";
 import { root } from "../scripts/projects.mjs";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "./licences.mjs";
 import { manualPages } from "./manual-pages.mjs";
+import { placeEngines } from "./platforms.mjs";
 import { run, tell } from "./run.mjs";
 import { SBOM_FILE, sbomOf } from "./sbom.mjs";
 import { SHIPPED } from "./shipped-programs.mjs";
@@ -46,15 +47,10 @@ export async function layOutProgram(work, packed, { arch, node, natsServer, engi
   for (const path of [bin, lib]) mkdirSync(path, { recursive: true });
   // Without a file of its own, npm would install into the next project above.
   writeFileSync(join(lib, "package.json"), JSON.stringify({ name: "installed", version: VERSION }));
-  await run(
-    "npm",
-    ["install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", `--cpu=${arch}`, packed],
-    {
-      cwd: lib,
-    },
-  );
+  const flags = ["--silent", "--no-audit", "--no-fund", "--ignore-scripts", `--cpu=${arch}`];
+  await run("npm", ["install", ...flags, packed], { cwd: lib });
   const modules = join(lib, "node_modules");
-  for (const [name, file] of Object.entries(engines)) copyFileSync(file, join(modules, "quorate", name));
+  placeEngines(engines, join(modules, "quorate"));
   cpSync(node, join(modules, "quorate/services/quorate/runtime/node"));
   for (const [name, paths] of Object.entries(NEEDLESS))
     for (const path of paths) rmSync(join(modules, name, path), { recursive: true, force: true });
