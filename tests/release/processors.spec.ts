@@ -68,7 +68,7 @@ describe("a release on other processors", () => {
     await using cluster = await MemberCluster.plan({ members: 1 });
     const main = serviceMain("quorate", join(project, "node_modules/quorate"));
     const check = async (variables: NodeJS.ProcessEnv) => {
-      const words = ["check", "--sync-ms", "0", "member", ...cluster.plans[0]!.flags];
+      const words = ["check", "-o", "json", "--sync-ms", "0", "member", ...cluster.plans[0]!.flags];
       const { stdout, stderr } = await runToEnd([nodeExecutable, main, ...words], {
         ...CLEAN_ENVIRONMENT,
         ...variables,
