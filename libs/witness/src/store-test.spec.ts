@@ -45,4 +45,17 @@ describe("the test of a store", () => {
     await expect(testAsVoters(store, store)).rejects.toThrow(reason);
     expect(store.objects.size).toBe(0);
   });
+
+  it("doesn't call a store unfit that is emptied during the test", async () => {
+    const outcomes = new Set<string>();
+    for (let emptiedAt = 1; emptiedAt <= 120; emptiedAt += 1) {
+      let requests = 0;
+      const store: MemoryStore = new MemoryStore(undefined, async (effect) => {
+        if ((requests += 1) === emptiedAt) store.objects.clear();
+        return effect();
+      });
+      await testAsVoters(store, store).catch((error: Error) => outcomes.add(error.name));
+    }
+    expect([...outcomes]).toEqual(["Error"]);
+  });
 });

@@ -58,10 +58,21 @@ export async function testStore(
       await store.delete(name, signal).catch(() => undefined);
     }
   };
-  await all([
-    withObject("claimed", (name) => testClaimed(store, name, signal)),
-    withObject("deleted", (name) => testDeleted(store, name, signal)),
-  ]);
+  // A store that somebody empties meanwhile seems to ignore conditions. So a fault doesn't count if an untouched object is gone too.
+  await withObject("untouched", async (untouched) => {
+    try {
+      await all([
+        withObject("claimed", (name) => testClaimed(store, name, signal)),
+        withObject("deleted", (name) => testDeleted(store, name, signal)),
+      ]);
+    } catch (cause) {
+      if (!(cause instanceof UnfitStoreError)) throw cause;
+      const found = await store.read(untouched, signal).catch(() => undefined);
+      throw found?.kind === "missing"
+        ? new Error("the store has lost objects during its test", { cause })
+        : cause;
+    }
+  });
   for (let round = 0; round < RACES.rounds; round += 1)
     await all(
       Array.from({ length: RACES.atOnce }, (_, at) =>
