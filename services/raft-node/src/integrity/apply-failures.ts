@@ -19,6 +19,9 @@ export class ApplyFailures {
   #voidedRequests = 0;
   /** Reports and transfers that this leader has begun, with the time of the last attempt. */
   readonly #begun = new Map<string, number>();
+  /** The voters that have applied the entry, in the order in which this leader will try them. */
+  readonly #successors = new Set<MemberId>();
+  #isTransferring = false;
 
   constructor(
     private readonly options: { readonly memberId: MemberId },
@@ -103,6 +106,7 @@ export class ApplyFailures {
   }
 
   tick(): void {
+    if (!this.#leads || this.#held === undefined) this.#successors.clear();
     if (!this.#leads) this.#begun.clear();
     else if (this.#held?.report !== undefined) this.#write(this.#held.report);
   }
@@ -116,7 +120,7 @@ export class ApplyFailures {
    * the other one.
    */
   #appliedElsewhere(member: MemberId): void {
-    const { raft, view, logger } = this.dependencies;
+    const { raft, view } = this.dependencies;
     const { leader, configuration } = view().raft;
     // Until its report is in the log, this member doesn't know whether the entry is decided already.
     if (this.#held?.report?.memberId === this.options.memberId) return;
@@ -124,9 +128,23 @@ export class ApplyFailures {
       if (member === leader) raft.tell({ kind: "snapshot-wanted" });
       return;
     }
-    if (!votersOf(configuration).includes(member) || !this.#isDue(`transfer to ${member}`)) return;
-    logger.warn("transferring the leadership to a member that has applied the entry", { to: hexId(member) });
-    raft.tell({ kind: "hand-over", to: member, settled: () => undefined });
+    if (!votersOf(configuration).includes(member)) return;
+    this.#successors.add(member);
+    this.#transferToNext();
+  }
+
+  /** The voters take turns, because an entry that this leader can't apply yet may have removed some of them. Those don't campaign. */
+  #transferToNext(): void {
+    const { raft, logger } = this.dependencies;
+    const [to] = this.#successors;
+    if (to === undefined || this.#isTransferring || !this.#isDue(`transfer to ${to}`)) return;
+    this.#isTransferring = true;
+    logger.warn("transferring the leadership to a member that has applied the entry", { to: hexId(to) });
+    const settled = (): void => {
+      this.#isTransferring = false;
+      this.#successors.delete(to); // its next heartbeat response puts it at the end
+    };
+    raft.tell({ kind: "hand-over", to, settled });
   }
 
   #write(report: ApplyReport): void {
