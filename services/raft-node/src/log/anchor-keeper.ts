@@ -42,6 +42,8 @@ export class AnchorKeeper {
     this.#vote = beginning.vote;
     this.#promised = beginning.promised;
     this.#write();
+    // A log that has lost a start counts too few ever after. Then both slots get the count, so that the loss of one repeats no incarnation.
+    if (beginning.incarnation > storage.start.incarnation) this.#write();
     if (!storage.start.anchored) storage.markAnchored();
   }
 
