@@ -35,19 +35,19 @@ export class AcknowledgedMatches {
   /**
    * The receiver gets this message.
    *
-   * @param removed Removed members, whose messages the receiver may ignore.
+   * @param removed Removed members, whose acknowledgements the receiver may ignore. Their restart counts all the same.
    * @param restarted Called before the acknowledgements of a restarted sender are forgotten. Its log may have lost these
    *   entries.
    */
   receives(payload: Uint8Array, removed: readonly MemberId[], restarted: () => void): void {
     const { clusterId, from, to, incarnation, messages } = decodePeerEnvelope(payload);
-    if (removed.includes(from)) return;
     const key = keyOf(clusterId, to, from);
     const at = this.now();
     if (incarnation > (this.#acknowledgements.get(key)?.incarnation ?? 0)) {
       restarted();
       this.#acknowledgements.set(key, { incarnation, term: NO_TERM, match: NOTHING, at, before: NOTHING });
     }
+    if (removed.includes(from)) return;
     for (const message of messages)
       if (message.kind === "append-response" && message.outcome.kind === "accepted")
         this.#accepted(key, { incarnation, term: message.term, match: message.outcome.match, at });

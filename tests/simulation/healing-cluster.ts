@@ -19,6 +19,7 @@ import { SimulatedWitness } from "./simulated-witness";
 export interface HealingClusterOptions {
   readonly seed: number;
   readonly voters: number;
+  readonly strictAnchor?: boolean;
   readonly perHourMax?: number;
   readonly placementOf?: (name: string) => Placement;
   /** The address of `--witness`. */
@@ -211,7 +212,7 @@ export class HealingCluster {
   }
 
   #newMember(name: string, memberId: MemberId, configuration: Configuration): SimulatedMember {
-    const { seed, witness, perHourMax = 100 } = this.options;
+    const { seed, witness, perHourMax = 100, strictAnchor = false } = this.options;
     const { hangingDisks } = this;
     const logSpeed = {
       ...SPEED,
@@ -223,7 +224,7 @@ export class HealingCluster {
     const member = new SimulatedMember(
       {
         ...{ name, memberId, configuration, clusterId: 0xc1n, logSpeed, applySpeed: SPEED },
-        ...{ cacheBytesMax: 300, autoCompaction: undefined, mixesBuilds: false, strictAnchor: false },
+        ...{ cacheBytesMax: 300, autoCompaction: undefined, mixesBuilds: false, strictAnchor },
         logKeepEntries: seed % 2 === 0 ? 5 : 5000, // so a new member gets a snapshot, or the whole log
         logKeepBytesMax: 1024 * 1024,
         snapshotChunkBytes: 20_000,

@@ -157,7 +157,9 @@ describe("a simulated cluster with a witness", () => {
   });
 
   it("stops if the member that has served alone loses the end of its log", async () => {
-    const cluster = await started(9);
+    // An anchor that lags may miss the last lost entries, and no other member knows of them.
+    const cluster = new HealingCluster({ seed: 9, voters: 2, witness: STORE, strictAnchor: true });
+    await untilProtected(cluster);
     const [leftOut, alone] = [followerOf(cluster), cluster.leader!];
     leftOut.crash();
     await cluster.timeToWrite();
