@@ -13,14 +13,14 @@ import { TOOL_SCRIPTS } from "./tool-scripts";
 // Goal: scripts can't tell our etcdctl and etcdutl from those of etcd 3.5. Method: each pair of tools gets an etcd of its own. The two
 // have the same ids, so every difference comes from the tools. Debian has no 3.6, so the results for its additions are written out.
 
-const REAL = process.env["ETCD_35_FOLDER"] ?? "";
+const REAL = process.env["TOOLS_OF_ETCD_35"] ?? "";
 const TOOLS = ["etcdctl", "etcdutl"] as const;
 const WITHIN_MS = 120_000;
 jest.setTimeout(WITHIN_MS + 10_000);
 
 type Shell = (script: string) => Promise<string>;
 
-(REAL === "" ? describe.skip : describe)("etcdctl and etcdutl, beside those in ETCD_35_FOLDER,", () => {
+(REAL === "" ? describe.skip : describe)("etcdctl and etcdutl, beside those in TOOLS_OF_ETCD_35,", () => {
   const owned = new AsyncDisposableStack();
   let [theirs, ours] = [] as unknown as [Shell, Shell];
 
