@@ -113,7 +113,14 @@ async function untilOneServes(cluster: KeptMembers): Promise<void> {
 }
 
 async function untilProtected(cluster: KeptMembers): Promise<void> {
+  // After several claims in a row, the leader waits 60 election timeouts before it renews the object. So that has a wait of its own.
+  await untilWitnessOpen(cluster);
   await cluster.untilWhole(WITHIN_MS);
+  // A slow claim may have arrived meanwhile.
+  await untilWitnessOpen(cluster);
+}
+
+async function untilWitnessOpen(cluster: KeptMembers): Promise<void> {
   await eventually("an open witness at both members", { withinMs: WITHIN_MS, everyMs: 200 }, async () => {
     const statuses = await Promise.all(
       cluster.members.map((name) => cluster.ask(name, (client) => client.status())),

@@ -14,6 +14,8 @@ import { nodeExecutable, serviceMain } from "../../harness/repository";
 
 const RESTART_AFTER_MS = 1000;
 const ANSWER_MS = 3000;
+/** A member hashes its whole history in the pauses of its other work. */
+const HASH_MS = 15_000;
 /** A run heals the same member far more often than the default allows. */
 const HEALING = ["--auto-heal", "--auto-heal-limit", "100"];
 
@@ -148,7 +150,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     const hashes = new Set<number>();
     for (const name of this.members) {
       const { header, hash } = await this.ask(name, (client) =>
-        client.call(etcdMethods.hashKv, { revision }),
+        client.call(etcdMethods.hashKv, { revision }, HASH_MS),
       );
       if (String(header?.clusterId) !== this.#clusterId) throw new Error(`${name} is in another cluster`);
       hashes.add(hash);
