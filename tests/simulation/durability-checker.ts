@@ -49,6 +49,8 @@ export class DurabilityChecker {
   #reconfiguresAt = Infinity;
   /** The indexes of the entries in its log that change the voters. */
   #changes: LogIndex[] = [];
+  /** The last entry in its log that removes a member. */
+  #removalAt = 0;
   /** The last entry that this process has reported as applied. */
   #applied = 0;
   /** For a leader that has committed nothing yet: the first entry of its term, and the commit index before. */
@@ -83,6 +85,11 @@ export class DurabilityChecker {
   /** Returns the last entry up to `index` that changes the voters, or 0. */
   lastChangeUpTo(index: number): number {
     return this.#changes.findLast((change) => change <= index) ?? 0;
+  }
+
+  /** True if its log removes a member after `index`. */
+  removesAfter(index: number): boolean {
+    return this.#removalAt > index && this.#changes.includes(this.#removalAt as LogIndex);
   }
 
   /** A process starts with this data. @throws {HistoryViolation} */
@@ -191,7 +198,7 @@ export class DurabilityChecker {
     for (const entry of entries) {
       this.#expectBeginning(entry);
       if (entry.type === "configuration") this.#expectOneChange(entry);
-      if (changesVoters(entry)) this.#noteChange(entry.index);
+      if (changesVoters(entry)) this.#noteChange(entry);
     }
     const before = this.#written;
     const { term, vote } = hardState ?? before;
@@ -211,7 +218,8 @@ export class DurabilityChecker {
     this.#written = { term, vote };
   }
 
-  #noteChange(index: LogIndex): void {
+  #noteChange({ index, data }: Entry): void {
+    if (decodeMembershipEntry(data).change.kind === "remove") this.#removalAt = index;
     this.#changes.push(index);
     this.heard.changeWritten();
   }

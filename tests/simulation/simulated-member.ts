@@ -174,6 +174,16 @@ export class SimulatedMember implements CheckedMember {
     return (this.node?.status().heldIndex ?? 0) > 0;
   }
 
+  /** True if it is held, or may be after its next start. */
+  get mayBeHeld(): boolean {
+    return (this.disks.holdMarks.read()?.index ?? 0) > (this.node?.status().appliedIndex ?? 0);
+  }
+
+  /** True if it runs, and has not yet applied a removal in its log. */
+  get awaitsRemoval(): boolean {
+    return this.#durability.removesAfter(this.node?.status().appliedIndex ?? Infinity);
+  }
+
   /** True while it fetches a snapshot. */
   get isFetching(): boolean {
     return this.#running?.isFetching === true;
@@ -212,7 +222,7 @@ export class SimulatedMember implements CheckedMember {
     return this.#running?.isFull === true;
   }
 
-  /** The number of voters as far as it knows. 0 if it is down or doesn't belong to a cluster yet. */
+  /** The number of voters as far as it knows. Infinity if it is down or doesn't belong to a cluster yet. */
   get voters(): number {
     const voters = this.node?.status().members.filter(hasVote) ?? [];
     return voters.length === 0 ? Infinity : voters.length;

@@ -7,15 +7,17 @@ const VOTERS_MIN = 3;
  * Allows data loss for only one member at a time, and only with at least three voters. A member without its state or
  * log votes but can't lead, and with two voters the other one may need its vote. A held member counts like these: it
  * needs the state of another one. With a witness two voters are enough, but not while a half serves alone.
+ * A removal that is in a log may still be committed, and leaves the other voters without an object.
  */
 export function mayLose({ members, configuration, reliesOnWitness, isProtected }: World): boolean {
   const { incomingObject, outgoingObject } = configuration();
   const hasObject = (incomingObject ?? outgoingObject) !== undefined;
   if (hasObject && !isProtected()) return false;
-  const votersMin = hasObject && reliesOnWitness ? 2 : VOTERS_MIN;
+  const usualMin = hasObject && reliesOnWitness ? 2 : VOTERS_MIN;
+  const votersMin = members.some(({ awaitsRemoval }) => awaitsRemoval) ? VOTERS_MIN + 1 : usualMin;
   return members.every(
-    ({ isWhole, isRepairing, isHeld, failsEntries, voters }) =>
-      isWhole && !isRepairing && !isHeld && !failsEntries && voters >= votersMin,
+    ({ isWhole, isRepairing, mayBeHeld, failsEntries, voters }) =>
+      isWhole && !isRepairing && !mayBeHeld && !failsEntries && voters >= votersMin,
   );
 }
 
