@@ -19,6 +19,10 @@ describe("takesParts", () => {
     expect(takesParts({ reply: `quorate.dev.inbox.app.${ID}.r.2gosa7pa2gv`, headers: undefined })).toBe(true);
   });
 
+  it("knows the reply subject of a service", () => {
+    expect(takesParts({ reply: `quorate.dev.inbox.U.service-${ID}.r.0`, headers: undefined })).toBe(true);
+  });
+
   it("believes the header", () => {
     expect(takesParts({ reply: "mine.7", headers: TAKES_PARTS })).toBe(true);
     expect(takesParts({ reply: "mine.7", headers: { "quorate-takes-parts": "true" } })).toBe(true);

@@ -28,9 +28,9 @@ export const TAKES_PARTS: Headers = { [HEADER]: "true" };
 
 /**
  * The reply subject of a request by {@link TransportCore}: an inbox with an id of 22 characters, `r`, and the number of
- * the request. Other NATS clients have such an id, or one for each request, in the last two places.
+ * the request. A service has a tag before its id. Other NATS clients have such an id, or one for each request, in the last two places.
  */
-const REPLY_OF_TRANSPORT = /\.[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
+const REPLY_OF_TRANSPORT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
 /**
  * True if the sender of `request` joins an answer in parts. To any other client, each part would look like a whole
