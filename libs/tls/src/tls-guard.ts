@@ -6,7 +6,7 @@ import {
   type SecureVersion,
   type TLSSocket,
 } from "node:tls";
-import { messageOf } from "@quorate/base";
+import { backgroundClock, messageOf, onBeat } from "@quorate/base";
 import { certificatesIn } from "./certificate-files";
 import { secureContextOf } from "./secure-context";
 import { hasPlainChain, hasUsage, type TlsRole } from "./certificate-chain";
@@ -27,6 +27,8 @@ export interface TlsGuardOptions {
   readonly maxVersion?: SecureVersion | undefined;
   /** OpenSSL's names, separated by colons. Default: Node's choice. */
   readonly ciphers?: string | undefined;
+  /** True if the guard serves only a few short connections. It then doesn't look for replaced files. */
+  readonly isShortLived?: boolean | undefined;
 }
 
 export interface TlsGuardDependencies {
@@ -53,7 +55,7 @@ export interface TlsPeer {
 
 /** More certificates than members and applications have at a time. Older ones are forgotten. */
 const ACCEPTED_MAX = 4096;
-const CHECK_MS = 250;
+const CHECK_MS = 500;
 
 const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const CHAIN_ERRORS: Readonly<Record<string, string>> = {
@@ -99,7 +101,7 @@ export class TlsGuard {
     const secrets = parts.map((part) => readTlsFiles(part)).reduce((all, part) => ({ ...all, ...part }), {});
     this.#context = this.#use({ ...secrets, ...options.pair });
     this.#checkAge();
-    if (parts.length > 0) TlsGuard.#watch(new WeakRef(this));
+    if (parts.length > 0 && options.isShortLived !== true) TlsGuard.#watch(new WeakRef(this));
   }
 
   /** Returns the context for the next handshake. */
@@ -159,14 +161,15 @@ export class TlsGuard {
 
   /** The timer doesn't keep the guard, so it ends with the guard's owner. One check follows the other, however long they take. */
   static #watch(guard: WeakRef<TlsGuard>): void {
-    setTimeout(
+    onBeat(
+      backgroundClock,
+      CHECK_MS,
       () =>
         void guard
           .deref()
           ?.checkFiles()
           .then(() => TlsGuard.#watch(guard)),
-      CHECK_MS,
-    ).unref();
+    );
   }
 
   async #reload(): Promise<void> {

@@ -68,7 +68,7 @@ export class TlsTermination {
     });
   }
 
-  /** Looks for replaced files at once, which otherwise happens several times a second. */
+  /** Looks for replaced files at once, which otherwise happens twice a second. */
   checkFiles(): Promise<void> {
     return this.#guard.checkFiles();
   }

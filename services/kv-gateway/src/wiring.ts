@@ -262,6 +262,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     clock: systemClock,
     limitReached,
   });
+  if (governed !== undefined) governed.becameShort = () => slowReaders.hurry();
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   const { homeMember } = identity(options);

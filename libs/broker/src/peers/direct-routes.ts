@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { backgroundClock, everyBeat, type Timer } from "@quorate/base";
 import { isEncryptedUrl, TlsFilesError } from "@quorate/service";
 import { TlsFileWatch } from "@quorate/tls";
 import type { BrokerTls } from "../config/broker-config";
@@ -23,7 +24,7 @@ export function directRoutes(
   let running: RunningBroker | undefined;
   const routes = new RouteList();
   for (const url of others) routes.add(url);
-  let timer: NodeJS.Timeout | undefined;
+  let timer: Timer | undefined;
   return {
     plan: { peerUrl, advertisedPeerUrl: advertised[0] ?? peerUrl, peers: others, tls },
     started: (broker) => {
@@ -44,9 +45,9 @@ export function directRoutes(
         }
       };
       let checking: Promise<void> | undefined;
-      timer = setInterval(() => {
+      timer = everyBeat(backgroundClock, CHECK_MS, () => {
         checking ??= check().finally(() => (checking = undefined));
-      }, CHECK_MS).unref();
+      });
     },
     connect: (peerUrls) => {
       const peers = routes.peerUrls;
@@ -59,7 +60,7 @@ export function directRoutes(
       running?.connectTo(routes.urls);
     },
     redial: (peerUrls) => routes.redial(peerUrls, running),
-    close: () => clearInterval(timer),
+    close: () => timer?.cancel(),
   };
 }
 

@@ -26,10 +26,10 @@ export class Greetings {
   readonly #encryptsAll: boolean;
 
   /** @param urls All that will be asked. @throws {TlsFilesError} */
-  constructor(options: PeerOptions, urls: readonly string[]) {
+  constructor(options: PeerOptions, urls: readonly string[], { isShortLived = false } = {}) {
     this.#encryptsAll = encryptsPlainUrls(options) && reasonForRelay(options, urls) === undefined;
     const isEncrypted = this.#encryptsAll || urls.some(isEncryptedUrl);
-    this.#tls = isEncrypted ? peerDialerOf(options) : undefined;
+    this.#tls = isEncrypted ? peerDialerOf(options, {}, { isShortLived }) : undefined;
   }
 
   /**

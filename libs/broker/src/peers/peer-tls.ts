@@ -102,7 +102,8 @@ function authoritiesIn(trustedCa: string | undefined): readonly X509Certificate[
  */
 export function peerDialerOf(
   options: PeerOptions,
-  dependencies: Omit<TlsGuardDependencies, "now"> = {},
+  dependencies: TlsGuardDependencies = {},
+  { isShortLived = false } = {},
 ): TlsDialer {
   const {
     peerClientCertFile: cert,
@@ -124,6 +125,7 @@ export function peerDialerOf(
         ...(hasClientPair ? { cert, key, flags: PEER_CLIENT_FLAGS } : { flags: PEER_FLAGS }),
       },
       allowedNames: { commonNames, hostnames },
+      isShortLived,
       expects: isGenerated ? "anybody" : "member",
     },
     dependencies,

@@ -10,6 +10,8 @@ const M_ARENA_MAX = -8;
 export interface Allocator {
   /** Returns its free pages to the system. Takes some milliseconds. */
   trim(): void;
+  /** The same on a thread of Node's pool. */
+  trimInBackground(): void;
 }
 
 /**
@@ -28,8 +30,15 @@ export function tuneAllocator({
     set(M_MMAP_THRESHOLD, returnedBlockBytes);
     set(M_TRIM_THRESHOLD, 2 * returnedBlockBytes);
     if (arenas !== undefined) set(M_ARENA_MAX, arenas);
-    return { trim: () => void trim(0) };
+    // A disk that hangs can block the pool, and koffi throws once 256 calls wait.
+    let isTrimming = false;
+    const trimInBackground = (): void => {
+      if (isTrimming) return;
+      isTrimming = true;
+      trim.async(0, () => (isTrimming = false));
+    };
+    return { trim: () => void trim(0), trimInBackground };
   } catch {
-    return { trim: () => undefined };
+    return { trim: () => undefined, trimInBackground: () => undefined };
   }
 }

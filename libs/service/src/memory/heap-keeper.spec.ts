@@ -12,7 +12,7 @@ function build(roomMib: number, shrinkAfterMs?: number) {
     hasCollectedAll = true;
   };
   const collected: Collection[] = [];
-  const looks: boolean[] = [];
+  const looks: number[] = [];
   new HeapKeeper(
     { garbageBytes: 10 * MIB, shrinkAfterMs },
     {
@@ -29,7 +29,7 @@ function build(roomMib: number, shrinkAfterMs?: number) {
         return has;
       },
       roomBytes: () => roomMib * MIB,
-      looked: (hasCleanedUp) => looks.push(hasCleanedUp),
+      looked: () => looks.push(time.now()),
     },
   ).start();
   const grow = (part: keyof typeof heap, mib: number): void => {
@@ -66,21 +66,19 @@ describe("HeapKeeper", () => {
     expect(collected).toEqual([]);
   });
 
-  it("collects every five minutes under a light load that never pauses, and has the memory returned then", () => {
-    const { grow, collected, looks } = build(3000);
+  it("collects every five minutes under a light load that never pauses", () => {
+    const { grow, collected } = build(3000);
     for (let ms = 0; ms < 16 * 60_000; ms += 200) grow("old", 0.2);
     expect(collected).toEqual(["all", "all", "all"]);
-    expect(looks.filter(Boolean)).toHaveLength(3);
   });
 
-  it("forces no collection while V8 collects often enough, and still has the memory returned", () => {
-    const { grow, collected, looks, collectAll } = build(3000);
+  it("forces no collection while V8 collects often enough", () => {
+    const { grow, collected, collectAll } = build(3000);
     for (let ms = 200; ms < 16 * 60_000; ms += 200) {
       grow("old", 0.2);
       if (ms % 200_000 === 0) collectAll();
     }
     expect(collected).toEqual([]);
-    expect(looks.filter(Boolean)).toHaveLength(3);
   });
 
   it("doesn't take V8's collections for work, so it doesn't shrink the heap under a light load", () => {

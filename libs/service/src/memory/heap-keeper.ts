@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/base";
+import { onBeat, type Clock } from "@quorate/base";
 
 export interface HeapKeeperOptions {
   /** See `MemoryBudget`. */
@@ -28,8 +28,8 @@ export interface HeapKeeperDependencies {
   readonly hasCollectedAll: () => boolean;
   /** What the process may still take before it is short of memory. */
   readonly roomBytes: () => number;
-  /** Called after each look at the heap. @param hasCleanedUp All garbage was collected lately, so memory is worth returning. */
-  readonly looked?: (hasCleanedUp: boolean) => void;
+  /** Called after each look at the heap. */
+  readonly looked?: () => void;
 }
 
 /** The time between two looks. It is short while the heap grows fast, and longest in a process with much room. */
@@ -79,10 +79,13 @@ export class HeapKeeper {
 
   /** Runs until the thread ends. */
   start(): void {
-    this.dependencies.clock.setTimer(this.#lookMs, () => {
+    const { clock } = this.dependencies;
+    const next = (): void => {
       this.look();
       this.start();
-    });
+    };
+    if (this.#lookMs === LOOK_MS.max) onBeat(clock, LOOK_MS.max, next);
+    else clock.setTimer(this.#lookMs, next);
   }
 
   /** Work that gives timers no turn calls this itself. */
@@ -98,7 +101,7 @@ export class HeapKeeper {
     if (isDue) this.#collect("shrink");
     else if (isRoutine && !this.dependencies.hasCollectedAll()) this.#collect("all");
     else this.#collectGarbage();
-    this.dependencies.looked?.(isDue || isRoutine);
+    this.dependencies.looked?.();
   }
 
   #planNextLook(change: number): void {

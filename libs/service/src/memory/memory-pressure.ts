@@ -41,14 +41,14 @@ export class PressureGauge {
     const sinceMs = this.dependencies.clock.now() - this.#trimmedAt;
     // Without growth there is little to return, and a process may stay near its limit for days.
     const hasGrown = bytes > this.#trimmedBytes + garbageBytes / 4;
-    if (bytes > shortBytes && sinceMs >= (hasGrown ? TRIM_MS.growing : TRIM_MS.steady)) bytes = this.trim();
+    if (bytes > shortBytes && sinceMs >= (hasGrown ? TRIM_MS.growing : TRIM_MS.steady)) bytes = this.#trim();
     this.#trimmedBytes = Math.min(this.#trimmedBytes, bytes);
     this.roomBytes = shortBytes - bytes;
     this.isFull = bytes > fullBytes;
   }
 
   /** @returns The resident bytes afterwards. */
-  trim(): number {
+  #trim(): number {
     this.dependencies.trim();
     this.#trimmedAt = this.dependencies.clock.now();
     return (this.#trimmedBytes = this.dependencies.residentBytes());

@@ -1,5 +1,5 @@
 import { setFlagsFromString } from "node:v8";
-import { backgroundClock, systemClock } from "@quorate/base";
+import { backgroundClock, everyBeat, systemClock } from "@quorate/base";
 import { mebibytes } from "../options/file-system";
 import type { Logger } from "../telemetry/logger";
 import { tuneAllocator } from "./allocator";
@@ -29,8 +29,8 @@ export interface MemoryUses {
 /** A measurement follows after so many bytes of requests and answers. */
 const TAKEN_BYTES_MAX = 1024 * 1024;
 const BROKER_MS = 100;
-/** Free memory is returned when this thread has cleaned up. It is returned again later, because other threads and RocksDB's merges finish later. */
-const TRIM_DELAYS_MS = [0, 2500, 10_000, 60_000];
+/** Free memory is returned this often. V8's compilers and RocksDB's merges leave tens of MiB of it, even under a light load. */
+const TRIM_MS = 5000;
 
 /** Keeps a process and its broker within their budget. */
 export class ProcessMemory implements MemoryPressure {
@@ -41,6 +41,7 @@ export class ProcessMemory implements MemoryPressure {
   readonly incomplete: IncompleteRequests;
   /** Called when a client reaches a limit of this memory. The gateway of this process counts that. */
   limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
+  becameShort: () => void = () => undefined;
   readonly #cells = new MemoryCells();
   readonly #gauge: PressureGauge;
   readonly #keeper: HeapKeeper | undefined;
@@ -71,9 +72,10 @@ export class ProcessMemory implements MemoryPressure {
     });
     // Otherwise V8 frees buffers some time after a collection, and counts them until the next one. A large budget can wait.
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
-    this.#looked(false);
+    everyBeat(backgroundClock, TRIM_MS, () => allocator.trimInBackground());
+    this.#looked();
     shareBudget(budget, this.#cells);
-    this.#keeper = keepHeap("main", (hasCleanedUp) => this.#looked(hasCleanedUp));
+    this.#keeper = keepHeap("main", () => this.#looked());
   }
 
   get isShort(): boolean {
@@ -110,13 +112,15 @@ export class ProcessMemory implements MemoryPressure {
     return { heaps, buffers, databases: native - buffers, code, broker: this.#broker() };
   }
 
-  #looked(hasCleanedUp: boolean): void {
+  #looked(): void {
     this.#takenBytes = 0;
-    if (hasCleanedUp) for (const ms of TRIM_DELAYS_MS) backgroundClock.setTimer(ms, () => this.#gauge.trim());
     this.#gauge.measure();
     if (this.isShort) this.#shortAt = systemClock.now();
-    if (this.isShort && this.#cells.roomBytes >= 0) this.#shortages += 1;
+    const isNewShortage = this.isShort && this.#cells.roomBytes >= 0;
     this.#cells.roomBytes = this.#gauge.roomBytes;
+    if (!isNewShortage) return;
+    this.#shortages += 1;
+    this.becameShort();
   }
 
   #broker(): number {

@@ -27,10 +27,7 @@ export function shareBudget({ garbageBytes, shrinkAfterMs }: HeapKeeperOptions, 
 }
 
 /** Keeps the heap of this thread within the budget of its process, if that has one. */
-export function keepHeap(
-  thread: ThreadName,
-  looked?: (hasCleanedUp: boolean) => void,
-): HeapKeeper | undefined {
+export function keepHeap(thread: ThreadName, looked?: () => void): HeapKeeper | undefined {
   const budget = getEnvironmentData(SHARED_BUDGET) as SharedBudget | undefined;
   if (budget === undefined) return undefined;
   const cells = new MemoryCells(budget.cells);

@@ -37,7 +37,7 @@ export class PeerGreetings {
     const own = purpose === "start" ? [] : advertisedPeerUrls(this.options);
     const urls = [...new Set(given)].filter((url) => isUsableUrl(url) && !own.includes(url));
     if (urls.length === 0) return [];
-    const greetings = new Greetings(this.options, urls);
+    const greetings = new Greetings(this.options, urls, { isShortLived: true });
     const asked = urls.map((url) =>
       hear(url, { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() }, greetings),
     );
@@ -52,7 +52,7 @@ export class PeerGreetings {
 
   /** See {@link Greetings.knock}. */
   knock(url: string, cluster: string): void {
-    new Greetings(this.options, [url]).knock(url, cluster, GRACE_MS);
+    new Greetings(this.options, [url], { isShortLived: true }).knock(url, cluster, GRACE_MS);
   }
 
   /** Like a check, but only the first call waits. So a peer whose machine is off doesn't slow down a member that asks again and again. */

@@ -56,10 +56,10 @@ export interface WatchApiDependencies {
 
 const HEARTBEAT_MS = 1000;
 /**
- * The first streams send their heartbeats at common moments, so the process wakes 5 times a second and not once for each stream. With
- * more streams, the heartbeats of one moment would hold up other work.
+ * The first streams send their heartbeats at common moments, at which the process is awake anyway. With more streams, the
+ * heartbeats of one moment would hold up other work.
  */
-const SHARED_HEARTBEATS = { gridMs: 200, streamsMax: 500 };
+const SHARED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
 const ANSWER_MS = 1000;
 /** Half the longest string of the JavaScript engine, because an answer may be converted to JSON. */
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;

@@ -126,6 +126,26 @@ describe("SlowReaders", () => {
     expect(stays(pressure(false), true, () => 50 * MIB)).toBe(false);
   });
 
+  it("checks seldom until memory is short, and then begins at once", () => {
+    const clock = new VirtualTime();
+    const timers = jest.spyOn(clock, "setTimer");
+    const memory = { ...pressure(false) };
+    const connection = Object.assign(new EventEmitter(), { destroy: jest.fn() });
+    const readers = new SlowReaders({
+      memory,
+      answers: { hasWaiting: false },
+      clock,
+      limitReached: () => undefined,
+    });
+    readers.add(connection, { unsentBytes: 50_000, sentBytes: 0 });
+    clock.advance(10_000);
+    expect(timers.mock.calls.length).toBeLessThan(25);
+    Object.assign(memory, pressure(true, true));
+    readers.hurry();
+    clock.advance(300);
+    expect(connection.destroy).toHaveBeenCalledTimes(1);
+  });
+
   it("keeps a client that reads slowly, or has nothing to read", () => {
     let unsent = 50 * MIB;
     expect(stays(pressure(true, true), true, () => (unsent -= 1000))).toBe(true);

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { onBeat, type Clock, type Timer } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/service";
 import type { LimitListener } from "./limit-counters";
 
@@ -30,7 +30,9 @@ interface Reader {
   stalledMs: number;
 }
 
+/** The time between two checks: while the memory of unread answers is needed, and otherwise. */
 const CHECK_MS = 100;
+const IDLE_CHECK_MS = 500;
 /** A stream stops at about so many unsent bytes, and keeps the rest itself. */
 const STALLED_BYTES_MIN = 8 * 1024;
 /** Smaller backlogs are mostly those of watchers. No budget counts them, and thousands fill within a second. */
@@ -59,11 +61,20 @@ export class SlowReaders {
     this.#timer ??= this.dependencies.clock.setTimer(CHECK_MS, this.#check);
   }
 
+  /** Called when memory has become short. That can't wait for the next check. */
+  hurry(): void {
+    if (this.#timer === undefined || this.#wasNeeded) return;
+    this.#timer.cancel();
+    this.#check();
+  }
+
   readonly #check = (): void => {
     const { memory, answers, clock, limitReached } = this.dependencies;
-    this.#timer = clock.setTimer(CHECK_MS, this.#check);
     const wasNeeded = this.#wasNeeded;
     this.#wasNeeded = memory.isShort || answers.hasWaiting;
+    this.#timer = this.#wasNeeded
+      ? clock.setTimer(CHECK_MS, this.#check)
+      : onBeat(clock, IDLE_CHECK_MS, this.#check);
     if (!this.#wasNeeded) return;
     const { small, large } = memory.isFull ? STALL_MS.full : STALL_MS.needed;
     for (const reader of this.#readers) {
