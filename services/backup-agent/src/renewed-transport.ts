@@ -1,4 +1,11 @@
-import { type Clock, type Timer, messageOf, backOffMs, type BackOffOptions } from "@quorate/base";
+import {
+  type Payload,
+  type Clock,
+  type Timer,
+  messageOf,
+  backOffMs,
+  type BackOffOptions,
+} from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import {
   NotConnectedError,
@@ -67,7 +74,7 @@ export class RenewedTransport implements Transport {
     return this.#current?.isDirect(subject) === true;
   }
 
-  publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean {
+  publish(subject: string, payload: Payload, options?: PublishOptions): boolean {
     return this.#current?.publish(subject, payload, options) ?? false;
   }
 
@@ -105,7 +112,7 @@ export class RenewedTransport implements Transport {
 
   request(
     subject: string,
-    payload: Uint8Array,
+    payload: Payload,
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void {

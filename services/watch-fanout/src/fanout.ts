@@ -42,6 +42,7 @@ import {
   shareOfSender,
   tryDecode,
   WATCH_COMMAND_LISTS,
+  WATCH_CONTROLS,
 } from "@quorate/protocol";
 import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
@@ -382,7 +383,7 @@ export class Fanout {
   #control(message: InboundMessage, isPublic: boolean): void {
     const { payload, reply } = message;
     if (isPublic && hasTooManyCommands(payload)) return;
-    const control = decoded(payload, decodeWatchControl);
+    const control = WATCH_CONTROLS.valueIn(message) ?? decoded(payload, decodeWatchControl);
     if (control === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
     const request = { kind: "control", control, application, reply, trace: this.#traceOf(message) } as const;
