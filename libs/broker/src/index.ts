@@ -35,3 +35,4 @@ export { PEER_CLIENT_FLAGS, PEER_FLAGS, peerDialerOf, peerWeaknesses } from "./p
 export { relayedRoutes } from "./peers/relayed-routes";
 export { brokerEnvironment, brokerLogLine, BrokerProcess } from "./process/broker-process";
 export { BrokerWatchdog } from "./process/broker-watchdog";
+export { ApplicationInboxes } from "./entrance/application-inboxes";

@@ -33,6 +33,11 @@ export interface RoutesPlan {
   readonly tls?: BrokerTls | undefined;
   /** Applications don't learn the addresses of other brokers. */
   readonly hidesBrokers?: boolean;
+  /**
+   * From 2.10 on, a broker opens a pool of four connections to each other broker, and pings on all of them. Quorate's one account uses only
+   * one. True turns the pool off; earlier versions refuse that setting.
+   */
+  readonly withoutPool?: boolean;
 }
 
 /** Paths of PEM files. */
@@ -85,6 +90,7 @@ function clusterLines({
   peers,
   tls,
   hidesBrokers,
+  withoutPool,
 }: RoutesPlan): string[] {
   return [
     // Closes a dead connection after some seconds, also one to another broker. By default that takes minutes.
@@ -96,6 +102,7 @@ function clusterLines({
     ...(advertisedPeerUrl === undefined ? [] : [`  advertise: ${quoted(authority(advertisedPeerUrl))}`]),
     routesLine(peers),
     ...(hidesBrokers === true ? ["  no_advertise: true"] : []),
+    ...(withoutPool === true ? ["  pool_size: -1"] : []),
     ...(tls === undefined ? [] : tlsLines(tls)),
     "}",
   ];

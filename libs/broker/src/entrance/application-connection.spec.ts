@@ -59,13 +59,13 @@ function entrance({ hasTurns = false, isShort = false } = {}) {
   };
 }
 
-function connect(shared = entrance(), hasSecret = false) {
+function connect(shared = entrance(), hasSecret = false, inboxPrefix = hasSecret ? undefined : "") {
   const [client, broker, { clock }] = [end(), end(), shared];
   const calls: { value: string; headers: unknown; answer: AnswerWriter }[] = [];
   const state = { serves: true };
   const flush = jest.fn(() => Promise.resolve());
   new ApplicationConnection(
-    { hasSecret, sharesInboxes: false, address: "10.0.0.1:1", payloadBytesMax: 3_000_000 },
+    { hasSecret, inboxPrefix, sharesInboxes: false, address: "10.0.0.1:1", payloadBytesMax: 3_000_000 },
     {
       ...shared,
       ...{ client: client.socket, broker: broker.socket, clock, scheduler: clock },
@@ -101,7 +101,55 @@ describe("ApplicationConnection", () => {
     expect(await client.got()).toBe(delivered);
   });
 
-  it("leaves all that a client with a secret sends to the broker", async () => {
+  it.each(["SUB _INBOX.a.1 1", "SUB _INBOX.a.* group 1"])(
+    "leaves an answer to the broker if an earlier %s gets it too",
+    async (earlier) => {
+      const { client, broker } = connect();
+      const sent = `${earlier}\r\n${INBOX}${put("first")}`;
+      await client.sends(sent);
+      expect(await broker.got()).toBe(sent);
+    },
+  );
+
+  describe("for an application with a secret", () => {
+    async function asking() {
+      const connection = connect(entrance(), true, "_INBOX.a.");
+      await connection.client.sends(`SUB _INBOX.ab.* 8\r\n${INBOX}${put("first")}`);
+      return connection;
+    }
+
+    it("gives the gateway nothing if the broker refuses the login", async () => {
+      const { broker, values } = await asking();
+      await broker.sends("PING\r\nINFO {}\r\n-ERR 'Authorization Violation'\r\n");
+      expect(values()).toEqual([]);
+    });
+
+    it.each([
+      ["for the inbox of another user", put("second", "_INBOX.ab.1")],
+      [
+        "after a second login",
+        `CONNECT {}\r\nSUB _INBOX.a.b.* 9\r\n${put("second")}${put("third", "_INBOX.a.b.1")}`,
+      ],
+    ])("leaves a request %s to the broker", async (_, sent) => {
+      const { client, broker, values } = await asking();
+      await broker.sends("PONG\r\n");
+      await broker.got();
+      await client.sends(sent);
+      expect([await broker.got(), ...values()]).toEqual([sent, "first"]);
+    });
+
+    it("gives the gateway nothing more once the broker has ended the connection", async () => {
+      const { client, broker, values } = await asking();
+      await broker.sends("PONG\r\n");
+      await client.sends(put("second").slice(0, -2));
+      broker.socket.destroy();
+      await turn();
+      await client.sends(`\r\n${put("third")}`);
+      expect(values()).toEqual(["first"]);
+    });
+  });
+
+  it("leaves all that another user with a secret sends to the broker", async () => {
     const { client, broker, values } = connect(entrance(), true);
     const unusual = `SUB > 1\r\nCONNECT {}\r\nSUB ${"a".repeat(4096)} 2\r\n`;
     const sent = INBOX + put("a") + put("b", "quorate.c.inbox.app.1") + unusual;

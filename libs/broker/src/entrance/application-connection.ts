@@ -15,7 +15,8 @@
  * - Liveness. The broker ends a connection from which it hears nothing, and it doesn't hear requests that take the short way. So this
  *   connection sends it a `PONG` from time to time. It also answers the broker's pings for a slow client: see `StandInPongs`.
  *
- * Clients with a secret always go through the broker, because only the broker checks their logins and permissions.
+ * Only the broker checks a secret. It answers no ping before it has accepted the login, so the wait for the first pong also waits for that
+ * check. The short way then allows only what the broker allows every application: the gateway's open subjects, and the user's own inboxes.
  */
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
@@ -29,8 +30,10 @@ import type { UnreadMessages } from "./unread-messages";
 import { Upload, type UploadLimits } from "./upload";
 
 export interface ApplicationConnectionOptions extends InboxGuardOptions {
-  /** True if the client has given a login of its own, right or wrong. The broker alone then judges what it sends, and guards its inbox. */
+  /** True if the client has given a login of its own, right or wrong. The broker then guards its inbox. */
   readonly hasSecret: boolean;
+  /** Only subscriptions with this prefix get answers by the short way. `undefined`: none does. */
+  readonly inboxPrefix: string | undefined;
   /** The client's host and port. */
   readonly address: string;
   /** The broker's `max_payload`. */
@@ -77,6 +80,7 @@ const UPLOAD_SIGN_MS = 250;
 const LAST_MESSAGES_MS = 10_000;
 /** NATS libraries have one subscription with a wildcard for all their answers. */
 const INBOX = /inbox\..*\.[*>]$/i;
+const BELOW_INBOX = /inbox\./i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
 const MESSAGE_END = utf8(LINE_END);
 const PING = `PING${LINE_END}`;
@@ -91,6 +95,9 @@ export class ApplicationConnection {
   readonly #inboxes = new Map<string, string>();
   readonly #upload: Upload;
   readonly #pongs: StandInPongs;
+  /** The client's other subscriptions below an inbox. Some may have ended. */
+  readonly #otherInboxes = new Set<string>();
+  #inboxPrefix: string | undefined;
   #message: Message | undefined;
   #requests = 0;
   #unansweredPings = 0;
@@ -109,6 +116,7 @@ export class ApplicationConnection {
     const { incomplete, turns, unread } = options.hasSecret
       ? { unread: dependencies.unread.forOneClient() }
       : dependencies;
+    this.#inboxPrefix = options.inboxPrefix;
     this.#signOfLifeAt = clock.now();
     this.#pongs = new StandInPongs(client, clock);
     this.#toBroker = new NatsPipe(client, broker, {
@@ -133,6 +141,7 @@ export class ApplicationConnection {
       unread.forget(client);
     });
     broker.once("close", () => {
+      this.#endShortWay();
       if (client.destroyed) return;
       const tooLong = clock.setTimer(LAST_MESSAGES_MS, () => client.destroy());
       client.once("close", () => tooLong.cancel());
@@ -144,6 +153,7 @@ export class ApplicationConnection {
     const command = hasSecret ? commandOf(text) : guardedCommand(text, this.options);
     if (command === undefined) {
       if (!hasSecret) return undefined;
+      this.#endShortWay(); // the line may be a login as another user
       this.#toBroker.pass(text);
       return 0;
     }
@@ -152,13 +162,18 @@ export class ApplicationConnection {
     if (bytes === undefined || bytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
       this.#passToBroker(command);
     else {
-      const isForGateway = !hasSecret && this.dependencies.gateway()?.takes(words[0]!) === true;
+      const isForGateway = this.dependencies.gateway()?.takes(words[0]!) === true;
       const sid = isForGateway ? this.#sidForAnswer(command) : undefined;
       this.#message = { command, sid };
       if (sid !== undefined && this.#isBrokerBehind) this.#awaitBroker();
       this.#upload.begin(bytes);
     }
     return bytes === undefined ? 0 : bytes + LINE_END.length;
+  }
+
+  #endShortWay(): void {
+    this.#inboxPrefix = undefined;
+    this.#inboxes.clear();
   }
 
   /** Answers the current message as a gateway would. If that isn't possible, the client loses its connection. */
@@ -186,12 +201,19 @@ export class ApplicationConnection {
 
   /** Only the broker copies an answer to several subscriptions, or chooses one of a queue group. */
   #subscribed([subject = "", ...rest]: readonly string[]): void {
-    const overlapping = [...this.#inboxes].filter(
-      ([, inbox]) => subjectMatches(inbox, subject) || subjectMatches(subject, inbox),
-    );
-    for (const [sid] of overlapping) this.#inboxes.delete(sid);
-    const isInbox = overlapping.length === 0 && rest.length === 1 && INBOX.test(subject);
+    const overlaps = (other: string): boolean =>
+      subjectMatches(other, subject) || subjectMatches(subject, other);
+    const others = this.#otherInboxes;
+    for (const [sid, inbox] of this.#inboxes) {
+      if (!overlaps(inbox)) continue;
+      this.#inboxes.delete(sid);
+      others.add(inbox);
+    }
+    const isOwn = this.#inboxPrefix !== undefined && subject.startsWith(this.#inboxPrefix);
+    if (!isOwn || !BELOW_INBOX.test(subject) || others.size >= INBOXES_MAX) return;
+    const isInbox = rest.length === 1 && INBOX.test(subject) && ![...others].some(overlaps);
     if (isInbox && this.#inboxes.size < INBOXES_MAX) this.#inboxes.set(rest[0]!, subject);
+    else others.add(subject);
   }
 
   /** @returns `undefined` unless this is a request whose answer is for this client alone. */
@@ -235,7 +257,8 @@ export class ApplicationConnection {
     this.#uploadSignAt = undefined;
     this.#message = undefined;
     if (whole === undefined) return;
-    if (sid !== undefined && this.#callGateway(command, sid, whole)) return this.#handedOver();
+    if (sid !== undefined && this.#inboxes.has(sid) && this.#callGateway(command, sid, whole))
+      return this.#handedOver();
     this.#passToBroker(command);
     this.#toBroker.pass(whole);
   }

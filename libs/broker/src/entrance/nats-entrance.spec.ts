@@ -12,6 +12,7 @@ import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
 import { answerTo, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
+import { ApplicationInboxes } from "./application-inboxes";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 
 const cluster = parseClusterName("c");
@@ -36,15 +37,18 @@ describe("NatsEntrance", () => {
     const publicKey = writeNewCredentials(brokerCredentials);
     url = `tls://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
     const port = await freePort("127.0.0.1", 0);
-    entrance = new NatsEntrance(
-      { url, brokerUrl: `nats://127.0.0.1:${port}`, tls, sharesInboxes: false },
-      { logger: SILENT_LOGGER },
-    );
     gatewayCredentials = join(folder, "gateway.nkey");
     const logins = [
       { name: "admin", roles: ["admin"], publicKey },
       { name: "gateway", roles: ["gateway"], publicKey: writeNewCredentials(gatewayCredentials) },
+      { name: "shop", roles: ["client"], publicKey: writeNewCredentials(join(folder, "shop.nkey")) },
+      { name: "till", roles: ["client"], user: "till", password: "right" },
     ] as const;
+    const inboxes = new ApplicationInboxes(cluster, logins);
+    entrance = new NatsEntrance(
+      { url, brokerUrl: `nats://127.0.0.1:${port}`, tls, inboxes, sharesInboxes: false },
+      { logger: SILENT_LOGGER },
+    );
     const users = { cluster, logins, allowsAnonymous: true, anonymousPassword: entrance.password };
     broker = await startNatsServer({ port, config: brokerUsersText(users) });
     await entrance.listen();
@@ -121,7 +125,14 @@ describe("NatsEntrance", () => {
     });
     afterAll(() => cleanUp.disposeAsync());
 
-    it("gives it the requests of clients without a secret, and leaves others to the broker", async () => {
+    it("gives it the requests of applications, and leaves those of operators to the broker", async () => {
+      for (const secret of [
+        { brokerCredentials: join(folder, "shop.nkey") },
+        { natsUrl: [url.replace("//", "//till:right@")] },
+      ])
+        expect(await answerers(await open({ ...settings(), ...secret }), "quorate.c.kv.put")).toEqual([
+          "own",
+        ]);
       expect(await answerers(await open(settings()), "quorate.c.kv.put")).toEqual(["own"]);
       const admin = await open({ ...settings(), brokerCredentials });
       expect(await answerers(admin, "quorate.c.kv.put")).toEqual(["other", "own"]);

@@ -17,6 +17,7 @@ import {
 import { TlsTermination, withoutMapping, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
 import { ApplicationConnection, type ApplicationConnectionDependencies } from "./application-connection";
+import type { ApplicationInboxes } from "./application-inboxes";
 import { reachableUrls } from "./default-host";
 import { GatewayLink } from "./gateway-link";
 import type { InboxGuardOptions } from "./inbox-guard";
@@ -31,6 +32,8 @@ export interface NatsEntranceOptions extends InboxGuardOptions {
   readonly tls: TlsOptions | undefined;
   /** True if the broker lets no client in without a secret. */
   readonly needsSecret?: boolean;
+  /** The applications with a secret that may take the short way to the gateway. Default: none. */
+  readonly inboxes?: ApplicationInboxes;
 }
 
 /** The first lines of both sides are longer in no client or broker. A login with a JWT has some KiB. */
@@ -96,7 +99,7 @@ export class NatsEntrance {
     await listenOn(this.#server, this.options.url);
   }
 
-  /** Returns the way for the connections of this process's gateway. It then gets the requests of clients without a secret from here. */
+  /** Returns the way for the connections of this process's gateway. It then gets the requests of applications from here. */
   gatewayWay(cluster: ClusterName): ShortWay {
     return { join: (link) => new GatewayLink(link, cluster, (serving) => (this.#gateway = serving)) };
   }
@@ -152,12 +155,20 @@ export class NatsEntrance {
     broker.write(login);
     const hasSecret = !login.includes(this.password);
     broker.unpipe(client);
+    const fields = fieldsOf(login, "CONNECT") ?? {};
+    const inboxPrefix = hasSecret ? this.options.inboxes?.prefixOf(fields) : "";
     // Only the broker confirms each command, takes the headers off an answer, or copies it to a shared inbox.
-    const { verbose, headers } = fieldsOf(login, "CONNECT") ?? {};
+    const { verbose, headers } = fields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
     new ApplicationConnection(
-      { ...this.options, hasSecret, address: addressOf(client), payloadBytesMax: this.#payloadBytesMax },
+      {
+        ...this.options,
+        hasSecret,
+        inboxPrefix,
+        address: addressOf(client),
+        payloadBytesMax: this.#payloadBytesMax,
+      },
       { ...this.#shared, client, broker, gateway },
     );
   }

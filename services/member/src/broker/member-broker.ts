@@ -11,6 +11,8 @@ import {
 } from "@quorate/service";
 import { findNatsServer, freePort, natsServerInstallation } from "@quorate/programs";
 import {
+  applicationLogins,
+  ApplicationInboxes,
   type BrokerRoutes,
   directRoutes,
   openPeerUrls,
@@ -32,6 +34,7 @@ import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
+import { knowsRoutePools } from "./broker-version";
 
 /** The broker of a member, with its connections to the other members' brokers. */
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "keptOut" | "id"> &
@@ -72,7 +75,9 @@ export async function startMemberBroker(
   for (const { text, url, remedy } of natsWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
   const routes = await routesOf(await withChosenPeerPorts(options), dependencies);
-  const entrance = natsEntranceOf(options, dependencies);
+  const applications = options.natsClients === undefined ? [] : applicationLogins(options.natsClients);
+  const inboxes = new ApplicationInboxes(parseClusterName(options.cluster), applications);
+  const entrance = natsEntranceOf(options, inboxes, dependencies);
   const config = writeBrokerConfig(
     settings.dataDir,
     {
@@ -83,9 +88,9 @@ export async function startMemberBroker(
       entranceUrl: options.natsEntranceUrl,
       pendingBytesMax: memoryBudget(options.memoryLimit).brokerPendingBytes,
       filesMax: openFilesMax(),
-      routes: { cluster: options.brokerCluster, ...routes.plan },
+      routes: { cluster: options.brokerCluster, withoutPool: knowsRoutePools(program), ...routes.plan },
     },
-    { natsClients: options.natsClients, anonymousPassword: entrance?.password },
+    { applications, anonymousPassword: entrance?.password },
   );
   const broker = new BrokerProcess([program, "-c", config], {
     logger: logger.child({ service: "nats-server" }),
@@ -138,12 +143,13 @@ export async function startMemberBroker(
 /** @throws {TlsFilesError} The certificate can't be used. */
 function natsEntranceOf(
   options: MemberOptions,
+  inboxes: ApplicationInboxes,
   { logger, revoked }: MemberBrokerDependencies,
 ): NatsEntrance | undefined {
   const { natsEntranceUrl: url, listenNatsUrl: brokerUrl } = options;
   if (url === undefined) return undefined;
   const needsSecret = options.natsAdmits === "with-secret";
-  const entrance = { url, brokerUrl, needsSecret, sharesInboxes: options.natsInboxes === "shared" };
+  const entrance = { url, brokerUrl, needsSecret, inboxes, sharesInboxes: options.natsInboxes === "shared" };
   if (!isEncryptedUrl(url)) return new NatsEntrance({ ...entrance, tls: undefined }, { logger });
   const tls = tlsOptionsOf({
     ...options,

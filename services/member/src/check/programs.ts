@@ -1,8 +1,8 @@
-import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
 import { loadEngine, processorLevel } from "@quorate/raft-node";
 import { findNatsServer } from "@quorate/programs";
+import { brokerVersion } from "../broker/broker-version";
 import { failure, ok, warning, type Finding } from "./finding";
 import { isOlder, oldProgramAdvice } from "./versions";
 
@@ -10,7 +10,6 @@ import { isOlder, oldProgramAdvice } from "./versions";
 
 /** The oldest version that package.json allows. */
 const NODE_OLDEST = "20.19";
-const ANSWER_MS = 5000;
 
 /** Checks the nats-server that a member would start. */
 export function checkBrokerProgram(path = findNatsServer()): Finding {
@@ -20,8 +19,7 @@ export function checkBrokerProgram(path = findNatsServer()): Finding {
       remedy: "Install it, or give the addresses of running brokers with --nats-url.",
     });
   try {
-    const output = execFileSync(path, ["--version"], { encoding: "utf8", timeout: ANSWER_MS });
-    const version = /v?(\d+\.\d+\.\d+)/.exec(output)?.[1] ?? output.trim();
+    const version = brokerVersion(path);
     const advice = oldProgramAdvice("nats-server", version);
     if (advice === undefined) return ok("nats-server", `${version} (${path})`);
     return warning("nats-server", { ...advice, text: `${advice.text} (${path})` });

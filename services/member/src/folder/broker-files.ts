@@ -5,7 +5,7 @@ import {
   type PlannedLogin,
   type BrokerUsers,
   writeNewCredentials,
-  applicationLogins,
+  type BrokerLogin,
   brokerConfig,
   brokerUsersText,
   type BrokerPlan,
@@ -29,23 +29,18 @@ export function brokerCredentialsPath(dataDir: string, name: "member" | "admin" 
 }
 
 export interface ApplicationAccess {
-  /** Directory with the secrets of applications. */
-  readonly natsClients?: string | undefined;
+  /** The applications with a secret. If there are any, all applications need one. */
+  readonly applications?: readonly BrokerLogin[];
   /** The entrance's password. Without an entrance, everybody needs a secret. */
   readonly anonymousPassword?: string | undefined;
 }
 
-/**
- * Writes the configuration of this member's broker, at each start. @returns Its path.
- *
- * @throws {BrokerAccessError} The secrets of applications can't be read.
- */
+/** Writes the configuration of this member's broker, at each start. @returns Its path. */
 export function writeBrokerConfig(
   dataDir: string,
   plan: BrokerPlan & { readonly cluster?: string; readonly routes: RoutesPlan },
-  { natsClients, anonymousPassword }: ApplicationAccess = {},
+  { applications = [], anonymousPassword }: ApplicationAccess = {},
 ): string {
-  const applications = natsClients === undefined ? [] : applicationLogins(natsClients);
   const folder = join(dataDir, "broker");
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const logins = LOGINS.map((login) => ({
@@ -55,7 +50,7 @@ export function writeBrokerConfig(
   const users: BrokerUsers = {
     cluster: parseClusterName(plan.cluster ?? plan.routes.cluster),
     logins: [...logins, ...applications],
-    allowsAnonymous: natsClients === undefined && anonymousPassword !== undefined,
+    allowsAnonymous: applications.length === 0 && anonymousPassword !== undefined,
     anonymousPassword,
   };
   const path = join(folder, "nats-server.conf");

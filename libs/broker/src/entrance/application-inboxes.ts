@@ -1,0 +1,33 @@
+import type { ClusterName } from "@quorate/protocol";
+import { Subjects } from "@quorate/wire";
+import { inboxTokenOf, type BrokerLogin } from "../config/broker-users";
+
+/** The broker reads the names of fields in any case. So with `NKEY` beside `nkey`, it would check another user than the one found here. */
+const USUAL_FIELD = /^[a-z_]+$/;
+
+/** Tells which application a login names. Only the broker can tell whether its secret is right. */
+export class ApplicationInboxes {
+  readonly #byKey = new Map<unknown, string>();
+  readonly #byUser = new Map<unknown, string>();
+
+  /** @param logins Users of the broker. Those without the role `client` are left out. */
+  constructor(cluster: ClusterName, logins: readonly BrokerLogin[]) {
+    for (const login of logins.filter(({ roles }) => roles.includes("client"))) {
+      const prefix = `${new Subjects(cluster).inbox(inboxTokenOf(login))}.`;
+      if ("user" in login) this.#byUser.set(login.user, prefix);
+      else this.#byKey.set(login.publicKey, prefix);
+    }
+  }
+
+  /**
+   * @param login The fields of a `CONNECT` line.
+   * @returns The prefix of the application's inboxes. `undefined` if the broker might take the client for any other user.
+   */
+  prefixOf(login: Readonly<Record<string, unknown>>): string | undefined {
+    const { nkey, user, jwt, auth_token: token } = login;
+    const isClear =
+      Object.keys(login).every((name) => USUAL_FIELD.test(name)) &&
+      [nkey, user, jwt, token].filter(Boolean).length === 1;
+    return isClear ? (this.#byKey.get(nkey) ?? this.#byUser.get(user)) : undefined;
+  }
+}
