@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 import { findProgram as findIn, pathFolders } from "@quorate/programs";
 
+import { clientTls, memberTlsFlags } from "./certificate-folder";
 import type { AdvertisedHost } from "./advertised-host";
 import { CapturedOutput, killAndWait, run } from "./child-process";
 import { EtcdClient } from "./etcd-client";
@@ -27,6 +28,8 @@ export interface EtcdServerOptions {
   readonly snapshot?: string;
   /** Where the members reach each other. Default: 127.0.0.1. */
   readonly advertised?: AdvertisedHost;
+  /** As for `MemberCluster`. */
+  readonly certificates?: string | undefined;
 }
 
 /** A real etcd cluster on this machine. Each member has its own process, ports and data. */
@@ -37,6 +40,7 @@ export class EtcdServer implements AsyncDisposable {
   private constructor(
     folder: TemporaryFolder,
     members: readonly { readonly process: ChildProcess; readonly address: string }[],
+    private readonly certificates: string | undefined,
   ) {
     this.#folder = folder;
     this.#members = members;
@@ -52,16 +56,17 @@ export class EtcdServer implements AsyncDisposable {
   static async start(
     memberCount: number,
     flags: readonly string[] = [],
-    { program = etcdProgram(), snapshot, advertised }: EtcdServerOptions = {},
+    { program = etcdProgram(), snapshot, advertised, certificates }: EtcdServerOptions = {},
   ): Promise<EtcdServer> {
     if (program === undefined) throw new Error("Cannot start etcd: it is not installed");
     const folder = await temporaryFolder("etcd");
     const ports = await freePorts(memberCount * 2);
+    const scheme = certificates === undefined ? "http" : "https";
     const plan = Array.from({ length: memberCount }, (_, i) => ({
       name: `etcd${i + 1}`,
-      clientUrl: `http://127.0.0.1:${ports[2 * i]}`,
-      peerUrl: `http://127.0.0.1:${ports[2 * i + 1]}`,
-      advertisedPeerUrl: `http://${advertised?.host ?? "127.0.0.1"}:${ports[2 * i + 1]}`,
+      clientUrl: `${scheme}://127.0.0.1:${ports[2 * i]}`,
+      peerUrl: `${scheme}://127.0.0.1:${ports[2 * i + 1]}`,
+      advertisedPeerUrl: `${scheme}://${advertised?.host ?? "127.0.0.1"}:${ports[2 * i + 1]}`,
       address: `127.0.0.1:${ports[2 * i]}`,
     }));
     for (const { peerUrl } of plan) await advertised?.open(Number(new URL(peerUrl).port));
@@ -88,6 +93,7 @@ export class EtcdServer implements AsyncDisposable {
           ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl],
           ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", advertisedPeerUrl],
           ...["--initial-cluster", initialCluster, "--initial-cluster-state", "new"],
+          ...(certificates === undefined ? [] : memberTlsFlags(certificates)),
           ...flags,
           ...["--logger", "zap", "--log-outputs", "stderr", "--log-level", "warn"],
         ],
@@ -95,7 +101,7 @@ export class EtcdServer implements AsyncDisposable {
       );
       return { process: child, address, output: new CapturedOutput(child) };
     });
-    const server = new EtcdServer(folder, members);
+    const server = new EtcdServer(folder, members, certificates);
     try {
       await server.leaderAddress();
       return server;
@@ -122,7 +128,9 @@ export class EtcdServer implements AsyncDisposable {
 
   /** The `host:port` of the leader, once all members agree on it. */
   async leaderAddress(): Promise<string> {
-    const clients = this.addresses.map((address) => new EtcdClient({ address }));
+    const clients = this.addresses.map(
+      (address) => new EtcdClient({ address, tls: clientTls(this.certificates) }),
+    );
     try {
       return await eventually("etcd to elect a leader", { withinMs: 20_000 }, async () => {
         const all = await Promise.all(clients.map((client) => client.status(1000)));

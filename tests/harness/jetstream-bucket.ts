@@ -1,5 +1,9 @@
 import { connect, type KV, type NatsConnection, StorageType } from "nats";
 
+import { clientPaths } from "./certificate-folder";
+
+/** Servers with TLS demand this login. */
+export const JETSTREAM_LOGIN = { user: "bench", pass: "secret" };
 const BUCKET = "bench";
 
 /**
@@ -12,22 +16,29 @@ export class JetStreamBucket implements AsyncDisposable {
     private readonly bucket: KV,
   ) {}
 
-  static async create(urls: readonly string[], replicas: number): Promise<JetStreamBucket> {
+  static async create(
+    urls: readonly string[],
+    replicas: number,
+    certificates?: string,
+  ): Promise<JetStreamBucket> {
     const options = { replicas, storage: StorageType.File, history: 1, allow_direct: false };
-    return await JetStreamBucket.#with(urls, options);
+    return await JetStreamBucket.#with(urls, certificates, options);
   }
 
   /** Opens an existing bucket. */
-  static async open(urls: readonly string[]): Promise<JetStreamBucket> {
-    return await JetStreamBucket.#with(urls, { bindOnly: true, allow_direct: false });
+  static async open(urls: readonly string[], certificates?: string): Promise<JetStreamBucket> {
+    return await JetStreamBucket.#with(urls, certificates, { bindOnly: true, allow_direct: false });
   }
 
   static async #with(
     urls: readonly string[],
+    certificates: string | undefined,
     options: Parameters<ReturnType<NatsConnection["jetstream"]>["views"]["kv"]>[1],
   ): Promise<JetStreamBucket> {
+    const paths = certificates === undefined ? undefined : clientPaths(certificates);
+    const login = paths && { ...JETSTREAM_LOGIN, tls: { ...paths, caFile: paths.trustedCaFile } };
     // By default the client takes a stack trace for each request, which would limit the measured rate.
-    const connection = await connect({ servers: [...urls], noAsyncTraces: true });
+    const connection = await connect({ servers: [...urls], noAsyncTraces: true, ...login });
     try {
       return new JetStreamBucket(connection, await connection.jetstream().views.kv(BUCKET, options));
     } catch (error) {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { CapturedOutput, killAndWait, run } from "./child-process";
 import { findProgram } from "./etcd-server";
 import { eventually } from "./eventually";
-import { JetStreamBucket } from "./jetstream-bucket";
+import { JETSTREAM_LOGIN, JetStreamBucket } from "./jetstream-bucket";
 import { freePorts } from "./ports";
 import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
 
@@ -21,14 +21,19 @@ export class JetStreamCluster implements AsyncDisposable {
     readonly urls: readonly string[],
     /** True if acknowledged writes are on disk. Older servers can't do that and sync every two minutes. */
     readonly isSynced: boolean,
+    private readonly certificates: string | undefined,
   ) {}
 
   /**
    * @param sync "always" syncs each write if the server can. "default" leaves `sync_interval` at two minutes.
+   * @param certificates A folder with the files of `writeCertificates`. All connections then use TLS, and clients must log in.
    * @throws {Error} nats-server isn't installed, or the bucket could not be created. The message contains the servers'
    *   logs.
    */
-  static async start(sync: "always" | "default" = "always"): Promise<JetStreamCluster> {
+  static async start(
+    sync: "always" | "default" = "always",
+    certificates?: string,
+  ): Promise<JetStreamCluster> {
     const program = findProgram("nats-server");
     if (program === undefined) throw new Error("Cannot start JetStream: nats-server is not installed");
     const isSynced = sync === "always" && (await canSync(program));
@@ -46,7 +51,10 @@ export class JetStreamCluster implements AsyncDisposable {
         `server_name: ${name}
 listen: "127.0.0.1:${ports[2 * at]}"
 jetstream { store_dir: "${join(folder.path, name)}"${interval} }
-cluster { name: js, listen: "127.0.0.1:${ports[2 * at + 1]}", routes: [${routes.join(", ")}] }
+cluster { name: js, listen: "127.0.0.1:${ports[2 * at + 1]}", routes: [${routes.join(", ")}]
+${tlsBlock(certificates, "peer")} }
+${tlsBlock(certificates, "server")}
+${certificates === undefined ? "" : `authorization ${JSON.stringify(JETSTREAM_LOGIN)}`}
 `,
       );
       const child = spawn(program, ["-c", path], { stdio: ["ignore", "pipe", "pipe"] });
@@ -58,10 +66,11 @@ cluster { name: js, listen: "127.0.0.1:${ports[2 * at + 1]}", routes: [${routes.
       started.map(({ child }) => child),
       urls,
       isSynced,
+      certificates,
     );
     try {
       await eventually("JetStream to make a bucket", { withinMs: READY_WITHIN_MS }, async () => {
-        await using bucket = await JetStreamBucket.create(urls, members);
+        await using bucket = await JetStreamBucket.create(urls, members, certificates);
         await bucket.put("ready", Buffer.from("1"));
         return true;
       });
@@ -79,7 +88,7 @@ cluster { name: js, listen: "127.0.0.1:${ports[2 * at + 1]}", routes: [${routes.
 
   /** Returns the place in `urls` and `pids` of the bucket's leader, once its followers are up to date. */
   async leader(): Promise<number> {
-    await using bucket = await JetStreamBucket.open(this.urls);
+    await using bucket = await JetStreamBucket.open(this.urls, this.certificates);
     const name = await eventually("the bucket to have a leader", { withinMs: READY_WITHIN_MS }, () =>
       bucket.settledLeader(),
     );
@@ -90,6 +99,12 @@ cluster { name: js, listen: "127.0.0.1:${ports[2 * at + 1]}", routes: [${routes.
     await Promise.all(this.children.map((child) => killAndWait(child)));
     await this.folder[Symbol.asyncDispose]();
   }
+}
+
+function tlsBlock(certificates: string | undefined, name: string): string {
+  if (certificates === undefined) return "";
+  const at = (file: string): string => JSON.stringify(join(certificates, file));
+  return `tls { cert_file: ${at(`${name}.crt`)}, key_file: ${at(`${name}.key`)}, ca_file: ${at("ca.crt")}, verify: true }`;
 }
 
 function nameOf(at: number): string {

@@ -7,7 +7,7 @@ import { eventually } from "./eventually";
 import { KeptProcess } from "./kept-process";
 import { LinkedBrokers, type BrokerTls, type Route } from "./linked-brokers";
 import { SMALL_BALLAST } from "./member-cluster";
-import { clientTls } from "./operator";
+import { clientTls } from "./certificate-folder";
 import { freePorts } from "./ports";
 import type { ClusterProcess, ProcessVerb, RunningCluster } from "./quorate-cluster";
 import { nodeExecutable, serviceMain } from "./repository";

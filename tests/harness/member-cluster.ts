@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { freeze } from "@quorate/testing";
+import { clientTls, memberTlsFlags } from "./certificate-folder";
 import type { AdvertisedHost } from "./advertised-host";
 import { CapturedOutput, killAndWait, run, type Finished } from "./child-process";
 import { EtcdClient } from "./etcd-client";
@@ -32,6 +33,9 @@ export interface MemberClusterOptions {
   readonly flags?: readonly string[];
   /** Whether all URLs are https, or only those for the other members. */
   readonly isEncrypted?: boolean | "peers";
+  /** A folder with the files of `writeCertificates`. All URLs are https then, and clients and peers need certificates. */
+  readonly certificates?: string | undefined;
+  readonly natsScheme?: "nats" | "tls";
   /** Where the members reach each other. Default: 127.0.0.1. */
   readonly advertised?: AdvertisedHost;
   /** The path of the program. Default: that of this version. */
@@ -70,9 +74,9 @@ export class MemberCluster implements AsyncDisposable {
   static async plan(options: MemberClusterOptions, spare = 0): Promise<MemberCluster> {
     const folder = await temporaryFolder("members");
     const ports = await freePorts((options.members + spare) * PORTS);
-    const scheme = options.isEncrypted === true ? "https" : "http";
+    const { advertised, certificates } = options;
+    const scheme = options.isEncrypted === true || certificates !== undefined ? "https" : "http";
     const peerScheme = options.isEncrypted === "peers" ? "https" : scheme;
-    const { advertised } = options;
     const places = Array.from({ length: options.members + spare }, (_, at) => {
       const [client, peer, nats, direct] = ports.slice(PORTS * at) as [number, number, number, number];
       return {
@@ -80,7 +84,7 @@ export class MemberCluster implements AsyncDisposable {
         address: `127.0.0.1:${client}`,
         listenPeerUrl: `${peerScheme}://127.0.0.1:${peer}`,
         peerUrl: `${peerScheme}://${advertised?.host ?? "127.0.0.1"}:${peer}`,
-        natsUrl: `nats://127.0.0.1:${nats}`,
+        natsUrl: `${options.natsScheme ?? "nats"}://127.0.0.1:${nats}`,
         // A variable and not a flag, because earlier builds refuse unknown flags.
         environment: advertised && { QUORATE_DIRECT_CONNECTIONS: `${direct}` },
         forwarded: [peer, direct],
@@ -110,6 +114,7 @@ export class MemberCluster implements AsyncDisposable {
           ...["--initial-cluster", named(isFounder ? options.members : at + 1)],
           ...["--initial-cluster-state", isFounder ? "new" : "existing"],
           ...["--listen-nats-url", natsUrl],
+          ...(certificates === undefined ? [] : memberTlsFlags(certificates)),
           ...(options.flags ?? []),
         ],
       };
@@ -148,7 +153,8 @@ export class MemberCluster implements AsyncDisposable {
 
   /** Returns the leader, once all initial members are serving, agree on it and know each other's addresses. */
   async leader(): Promise<string> {
-    const clients = this.founders.map((name) => new EtcdClient({ address: this.planOf(name).address }));
+    const tls = clientTls(this.options.certificates);
+    const clients = this.founders.map((name) => new EtcdClient({ address: this.planOf(name).address, tls }));
     try {
       return await eventually("the members to agree on a leader", { withinMs: ALL_SERVE_MS }, async () => {
         const all = await Promise.all(clients.map((client) => client.status(1000)));

@@ -1,13 +1,12 @@
-import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 
-import { credentials, type ChannelCredentials } from "@grpc/grpc-js";
 import type { ClusterEvent } from "@quorate/inspection";
 import { wireId } from "@quorate/protocol";
 
+import { clientFiles, clientTls } from "./certificate-folder";
 import { run, type Finished } from "./child-process";
 import { authMethods, EtcdClient, etcdMethods } from "./etcd-client";
 import { EtcdWatch } from "./etcd-watch";
@@ -52,17 +51,6 @@ export async function certificatesFolder(): Promise<TemporaryFolder> {
   const folder = await temporaryFolder("certificates");
   writeCertificates(folder.path, new TestAuthority("etcd-ca"));
   return folder;
-}
-
-/** The TLS settings of a client with the certificates in this folder. */
-export function clientTls(certificates: string): ChannelCredentials {
-  const { ca, key, cert } = clientFiles(certificates);
-  return credentials.createSsl(ca, key, cert);
-}
-
-function clientFiles(certificates: string): Record<"ca" | "key" | "cert", Buffer> {
-  const read = (name: string): Buffer => readFileSync(join(certificates, name));
-  return { ca: read("ca.crt"), key: read("client.key"), cert: read("client.crt") };
 }
 
 /** Leaves out the brokers' attempts to connect, which would fill all lines. */

@@ -10,6 +10,8 @@ export interface ProcessUsage {
   readonly cpuSeconds: number;
   /** The current resident memory in MiB. */
   readonly residentMib: number;
+  /** The part of it that no file backs. */
+  readonly anonymousMib: number;
   /** The bytes that all processes have written to disks since their start. */
   readonly writtenBytes: number;
 }
@@ -18,15 +20,22 @@ export interface ProcessUsage {
 export function processUsage(pids: readonly number[]): ProcessUsage {
   let ticks = 0;
   let pages = 0;
+  let anonymousKib = 0;
   let writtenBytes = 0;
   for (const pid of pids) {
     const fields = statusFields(pid);
     if (fields === undefined) continue;
     ticks += Number(fields[11]) + Number(fields[12]);
     pages += Number(fields[21]);
+    anonymousKib += Number(/^RssAnon:\s+(\d+)/m.exec(textOf(pid, "status") ?? "")?.[1] ?? 0);
     writtenBytes += Number(/^write_bytes: (\d+)$/m.exec(textOf(pid, "io") ?? "")?.[1] ?? 0);
   }
-  return { cpuSeconds: ticks / TICKS_PER_SECOND, residentMib: (pages * PAGE_BYTES) / MIB, writtenBytes };
+  return {
+    cpuSeconds: ticks / TICKS_PER_SECOND,
+    residentMib: (pages * PAGE_BYTES) / MIB,
+    anonymousMib: anonymousKib / 1024,
+    writtenBytes,
+  };
 }
 
 /** The processor time of the children of this process that have ended, in seconds. */
@@ -42,7 +51,7 @@ function statusFields(pid: number): readonly string[] | undefined {
     .split(" ");
 }
 
-function textOf(pid: number, file: "stat" | "io"): string | undefined {
+function textOf(pid: number, file: "stat" | "status" | "io"): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");
   } catch {

@@ -25,17 +25,11 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
   /** The members are not started. */
   static async plan(options: SecuredOptions): Promise<SecuredMembers> {
     const certificates = await certificatesFolder();
-    const tls = (prefix: string, name: string): string[] => [
-      `--${prefix}cert-file=${join(certificates.path, `${name}.crt`)}`,
-      `--${prefix}key-file=${join(certificates.path, `${name}.key`)}`,
-      `--${prefix}trusted-ca-file=${join(certificates.path, "ca.crt")}`,
-      `--${prefix}client-cert-auth`,
-    ];
-    const flags = [
-      ...[...tls("", "server"), ...tls("peer-", "peer")],
-      ...["--election-timeout=500", "--bcrypt-cost=4", ...(options.flags ?? [])],
-    ];
-    const members = await MemberCluster.plan({ ...options, flags, isEncrypted: true }, options.spare);
+    const flags = ["--election-timeout=500", "--bcrypt-cost=4", ...(options.flags ?? [])];
+    const members = await MemberCluster.plan(
+      { ...options, flags, certificates: certificates.path },
+      options.spare,
+    );
     return new SecuredMembers(members, certificates);
   }
 

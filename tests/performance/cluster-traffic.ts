@@ -47,13 +47,13 @@ export class ClusterTraffic implements Disposable {
   #ranMs = 0;
   #times: TrafficTimes = { writes: [], reads: [], events: [], failures: 0 };
 
-  constructor(addresses: readonly string[], nodes: number) {
+  constructor(addresses: readonly string[], nodes: number, certificates?: string) {
     this.#nodes = nodes;
     this.#servers = addresses.map((address) => ({
-      leases: new GrpcConnection(address),
-      pods: new GrpcConnection(address),
-      events: new GrpcConnection(address),
-      others: new GrpcConnection(address),
+      leases: new GrpcConnection(address, { certificates }),
+      pods: new GrpcConnection(address, { certificates }),
+      events: new GrpcConnection(address, { certificates }),
+      others: new GrpcConnection(address, { certificates }),
     }));
     this.#jobs = [
       { perSecond: nodes / 10, run: (n: number) => this.#write(n, "leases", this.#leaseKey(n)) },

@@ -1,3 +1,4 @@
+import { clientPaths } from "../harness/certificate-folder";
 import { run } from "../harness/child-process";
 import { endedChildrenCpuSeconds } from "../harness/process-usage";
 import { measureSettled, type Loaded, type Suite } from "./measure-scenario";
@@ -68,17 +69,27 @@ export function etcdLoadTool(program: string): Suite {
         const scenario = scenarios.find((one) => one.name === name)!;
         const calls = Math.ceil(scenario.calls * scale);
         const addresses = await target.addresses();
-        return await measureSettled(target, () => runTool(program, addresses, { ...scenario, calls }));
+        return await measureSettled(target, () =>
+          runTool(program, accessFlags(addresses, target.certificates), { ...scenario, calls }),
+        );
       };
     },
   };
 }
 
-async function runTool(
-  program: string,
-  addresses: readonly string[],
-  scenario: ToolScenario,
-): Promise<Loaded> {
+function accessFlags(addresses: readonly string[], certificates: string | undefined): string[] {
+  if (certificates === undefined) return [`--endpoints=${addresses.join()}`];
+  const { trustedCaFile, certFile, keyFile } = clientPaths(certificates);
+  const urls = addresses.map((address) => `https://${address}`);
+  return [
+    `--endpoints=${urls.join()}`,
+    `--cacert=${trustedCaFile}`,
+    `--cert=${certFile}`,
+    `--key=${keyFile}`,
+  ];
+}
+
+async function runTool(program: string, access: readonly string[], scenario: ToolScenario): Promise<Loaded> {
   const { command, callers, calls, putsPerCall, valueBytes } = scenario;
   // Ten callers share a connection, as in etcd's documentation. Fewer callers have one each.
   const connections = callers <= 10 ? callers : callers / 10;
@@ -86,7 +97,7 @@ async function runTool(
   const { exitCode, stdout, stderr } = await run(
     program,
     [
-      ...[`--endpoints=${addresses.join(",")}`, `--conns=${connections}`, `--clients=${callers}`],
+      ...[...access, `--conns=${connections}`, `--clients=${callers}`],
       ...[...command, `--total=${calls}`, "--precise"],
     ],
     { timeoutMs: TOOL_MS_MAX },

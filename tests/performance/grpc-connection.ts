@@ -1,7 +1,9 @@
 import { connect, type Socket } from "node:net";
+import { connect as connectWithTls } from "node:tls";
 
 import { Deque } from "@quorate/base";
 
+import { clientFiles } from "../harness/certificate-folder";
 import { GrpcAnswer, type SpareMemory } from "./grpc-answer";
 import { frame as grpcFrame, Frames } from "./grpc-frames";
 import { grpcRequestHeaders } from "./grpc-request-headers";
@@ -61,12 +63,15 @@ export class GrpcConnection {
   #failure: Error | undefined;
 
   /**
-   * @param address `host:port`, without TLS.
-   * @param token That of a user who has logged in.
+   * @param address `host:port`.
+   * @param login The token of a user who has logged in, and the folder with the certificates. Default: no user and no TLS.
    */
   constructor(
     address: string,
-    private readonly token?: string,
+    private readonly login: {
+      readonly token?: string | undefined;
+      readonly certificates?: string | undefined;
+    } = {},
   ) {
     this.#authority = address;
     const reader = new FrameReader((...frame) => this.#receive(...frame));
@@ -76,7 +81,12 @@ export class GrpcConnection {
       return true;
     };
     const onread = { buffer: () => reader.room(), callback };
-    this.#socket = connect({ host, port: Number(port), noDelay: true, onread });
+    const target = { host, port: Number(port), onread };
+    this.#socket =
+      login.certificates === undefined
+        ? connect(target)
+        : connectWithTls({ ...target, ...clientFiles(login.certificates), ALPNProtocols: ["h2"] });
+    this.#socket.setNoDelay();
     this.#socket.on("error", (error) => this.#fail(error));
     this.#socket.on("close", () => this.#fail(new Error(`${address} closed the connection`)));
     const settings = Buffer.concat([Buffer.of(0, Setting.INITIAL_WINDOW_SIZE), uint32Payload(WINDOW_BYTES)]);
@@ -95,7 +105,7 @@ export class GrpcConnection {
   call<T>(path: string, message: Uint8Array, read: (answer: Buffer) => T, isUrgent = false): Promise<T> {
     let headers = this.#headers.get(path);
     if (headers === undefined)
-      this.#headers.set(path, (headers = grpcRequestHeaders(path, this.#authority, this.token)));
+      this.#headers.set(path, (headers = grpcRequestHeaders(path, this.#authority, this.login.token)));
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure);
       const request = grpcFrame(message);
@@ -124,7 +134,7 @@ export class GrpcConnection {
     const stream = this.#nextStream;
     this.#nextStream += 2;
     this.#streams.set(stream, new Frames(onMessage));
-    const headers = grpcRequestHeaders(path, this.#authority, this.token);
+    const headers = grpcRequestHeaders(path, this.#authority, this.login.token);
     this.#write(frameOf(FrameType.HEADERS, FrameFlag.END_HEADERS, stream, headers));
     return (message) => {
       const framed = grpcFrame(message);

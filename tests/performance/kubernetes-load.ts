@@ -5,6 +5,7 @@ import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
 
 import { ControlPlane } from "../clients/kubernetes/control-plane";
+import { clientPaths } from "../harness/certificate-folder";
 import { percentile } from "./load";
 import { measureSettled, type Loaded, type Suite } from "./measure-scenario";
 import type { StackedTarget } from "./stacked-targets";
@@ -34,8 +35,18 @@ export const kubernetesLoad: Suite = {
   async start(targets, cleanUp) {
     const stores = new Map<StackedTarget, ConfigMaps>();
     for (const target of targets) {
-      const endpoints = [(await target.addresses()).map((address) => `http://${address}`)];
-      const plane = cleanUp.use(await ControlPlane.start({ endpoints, hasControllers: false }));
+      const tls = target.certificates === undefined ? undefined : clientPaths(target.certificates);
+      const flags = tls
+        ? [
+            `--etcd-cafile=${tls.trustedCaFile}`,
+            `--etcd-certfile=${tls.certFile}`,
+            `--etcd-keyfile=${tls.keyFile}`,
+          ]
+        : [];
+      const endpoints = [
+        (await target.addresses()).map((address) => `${tls ? "https" : "http"}://${address}`),
+      ];
+      const plane = cleanUp.use(await ControlPlane.start({ endpoints, flags, hasControllers: false }));
       stores.set(target, cleanUp.use(new ConfigMaps(plane.access(0))));
     }
     return async (name, target, { scale }) => {

@@ -1,6 +1,7 @@
 import { between, exactly, operation, QuorateClient } from "@quorate/client";
 import { etcdserverpb } from "@quorate/protocol";
 
+import { clientPaths, clientTls } from "../harness/certificate-folder";
 import { EtcdClient } from "../harness/etcd-client";
 import { JetStreamBucket } from "../harness/jetstream-bucket";
 import { GrpcConnection } from "./grpc-connection";
@@ -15,11 +16,21 @@ const KEYS_OF_RANGE = [2];
 const KEYS_OF_TXN = [3, 1, 2];
 
 /** The address of a target, in a form that can be sent to another process. */
-export type TargetAddress =
+export type TargetAddress = Door & {
+  /** The folder with the certificates. Default: no TLS. */
+  readonly certificates?: string | undefined;
+};
+
+type Door =
   /** The etcd API of either product, at host:port. `token`: that of a user who has logged in. */
   | { readonly door: "grpc"; readonly address: string; readonly token?: string }
   /** Quorate's client library over its broker. */
-  | { readonly door: "native"; readonly brokerUrl: string; readonly cluster: string }
+  | {
+      readonly door: "native";
+      readonly brokerUrl: string;
+      readonly cluster: string;
+      readonly credentialsFile?: string;
+    }
   /** A replicated key-value bucket of JetStream. */
   | { readonly door: "jetstream"; readonly urls: readonly string[] };
 
@@ -46,11 +57,11 @@ export interface LoadTarget extends AsyncDisposable {
 export async function openTarget(target: TargetAddress): Promise<LoadTarget> {
   switch (target.door) {
     case "grpc":
-      return new GrpcTarget(target.address, target.token);
+      return new GrpcTarget(target.address, target);
     case "native":
-      return await nativeTarget(target.brokerUrl, target.cluster);
+      return await nativeTarget(target);
     case "jetstream": {
-      const bucket = await JetStreamBucket.open(target.urls);
+      const bucket = await JetStreamBucket.open(target.urls, target.certificates);
       return {
         put: (key, value) => bucket.put(key.toString(), value),
         compareAndSet: (key, value, revision) => bucket.update(key.toString(), value, revision),
@@ -68,10 +79,10 @@ class GrpcTarget implements LoadTarget {
   /** Renews all leases over one stream, as etcd's clients do. */
   readonly #leases: KeepAliveStream;
 
-  constructor(address: string, token?: string) {
-    this.#calls = new GrpcConnection(address, token);
-    this.#client = new EtcdClient({ address });
-    this.#leases = new KeepAliveStream(() => new GrpcConnection(address));
+  constructor(address: string, { token, certificates }: TargetAddress & { readonly door: "grpc" }) {
+    this.#calls = new GrpcConnection(address, { token, certificates });
+    this.#client = new EtcdClient({ address, tls: clientTls(certificates) });
+    this.#leases = new KeepAliveStream(() => new GrpcConnection(address, { certificates }));
   }
 
   put(key: Buffer, value: Buffer): Promise<unknown> {
@@ -146,8 +157,18 @@ class GrpcTarget implements LoadTarget {
   }
 }
 
-async function nativeTarget(servers: string, cluster: string): Promise<LoadTarget> {
-  const client = await QuorateClient.connect({ cluster, servers });
+async function nativeTarget({
+  brokerUrl: servers,
+  cluster,
+  certificates,
+  credentialsFile,
+}: TargetAddress & { readonly door: "native" }): Promise<LoadTarget> {
+  const client = await QuorateClient.connect({
+    cluster,
+    servers,
+    ...(certificates !== undefined && { tls: clientPaths(certificates) }),
+    ...(credentialsFile !== undefined && { credentialsFile }),
+  });
   return {
     put: (key, value) => client.put(key, value),
     compareAndSet: async (key, value, revision) =>

@@ -66,7 +66,9 @@ export const ownGenerator: Suite = {
     return async (name, target, { scale, round }) => {
       const scenario = scenarios.find((one) => one.name === name)!;
       const address = await target.leader();
-      return await measureSettled(target, () => load(scenario, { address, seconds: scale, seed: round + 1 }));
+      return await measureSettled(target, () =>
+        load(scenario, { address, certificates: target.certificates, seconds: scale, seed: round + 1 }),
+      );
     };
   },
 };
@@ -114,16 +116,26 @@ export interface Loaded {
 
 async function load(
   scenario: Scenario,
-  { address, seconds, seed }: { readonly address: string; readonly seconds: number; readonly seed: number },
+  {
+    address,
+    certificates,
+    seconds,
+    seed,
+  }: {
+    readonly address: string;
+    readonly certificates: string | undefined;
+    readonly seconds: number;
+    readonly seed: number;
+  },
 ): Promise<Loaded> {
   const { valueBytes } = scenario.load;
   if (scenario.kind === "watch") {
     const puts = Math.ceil(scenario.load.putsPerSecond * seconds);
-    const result = await generateWatchLoad({ ...scenario.load, address, puts });
+    const result = await generateWatchLoad({ ...scenario.load, address, certificates, puts });
     return { ...result, calls: puts, putsPerCall: 1, valueBytes, callsPerSecond: undefined, failures: 0 };
   }
   const { operation } = scenario.load;
-  const target = { door: "grpc", address } as const;
+  const target = { door: "grpc", address, certificates } as const;
   const result = await generateLoad({
     ...scenario.load,
     ...{ target, seconds, seed, warmUpSeconds: WARM_UP_SECONDS },

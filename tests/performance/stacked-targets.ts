@@ -1,5 +1,6 @@
 import { basename, resolve } from "node:path";
 
+import { certificatesFolder } from "../harness/operator";
 import { EtcdServer } from "../harness/etcd-server";
 import { DelayedHost } from "./delayed-host";
 import { generateLoad } from "./generate-load";
@@ -20,10 +21,14 @@ export interface StackedTarget {
   /** Returns the addresses of all members, the leader's first. */
   readonly addresses: () => Promise<readonly string[]>;
   readonly pids: () => readonly number[];
+  /** The folder with the certificates that its clients need. */
+  readonly certificates?: string | undefined;
 }
 
 export interface StackedTargetOptions {
   readonly members?: number;
+  /** Default: clients and peers use TLS and need certificates, as under kubeadm. */
+  readonly isPlain?: boolean;
   /** Quorate then runs one member less than etcd, and this witness. */
   readonly witness?: string | undefined;
   /** The delay of the network between members. */
@@ -35,9 +40,13 @@ export interface StackedTargetOptions {
 /** Starts a cluster of etcd, one of Quorate, and one of each other build. etcd comes first in the result. */
 export async function startStackedTargets(
   cleanUp: AsyncDisposableStack,
-  { members: count = MEMBERS, roundTripMs = 0, witness, builds }: StackedTargetOptions,
+  { members: count = MEMBERS, roundTripMs = 0, isPlain = false, witness, builds }: StackedTargetOptions,
 ): Promise<readonly StackedTarget[]> {
-  const network = roundTripMs === 0 ? {} : { advertised: cleanUp.use(new DelayedHost(roundTripMs)) };
+  const certificates = isPlain ? undefined : cleanUp.use(await certificatesFolder()).path;
+  const network = {
+    certificates,
+    ...(roundTripMs > 0 && { advertised: cleanUp.use(new DelayedHost(roundTripMs)) }),
+  };
   const etcd = cleanUp.use(await EtcdServer.start(count, QUOTA_FLAGS, network));
   const targets: StackedTarget[] = [
     targetOf(
@@ -61,7 +70,7 @@ export async function startStackedTargets(
       targetOf(folder === undefined ? "quorate" : `quorate (${basename(folder)})`, all, leader, pids),
     );
   }
-  return targets;
+  return targets.map((target) => ({ ...target, certificates }));
 }
 
 function targetOf(
@@ -75,8 +84,8 @@ function targetOf(
 }
 
 export async function fillTargets(targets: readonly StackedTarget[]): Promise<void> {
-  for (const { leader } of targets) {
-    const target = { door: "grpc", address: await leader() } as const;
+  for (const { leader, certificates } of targets) {
+    const target = { door: "grpc", address: await leader(), certificates } as const;
     const common = {
       target,
       operation: "fill",

@@ -18,6 +18,7 @@ const usage = `Compares three \`quorate member\` processes, each with its own br
   --only TEXTS         scenarios whose name contains one of these texts, separated by commas
   --round-trips N,...  delays of the network between the members, in milliseconds (0,2; with the two options above, 0)
   --program DIR        also measures another build of Quorate: the folder of its checkout
+  --plain              without TLS
   --list               shows the names of the scenarios
 
 The environment variable ETCD_PROGRAM can name another etcd than that on the PATH.`;
@@ -44,6 +45,7 @@ async function main(): Promise<void> {
       only: { type: "string", default: "" },
       "round-trips": { type: "string" },
       program: { type: "string", multiple: true, default: [] },
+      plain: { type: "boolean", default: false },
       list: { type: "boolean", default: false },
     },
   });
@@ -61,7 +63,11 @@ async function main(): Promise<void> {
   for (const roundTripMs of roundTrips) {
     await using cleanUp = new AsyncDisposableStack();
     progress(`starting and filling the members, with a round trip of ${roundTripMs} ms`);
-    const targets = await startStackedTargets(cleanUp, { roundTripMs, builds: values.program });
+    const targets = await startStackedTargets(cleanUp, {
+      roundTripMs,
+      isPlain: values.plain,
+      builds: values.program,
+    });
     const measure = await suite.start(targets, cleanUp);
     // Our generator warms up within each measurement.
     if (suite !== ownGenerator) await warmUp(targets, chosen, measure);

@@ -9,8 +9,11 @@ import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
 import { MemberCluster } from "../harness/member-cluster";
+import { certificatesFolder } from "../harness/operator";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
+import { threadUsage } from "../harness/thread-usage";
+import { ClusterTraffic } from "./cluster-traffic";
 
 const COUNT_STEPS = join(repositoryRoot, "tests/dist/performance/count-steps.js");
 const VALUE = Buffer.alloc(3000, "v");
@@ -126,8 +129,37 @@ describe("the steps in all threads of three members", () => {
   });
 
   it("don't grow for a put and its event, at the leader", () =>
-    expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 26 }));
+    expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 24 }));
 
   it("don't grow for a put with a watcher at each member", () =>
-    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 54 }));
+    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 48 }));
+});
+
+describe("three idle members with TLS, and with the watches of Kubernetes", () => {
+  it("wake their main threads less than 60 times a second", async () => {
+    await using certificates = await certificatesFolder();
+    await using cluster = await MemberCluster.plan({ members: 3, certificates: certificates.path });
+    cluster.startFounders();
+    await cluster.leader();
+    using traffic = new ClusterTraffic(
+      cluster.plans.map(({ address }) => address),
+      1,
+      certificates.path,
+    );
+    await traffic.prepare();
+    const pids = cluster.founders.map((name) => cluster.pidOf(name)!);
+    const wakeUps = () =>
+      [...threadUsage(pids)]
+        .filter(([thread]) => pids.includes(Number.parseInt(thread)))
+        .reduce((sum, [, usage]) => sum + usage.wakeUps / pids.length, 0);
+
+    // A collection of garbage adds some to one span. So the calmest one counts.
+    const rates: number[] = [];
+    while (rates.length < 4) {
+      const [before, began] = [wakeUps(), performance.now()];
+      await eventually("200 wake-ups", { withinMs: 60_000, everyMs: 500 }, () => wakeUps() - before >= 200);
+      rates.push((1000 * (wakeUps() - before)) / (performance.now() - began));
+    }
+    expect(Math.min(...rates)).toBeLessThan(60);
+  }, 120_000);
 });

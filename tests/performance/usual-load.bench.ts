@@ -17,6 +17,7 @@ const usage = `Sends the traffic of a Kubernetes at a fixed rate to \`quorate me
   --warm-up N      seconds of traffic before the first round (30)
   --program DIR    also measures another build of Quorate: the folder of its checkout; may be repeated
   --witness URL    gives Quorate this witness in place of one member; it needs an odd number of members
+  --plain          without TLS
   --threads        also shows the share of a core and the wake-ups of each kind of thread
 
 The environment variable ETCD_PROGRAM can name another etcd than that on the PATH.`;
@@ -33,6 +34,7 @@ async function main(): Promise<void> {
       "warm-up": number(30),
       program: { type: "string", multiple: true, default: [] },
       witness: { type: "string" },
+      plain: { type: "boolean", default: false },
       threads: { type: "boolean", default: false },
     },
   });
@@ -46,13 +48,14 @@ async function main(): Promise<void> {
   const stores = [];
   for (const target of await startStackedTargets(cleanUp, {
     members,
+    isPlain: values.plain,
     witness: values.witness,
     builds: values.program,
   })) {
     const addresses = await target.addresses();
     // Each store has as many API servers.
     const servers = Array.from({ length: members }, (_, at) => addresses[at % addresses.length]!);
-    const traffic = cleanUp.use(new ClusterTraffic(servers, nodes));
+    const traffic = cleanUp.use(new ClusterTraffic(servers, nodes, target.certificates));
     await traffic.prepare();
     stores.push({ target, traffic, samples: [] as Sample[] });
   }
@@ -82,6 +85,7 @@ async function measure(
   const sample: Record<string, number> = {
     "% of a core for each member": used.get("all")!.cpuMs / seconds / 10 / members,
     "MiB for each member": processUsage(pids()).residentMib / members,
+    "anonymous MiB for each member": processUsage(pids()).anonymousMib / members,
     "% of a core for the cluster": used.get("all")!.cpuMs / seconds / 10,
     "MiB for the cluster": processUsage(pids()).residentMib,
   };

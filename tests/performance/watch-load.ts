@@ -15,6 +15,7 @@ const EVENTS = [11];
 export interface WatchLoadOptions {
   /** `host:port` */
   readonly address: string;
+  readonly certificates?: string | undefined;
   readonly watchers: number;
   /** Whether all watchers share a key or have one each. */
   readonly keys: "one" | "own";
@@ -45,7 +46,11 @@ const WITHIN_MS = 120_000;
 export async function runWatchLoad(options: WatchLoadOptions): Promise<WatchLoadResult> {
   const startedAt = performance.now();
   const cpuAtStart = process.cpuUsage();
-  await using target = await openTarget({ door: "grpc", address: options.address });
+  await using target = await openTarget({
+    door: "grpc",
+    address: options.address,
+    certificates: options.certificates,
+  });
   const load = new WatchLoad(options, target);
   try {
     const createdPerSecond = await load.create();
@@ -75,11 +80,12 @@ class WatchLoad {
 
   /** @returns Watchers created per second. */
   async create(): Promise<number> {
-    const { address, watchers } = this.#options;
+    const { address, certificates, watchers } = this.#options;
     const streams = Math.ceil(watchers / WATCHERS_PER_STREAM);
     const from = performance.now();
     const senders = Array.from({ length: streams }, (_, at) => {
-      if (at % STREAMS_PER_CONNECTION === 0) this.#connections.push(new GrpcConnection(address));
+      if (at % STREAMS_PER_CONNECTION === 0)
+        this.#connections.push(new GrpcConnection(address, { certificates }));
       return this.#connections.at(-1)!.stream("/etcdserverpb.Watch/Watch", (message) => {
         const events = countFields(message, EVENTS);
         if (events > 0) this.#arrived(events);

@@ -1,6 +1,10 @@
+import { join } from "node:path";
+import { writeNewCredentials } from "@quorate/broker";
+
 import { run } from "../../harness/child-process";
 import { EtcdServer, etcdProgram } from "../../harness/etcd-server";
 import { JetStreamCluster } from "../../harness/jetstream-cluster";
+import { certificatesFolder } from "../../harness/operator";
 import { processTree } from "../../harness/process-tree";
 import type { TargetAddress } from "../load-target";
 import { startStackedMembers } from "../stacked-members";
@@ -21,7 +25,7 @@ export interface Store {
   start(cleanUp: AsyncDisposableStack): Promise<Members>;
 }
 
-/** Returns Quorate, JetStream with both settings, and etcd if it is installed. */
+/** Returns Quorate, JetStream with both settings, and etcd if it is installed. All use TLS, and NATS clients need a secret. */
 export async function stores(): Promise<readonly Store[]> {
   const jetStream = `JetStream ${await versionOf("nats-server")}`;
   const etcd = etcdProgram();
@@ -34,29 +38,46 @@ export async function stores(): Promise<readonly Store[]> {
 }
 
 async function startQuorate(cleanUp: AsyncDisposableStack): Promise<Members> {
-  const { cluster } = await startStackedMembers(cleanUp, { members: MEMBERS });
+  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const credentialsFile = join(certificates, "client-bench.nkey");
+  writeNewCredentials(credentialsFile);
+  const flags = ["--nats-clients", certificates];
+  const { cluster } = await startStackedMembers(cleanUp, {
+    members: MEMBERS,
+    certificates,
+    flags,
+    natsScheme: "tls",
+  });
   const members = cluster.founders.map((name): Member => ({
-    address: { door: "native", brokerUrl: cluster.planOf(name).natsUrl, cluster: cluster.name },
+    address: {
+      door: "native",
+      brokerUrl: cluster.planOf(name).natsUrl,
+      cluster: cluster.name,
+      certificates,
+      credentialsFile,
+    },
     pids: processTree(cluster.pidOf(name)!),
   }));
   return async () => leaderFirst(members, cluster.founders.indexOf(await cluster.leader()));
 }
 
 async function startJetStream(cleanUp: AsyncDisposableStack, sync: "always" | "default"): Promise<Members> {
-  const cluster = cleanUp.use(await JetStreamCluster.start(sync));
+  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const cluster = cleanUp.use(await JetStreamCluster.start(sync, certificates));
   if (sync === "always" && !cluster.isSynced)
     throw new Error("The nats-server on the PATH is older than 2.10, and has no `sync_interval`.");
   const members = cluster.urls.map((url, at): Member => ({
-    address: { door: "jetstream", urls: [url] },
+    address: { door: "jetstream", urls: [url], certificates },
     pids: [cluster.pids[at]!],
   }));
   return async () => leaderFirst(members, await cluster.leader());
 }
 
 async function startEtcd(cleanUp: AsyncDisposableStack): Promise<Members> {
-  const etcd = cleanUp.use(await EtcdServer.start(MEMBERS));
+  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const etcd = cleanUp.use(await EtcdServer.start(MEMBERS, [], { certificates }));
   const members = etcd.addresses.map((address, at): Member => ({
-    address: { door: "grpc", address },
+    address: { door: "grpc", address, certificates },
     pids: [etcd.pids[at]!],
   }));
   return async () => leaderFirst(members, etcd.addresses.indexOf(await etcd.leaderAddress()));
