@@ -36,7 +36,11 @@ export class JetStreamBucket implements AsyncDisposable {
     options: Parameters<ReturnType<NatsConnection["jetstream"]>["views"]["kv"]>[1],
   ): Promise<JetStreamBucket> {
     const paths = certificates === undefined ? undefined : clientPaths(certificates);
-    const login = paths && { ...JETSTREAM_LOGIN, tls: { ...paths, caFile: paths.trustedCaFile } };
+    // Without `host`, the package looks for "localhost" in the certificate.
+    const login = paths && {
+      ...JETSTREAM_LOGIN,
+      tls: { ...paths, caFile: paths.trustedCaFile, host: "127.0.0.1" },
+    };
     // By default the client takes a stack trace for each request, which would limit the measured rate.
     const connection = await connect({ servers: [...urls], noAsyncTraces: true, ...login });
     try {

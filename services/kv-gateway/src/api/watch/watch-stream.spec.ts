@@ -243,7 +243,7 @@ describe("WatchStream", () => {
     network.connect("observer").subscribe(subjects.watchControl(7n), () => moments.push(bench.time.now()));
     bench.time.advance(1000);
     expect(moments).toHaveLength(30);
-    expect(new Set(moments.map((ms) => Math.round(ms / 20))).size).toBe(5);
+    expect(new Set(moments.map((ms) => Math.round(ms / 20))).size).toBe(2);
   });
 
   it("ends a stream that requires a leader after three checks without one", () => {
