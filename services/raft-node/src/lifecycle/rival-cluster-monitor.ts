@@ -1,4 +1,4 @@
-import { hexId, onBeat, type Clock } from "@quorate/base";
+import { hexId, pause, type Clock } from "@quorate/base";
 import { unstartedVoterProblem } from "@quorate/inspection";
 import {
   describeCopies,
@@ -134,7 +134,7 @@ export class RivalClusterMonitor implements Disposable {
   /** Looks around until it is disposed. */
   async run(): Promise<void> {
     for (let checks = 1; ; checks += 1) {
-      await new Promise<void>((resolve) => void onBeat(this.dependencies.clock, CHECK_MS, resolve));
+      await pause(CHECK_MS, this.dependencies.clock);
       if (this.#isDisposed) return;
       // Files and sockets may fail for a moment, as when file descriptors run out.
       await this.#check(checks).catch(() => undefined);
