@@ -1,4 +1,4 @@
-import { encodedPayload, type Clock, type Scheduler, type Timer } from "@quorate/base";
+import type { Clock, Scheduler, Timer } from "@quorate/base";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { ProcessClock } from "./process-clock";
 
@@ -86,16 +86,14 @@ export class PausableProcess implements Clock, Scheduler {
       },
       onStatus: (listener) => transport.onStatus((status) => this.#deliver(() => listener(status))),
       isDirect: (subject) => transport.isDirect(subject),
-      publish: (subject, given, options) => {
-        const payload = encodedPayload(given);
+      publish: (subject, payload, options) => {
         this.#sending(subject, payload);
         return transport.publish(subject, payload, options);
       },
       subscribe: (subject, handler, options) =>
         transport.subscribe(subject, this.#received(handler), options),
       openInbox: (handler) => transport.openInbox(this.#received(handler)),
-      request: (subject, given, options, callback) => {
-        const payload = encodedPayload(given);
+      request: (subject, payload, options, callback) => {
         this.#sending(subject, payload);
         transport.request(subject, payload, options, (result) => {
           if (!this.#paused) return this.#run(() => callback(result));

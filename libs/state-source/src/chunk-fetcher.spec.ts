@@ -1,4 +1,4 @@
-import { encodedPayload, equalBytes, VirtualTime } from "@quorate/base";
+import { equalBytes, VirtualTime } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
 import {
   decodeSnapshotChunkRequest,
@@ -39,7 +39,7 @@ function fetchOver(link: Link) {
   const seen = { sentBytes: 0, queueMs: 0, requests: 0, arrived: 0, endedAt: NaN, failure: "" };
   let freeAt = 0;
   const request: Transport["request"] = (_subject, payload, _options, settled) => {
-    const { sequence, part } = decodeSnapshotChunkRequest(encodedPayload(payload));
+    const { sequence, part } = decodeSnapshotChunkRequest(payload);
     const chunk = encoded[sequence];
     if (link.isLost?.(time.now(), (seen.requests += 1)) === true || chunk === undefined) return;
     const answer = encodeChunkPart(chunk, knowsParts ? part : undefined, sequence === chunks - 1);

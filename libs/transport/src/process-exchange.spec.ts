@@ -1,12 +1,4 @@
-import {
-  ParcelKind,
-  seededPrng,
-  systemClock,
-  systemScheduler,
-  textOf,
-  utf8,
-  VirtualTime,
-} from "@quorate/base";
+import { seededPrng, systemClock, systemScheduler, textOf, utf8, VirtualTime } from "@quorate/base";
 import { transportContract } from "../testing/transport.contract";
 import { lastingPayload, type RequestResult, type Transport } from "./transport";
 import { MemoryNetwork } from "../testing/memory-network";
@@ -69,29 +61,6 @@ describe("ProcessExchange", () => {
     const large = "x".repeat(5000);
     expect(ask(place, gateway, "own.x", utf8(large))).toBe(`answer to ${large}`);
   });
-
-  it.each([
-    ["gateway", [{ count: 1 }, { count: 2 }], 0],
-    ["elsewhere", ["1", "2"], 2],
-  ] as const)(
-    "encodes the parcels to and from the %s only if they leave the process",
-    (sender, expected, encodings) => {
-      const place = start();
-      const encode = jest.fn(({ count }: { count: number }) => utf8(`${count}`));
-      const kind = new ParcelKind(encode);
-      const heard: unknown[] = [];
-      place.node.subscribe("own.x", (request) => {
-        heard.push(kind.valueIn(request) ?? textOf(request.payload));
-        place.node.publish(request.reply!, kind.pack({ count: 2 }));
-      });
-      place[sender].request("own.x", kind.pack({ count: 1 }), { timeoutMs: 50 }, (result) =>
-        heard.push(result.kind === "answer" && (kind.valueIn(result) ?? textOf(result.payload))),
-      );
-      place.time.advance(100);
-      expect(heard).toEqual(expected);
-      expect(encode).toHaveBeenCalledTimes(encodings);
-    },
-  );
 
   it("does not change communication with other processes", () => {
     const place = start();

@@ -1,4 +1,4 @@
-import { copyOf, type ByteArena, type Parcel, type Payload } from "@quorate/base";
+import { copyOf, type ByteArena } from "@quorate/base";
 
 /**
  * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply. Nothing is
@@ -25,7 +25,7 @@ export interface Transport extends AsyncDisposable {
    * @returns False if the message was certainly dropped (disconnected, or too large). True doesn't mean that it
    *   arrives.
    */
-  publish(subject: string, payload: Payload, options?: PublishOptions): boolean;
+  publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean;
 
   /** Handlers run one at a time per transport, in order of arrival. Wildcards `*` and `>` work as in NATS. */
   subscribe(
@@ -46,7 +46,7 @@ export interface Transport extends AsyncDisposable {
    */
   request(
     subject: string,
-    payload: Payload,
+    payload: Uint8Array,
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void;
@@ -103,8 +103,6 @@ export interface InboundMessage {
   readonly reply: string | undefined;
   /** True if the payload never changes, so that it needs no copy. */
   readonly isLasting?: boolean | undefined;
-  /** Set if a sender in this process has sent a parcel. The payload is empty then. */
-  readonly parcel?: Parcel | undefined;
 }
 
 export interface RequestOptions {
@@ -123,8 +121,6 @@ export type RequestResult =
       readonly headers: Headers | undefined;
       /** True if the payload never changes, so that it needs no copy. */
       readonly isLasting?: boolean;
-      /** See {@link InboundMessage.parcel}. */
-      readonly parcel?: Parcel | undefined;
     }
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }

@@ -1,11 +1,4 @@
-import {
-  type Payload,
-  type Clock,
-  type Timer,
-  messageOf,
-  backOffMs,
-  type BackOffOptions,
-} from "@quorate/base";
+import { type Clock, type Timer, messageOf, backOffMs, type BackOffOptions } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import {
   NotConnectedError,
@@ -74,7 +67,7 @@ export class RenewedTransport implements Transport {
     return this.#current?.isDirect(subject) === true;
   }
 
-  publish(subject: string, payload: Payload, options?: PublishOptions): boolean {
+  publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean {
     return this.#current?.publish(subject, payload, options) ?? false;
   }
 
@@ -112,7 +105,7 @@ export class RenewedTransport implements Transport {
 
   request(
     subject: string,
-    payload: Payload,
+    payload: Uint8Array,
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void {

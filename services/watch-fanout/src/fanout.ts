@@ -42,7 +42,6 @@ import {
   shareOfSender,
   tryDecode,
   WATCH_COMMAND_LISTS,
-  WATCH_CONTROLS,
 } from "@quorate/protocol";
 import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
@@ -383,7 +382,7 @@ export class Fanout {
   #control(message: InboundMessage, isPublic: boolean): void {
     const { payload, reply } = message;
     if (isPublic && hasTooManyCommands(payload)) return;
-    const control = WATCH_CONTROLS.valueIn(message) ?? decoded(payload, decodeWatchControl);
+    const control = decoded(payload, decodeWatchControl);
     if (control === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
     const request = { kind: "control", control, application, reply, trace: this.#traceOf(message) } as const;

@@ -1,14 +1,12 @@
-import { Deque, type Clock, type Parcel, type Scheduler, type Timer, backOffMs } from "@quorate/base";
+import { Deque, type Clock, type Scheduler, type Timer, backOffMs } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import {
   decodeWatchDelivery,
   decodeWatchOpened,
+  encodeWatchControl,
   encodeWatchOpen,
   tryDecode,
-  WATCH_CONTROLS,
-  WATCH_DELIVERIES,
   type RevisionTraces,
-  type WatchDeliveryMessage,
   type WatchOrigin,
 } from "@quorate/protocol";
 import type {
@@ -21,7 +19,6 @@ import type {
 } from "@quorate/transport";
 import {
   WatchSubscriber,
-  weightOf,
   type SourceId,
   type SeenRevision,
   type StreamId,
@@ -97,8 +94,6 @@ export interface WatchConnectionDependencies {
   /** Called after that, if several attempts to find one have failed. */
   readonly interrupted?: (() => void) | undefined;
 }
-
-type Inbound = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
 
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
 /** The watchers of a lost stream count against the quota until its fan-out notices the loss. So many attempts take longer than that. */
@@ -445,16 +440,19 @@ export class WatchConnection {
     return { timeoutMs, headers };
   }
 
-  #control(close: boolean): Parcel {
+  #control(close: boolean): Uint8Array {
     this.#consumedBytes = 0;
     this.#consumedDeliveries = 0;
     const stream = this.#subscriber.stream!;
-    return WATCH_CONTROLS.pack({ stream, ...this.#subscriber.control(), close });
+    return encodeWatchControl({ stream, ...this.#subscriber.control(), close });
   }
 
-  #receive(inbound: Inbound): void {
+  #receive({ payload, isLasting }: Pick<InboundMessage, "payload" | "isLasting">): void {
     if (this.#closed || this.#isReopening) return;
-    const message = WATCH_DELIVERIES.valueIn(inbound) ?? decodedDelivery(inbound);
+    // The consumer gets views into it, which must last and be no `Buffer`.
+    const { buffer, byteOffset, length } = payload;
+    const bytes = isLasting === true ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(payload);
+    const message = tryDecode(decodeWatchDelivery, bytes);
     if (message === undefined) return; // it counts as lost, and the next delivery shows the gap
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
@@ -472,19 +470,11 @@ export class WatchConnection {
     this.#hasRenewed = false;
     const { items, delivery } = received;
     if (message.delivery.items.length > 0) {
-      const bytes = message.delivery.items.reduce((sum, item) => sum + weightOf(item), 0);
-      this.#unconsumed.push({ delivery, bytes });
-      this.#unconsumedBytes += bytes;
+      this.#unconsumed.push({ delivery, bytes: payload.length });
+      this.#unconsumedBytes += payload.length;
     }
     this.dependencies.consumer(items, delivery, message.origin, message.traces);
   }
-}
-
-function decodedDelivery({ payload, isLasting }: Inbound): WatchDeliveryMessage | undefined {
-  // The consumer gets views into it, which must last and be no `Buffer`.
-  const { buffer, byteOffset, length } = payload;
-  const bytes = isLasting === true ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(payload);
-  return tryDecode(decodeWatchDelivery, bytes);
 }
 
 function whyNotOpened(result: RequestResult): string {

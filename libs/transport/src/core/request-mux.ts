@@ -1,13 +1,4 @@
-import {
-  copyOf,
-  type Clock,
-  type Scheduler,
-  DeadlineTimer,
-  encodedPayload,
-  isParcel,
-  type Instant,
-  type Payload,
-} from "@quorate/base";
+import { copyOf, type Clock, type Scheduler, DeadlineTimer, type Instant } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
 import { MessageTooLargeError } from "../errors";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
@@ -70,51 +61,36 @@ export class RequestMux {
   /** `callback` never runs before this returns. @throws {MessageTooLargeError} */
   request(
     subject: string,
-    given: Payload,
+    payload: Uint8Array,
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
-    const { link, fragmenter, scheduler } = this.dependencies;
-    const token = `r.${this.#sent.toString(36)}`;
-    const reply = `${link.inbox}.${token}`;
-    const maySend = link.connected && this.#pending.size < this.options.requestsMax;
-    if (maySend && isParcel(given) && link.sendParcel?.(subject, given, reply, options.headers) === true)
-      return this.#await(token, subject, options, callback, NO_PARTS);
-    const payload = encodedPayload(given);
+    const { link, fragmenter, scheduler, clock } = this.dependencies;
     const { messageBytesMax } = this.options;
     const isWhole = !fragmenter.mustSplit(payload) || link.carriesWhole?.(subject, payload.length) === true;
     if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
-    if (!maySend) {
+    if (!link.connected || this.#pending.size >= this.options.requestsMax) {
       scheduler.post(() => callback({ kind: "not-sent" }));
       return;
     }
     // Copied, because the other parts are sent later and the caller may reuse its buffer.
     const parts = isWhole ? NO_PARTS : fragmenter.split(copyOf(payload), true);
-    this.#await(token, subject, options, callback, isWhole ? parts : parts.slice(1));
+    const token = `r.${this.#sent.toString(36)}`;
+    this.#sent += 1;
+    const deadline = clock.now() + options.timeoutMs;
+    this.#pending.set(token, { token, subject, callback, rest: isWhole ? parts : parts.slice(1), deadline });
+    this.#deadlines.setBy(deadline, DEADLINE_SPACING_MS);
     const first = parts[0];
     const sent = link.send(
       subject,
       first?.payload ?? payload,
-      reply,
+      `${link.inbox}.${token}`,
       first === undefined
         ? options.headers
         : { ...options.headers, [FRAGMENT_HEADER]: encodeFragment(first.fragment) },
       options.lasting,
     );
     if (!sent && this.#pending.delete(token)) scheduler.post(() => callback({ kind: "not-sent" }));
-  }
-
-  #await(
-    token: string,
-    subject: string,
-    { timeoutMs }: RequestOptions,
-    callback: PendingRequest["callback"],
-    rest: PendingRequest["rest"],
-  ): void {
-    this.#sent += 1;
-    const deadline = this.dependencies.clock.now() + timeoutMs;
-    this.#pending.set(token, { token, subject, callback, rest, deadline });
-    this.#deadlines.setBy(deadline, DEADLINE_SPACING_MS);
   }
 
   /** Handles a message to `<inbox>.<token>`. Ignores late, repeated and foreign ones. */
@@ -161,10 +137,10 @@ export class RequestMux {
 
   #answer(
     request: PendingRequest,
-    { payload, isLasting = false, parcel }: Pick<InboundMessage, "payload" | "isLasting" | "parcel">,
+    { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,
     headers: Headers | undefined,
   ): void {
-    this.#finish(request, { kind: "answer", payload, headers, isLasting, parcel });
+    this.#finish(request, { kind: "answer", payload, headers, isLasting });
   }
 
   /** The timeout no longer applies to the answer as a whole, only to each of its parts. */

@@ -1,11 +1,4 @@
-import {
-  EMPTY_BYTES,
-  encodedPayload,
-  isParcel,
-  type Clock,
-  type Payload,
-  type Scheduler,
-} from "@quorate/base";
+import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
 import { headerBytesOf, NO_ROOM, serviceErrorHeaders } from "../headers";
 import { inboxOf, isAnswerSubject, isSendable } from "../subject";
@@ -132,10 +125,7 @@ export class TransportCore implements Transport {
     return this.#link.isDirect?.(subject) === true;
   }
 
-  publish(subject: string, given: Payload, options?: PublishOptions): boolean {
-    if (isParcel(given) && this.#link.sendParcel?.(subject, given, options?.reply, options?.headers) === true)
-      return true;
-    const payload = encodedPayload(given);
+  publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean {
     if (options?.whole === true) return this.#publishWhole(subject, payload, options);
     const { length } = payload;
     if (!this.#fragmenter.mustSplit(payload) || this.#link.carriesWhole?.(subject, length) === true)
@@ -191,7 +181,7 @@ export class TransportCore implements Transport {
 
   request(
     subject: string,
-    payload: Payload,
+    payload: Uint8Array,
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void {

@@ -1,4 +1,4 @@
-import { encodedPayload, utf8, VirtualTime } from "@quorate/base";
+import { utf8, VirtualTime } from "@quorate/base";
 import { downSince, EVENTS_PER_KIND_MAX, eventsOf, type TimelineAnswer } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
@@ -48,7 +48,7 @@ class Bench {
     const send = (subject: string, payload: Uint8Array): string | undefined =>
       this.members.get(Number(subject))?.timeline.answer(decodeTimelineRequest(payload)!);
     const request: Transport["request"] = (subject, payload, _options, done) => {
-      const json = send(subject, encodedPayload(payload));
+      const json = send(subject, payload);
       const refusal = { reason: "malformed", term: this.term, leader: undefined } as const;
       if (this.old.has(Number(subject)))
         done({ kind: "answer", payload: encodeNodeAnswer({ kind: "refused", refusal }) } as never);
