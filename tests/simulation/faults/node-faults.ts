@@ -14,7 +14,8 @@ export function mayLose({ members, configuration, reliesOnWitness, isProtected }
   const hasObject = (incomingObject ?? outgoingObject) !== undefined;
   if (hasObject && !isProtected()) return false;
   const usualMin = hasObject && reliesOnWitness ? 2 : VOTERS_MIN;
-  const votersMin = members.some(({ awaitsRemoval }) => awaitsRemoval) ? VOTERS_MIN + 1 : usualMin;
+  const votersMin =
+    reliesOnWitness && members.some(({ awaitsRemoval }) => awaitsRemoval) ? VOTERS_MIN + 1 : usualMin;
   return members.every(
     ({ isWhole, isRepairing, mayBeHeld, failsEntries, voters }) =>
       isWhole && !isRepairing && !mayBeHeld && !failsEntries && voters >= votersMin,
