@@ -75,8 +75,8 @@ export async function startMemberBroker(
   for (const { text, url, remedy } of natsWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
   const routes = await routesOf(await withChosenPeerPorts(options), dependencies);
-  const applications = options.natsClients === undefined ? [] : applicationLogins(options.natsClients);
-  const inboxes = new ApplicationInboxes(parseClusterName(options.cluster), applications);
+  const applications = options.natsClients === undefined ? undefined : applicationLogins(options.natsClients);
+  const inboxes = new ApplicationInboxes(parseClusterName(options.cluster), applications ?? []);
   const entrance = natsEntranceOf(options, inboxes, dependencies);
   const config = writeBrokerConfig(
     settings.dataDir,

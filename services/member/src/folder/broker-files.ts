@@ -29,8 +29,8 @@ export function brokerCredentialsPath(dataDir: string, name: "member" | "admin" 
 }
 
 export interface ApplicationAccess {
-  /** The applications with a secret. If there are any, all applications need one. */
-  readonly applications?: readonly BrokerLogin[];
+  /** The applications with a secret. With this list, all applications need one. */
+  readonly applications?: readonly BrokerLogin[] | undefined;
   /** The entrance's password. Without an entrance, everybody needs a secret. */
   readonly anonymousPassword?: string | undefined;
 }
@@ -39,7 +39,7 @@ export interface ApplicationAccess {
 export function writeBrokerConfig(
   dataDir: string,
   plan: BrokerPlan & { readonly cluster?: string; readonly routes: RoutesPlan },
-  { applications = [], anonymousPassword }: ApplicationAccess = {},
+  { applications, anonymousPassword }: ApplicationAccess = {},
 ): string {
   const folder = join(dataDir, "broker");
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -49,8 +49,8 @@ export function writeBrokerConfig(
   }));
   const users: BrokerUsers = {
     cluster: parseClusterName(plan.cluster ?? plan.routes.cluster),
-    logins: [...logins, ...applications],
-    allowsAnonymous: applications.length === 0 && anonymousPassword !== undefined,
+    logins: [...logins, ...(applications ?? [])],
+    allowsAnonymous: applications === undefined && anonymousPassword !== undefined,
     anonymousPassword,
   };
   const path = join(folder, "nats-server.conf");
