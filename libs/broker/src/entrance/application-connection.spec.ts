@@ -118,6 +118,12 @@ describe("ApplicationConnection", () => {
       return connection;
     }
 
+    it("leaves the answer to the broker, which knows the user's other connections", async () => {
+      const { client, broker, calls } = await asking();
+      await broker.sends("PONG\r\n");
+      expect([calls[0]!.answer(Buffer.from("done")), await client.got()]).toEqual([false, ""]);
+    });
+
     it("gives the gateway nothing if the broker refuses the login", async () => {
       const { broker, values } = await asking();
       await broker.sends("PING\r\nINFO {}\r\n-ERR 'Authorization Violation'\r\n");

@@ -17,6 +17,7 @@
  *
  * Only the broker checks a secret. It answers no ping before it has accepted the login, so the wait for the first pong also waits for that
  * check. The short way then allows only what the broker allows every application: the gateway's open subjects, and the user's own inboxes.
+ * Other connections of that user may subscribe to these inboxes, also at other members. So its answers go through the broker.
  */
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
@@ -32,7 +33,7 @@ import { Upload, type UploadLimits } from "./upload";
 export interface ApplicationConnectionOptions extends InboxGuardOptions {
   /** True if the client has given a login of its own, right or wrong. The broker then guards its inbox. */
   readonly hasSecret: boolean;
-  /** Only subscriptions with this prefix get answers by the short way. `undefined`: none does. */
+  /** Only requests for an inbox with this prefix take the short way. `undefined`: none does. */
   readonly inboxPrefix: string | undefined;
   /** The client's host and port. */
   readonly address: string;
@@ -216,7 +217,7 @@ export class ApplicationConnection {
     else others.add(subject);
   }
 
-  /** @returns `undefined` unless this is a request whose answer is for this client alone. */
+  /** @returns `undefined` unless this is a request whose answer is for exactly one subscription of this client. */
   #sidForAnswer({ words: [subject = ""], reply }: Command): string | undefined {
     if (reply === undefined || !USUAL_SUBJECT.test(subject) || !USUAL_SUBJECT.test(reply)) return undefined;
     for (const [sid, inbox] of this.#inboxes) if (subjectMatches(inbox, reply)) return sid;
@@ -304,7 +305,7 @@ export class ApplicationConnection {
   }
 
   #answer(subject: string, sid: string, payload: Uint8Array, reply?: string, headers?: Headers): boolean {
-    if (!this.#inboxes.has(sid)) return false;
+    if (this.options.hasSecret || !this.#inboxes.has(sid)) return false;
     const route = reply === undefined ? `${subject} ${sid}` : `${subject} ${sid} ${reply}`;
     if (headers === undefined) return this.#send(`MSG ${route} ${payload.length}`, [payload]);
     const block = writeHeaderBlock(headers);
