@@ -138,6 +138,19 @@ describe("NatsEntrance", () => {
       expect(await answerers(admin, "quorate.c.kv.put")).toEqual(["other", "own"]);
     });
 
+    it("lets another connection of a user with a secret hear the answers", async () => {
+      const till = { ...settings(), natsUrl: [url.replace("//", "//till:right@")] };
+      const listener = await open(till);
+      const heard: string[] = [];
+      listener.subscribe("quorate.c.inbox.till.>", ({ payload }) => heard.push(textOf(payload)));
+      await listener.flush();
+      const asker = await open(till);
+      // The broker has copied the first answer to all subscribers before it reads the second one.
+      for (const text of ["1", "2"]) await answerTo(asker, "quorate.c.kv.put", utf8(text), 10_000);
+      await listener.flush();
+      expect(heard[0]).toBe("own1");
+    });
+
     it("lets the broker spread the requests while its own needs help", async () => {
       const client = await open(settings());
       needsHelp = true;
