@@ -7,7 +7,7 @@ const VOTERS_MIN = 3;
  * Allows data loss for only one member at a time, and only with at least three voters. A member without its state or
  * log votes but can't lead, and with two voters the other one may need its vote. A held member counts like these: it
  * needs the state of another one. With a witness two voters are enough, but not while a half serves alone.
- * A removal that is in a log may still be committed, and leaves the other voters without an object.
+ * With a witness, a removal that is in a log may still be committed, and leaves the other voters without an object.
  */
 export function mayLose({ members, configuration, reliesOnWitness, isProtected }: World): boolean {
   const { incomingObject, outgoingObject } = configuration();
