@@ -190,7 +190,7 @@ export class WitnessChanges {
         if (answer?.contest !== undefined) return answer.contest;
         throw new Error(
           answer === undefined
-            ? `${name} takes no part in the test of the store. It has stopped, or runs an earlier build`
+            ? `${name} takes no part in the test of the store. It has stopped, is overloaded, or runs an earlier build`
             : `${name} can't use the store: ${answer.failure}`,
         );
       },
