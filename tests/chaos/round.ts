@@ -109,7 +109,11 @@ export async function judgeRound<Name>(
   };
   const stage = await start();
   await using cluster = stage.cluster;
-  await stage.ready?.();
+  await stage.ready?.().catch((cause: unknown) => {
+    const problems = [described(cause)];
+    const kept = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
+    throw new Error(`The cluster did not become ready. Everything is kept in ${kept}`, { cause });
+  });
   noted("the cluster runs");
   const title = `chaos ${options.workloads.join(" ")}`;
   const { seed } = options;
