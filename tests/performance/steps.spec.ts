@@ -129,10 +129,10 @@ describe("the steps in all threads of three members", () => {
   });
 
   it("don't grow for a put and its event, at the leader", () =>
-    expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 26 }));
+    expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 24 }));
 
   it("don't grow for a put with a watcher at each member", () =>
-    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 54 }));
+    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 48 }));
 });
 
 describe("three idle members with TLS, and with the watches of Kubernetes", () => {

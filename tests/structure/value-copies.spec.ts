@@ -206,11 +206,11 @@ function watchedMember() {
 }
 
 describe("an event on its way to a watcher", () => {
-  // The feed batch, the delivery, the stream's chunk, and the used part of that chunk.
+  // The feed batch, the stream's chunk, and the used part of that chunk.
   it.each([
-    [256, 4],
-    [10_000, 4],
-    [100_000, 2],
+    [256, 3],
+    [10_000, 3],
+    [100_000, 1],
   ])("with %d bytes is copied %d times", (bytes, copies) => {
     const member = watchedMember();
     member.watch(false);

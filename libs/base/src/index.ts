@@ -22,6 +22,7 @@ export * from "./heap";
 export * from "./histogram";
 export * from "./invariant";
 export * from "./lent-memory";
+export * from "./parcel";
 export * from "./printable";
 export * from "./prng";
 export * from "./timers";

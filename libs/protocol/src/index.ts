@@ -23,3 +23,4 @@ export * from "./watch/traces";
 export * from "./watch/watch-stream";
 export * from "./operations/operation";
 export * from "./operations/operations";
+export * from "./watch/watch-parcels";

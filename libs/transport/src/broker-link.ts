@@ -1,3 +1,4 @@
+import type { Parcel } from "@quorate/base";
 import type {
   Headers,
   InboundMessage,
@@ -46,6 +47,13 @@ export interface BrokerLink {
     reply: string | undefined,
     headers: Headers | undefined,
     lasting?: boolean,
+  ): boolean;
+  /** Sends a parcel to a receiver in this process. @returns False if there is none, so that the parcel must be encoded. */
+  sendParcel?(
+    subject: string,
+    parcel: Parcel,
+    reply: string | undefined,
+    headers: Headers | undefined,
   ): boolean;
   /** After each reconnect the broker is told again. @throws {TransportClosedError} */
   subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription;
@@ -117,6 +125,15 @@ export abstract class LinkLayer implements Omit<BrokerLink, "send"> {
 
   carriesWhole(subject: string, bytes: number): boolean {
     return this.link.carriesWhole?.(subject, bytes) === true;
+  }
+
+  sendParcel(
+    subject: string,
+    parcel: Parcel,
+    reply: string | undefined,
+    headers: Headers | undefined,
+  ): boolean {
+    return this.link.sendParcel?.(subject, parcel, reply, headers) === true;
   }
 
   subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {

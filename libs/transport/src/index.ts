@@ -8,6 +8,7 @@ export * from "./core/fragment";
 export { headerOf, NO_ROOM, serviceErrorHeaders, serviceErrorOf, TAKES_PARTS, takesParts } from "./headers";
 export * from "./process-exchange";
 export * from "./core/reassembler";
+export * from "./send-payload";
 export * from "./subject";
 export * from "./transport";
 export * from "./core/transport-core";

@@ -1,5 +1,14 @@
-import { seededPrng, systemClock, systemScheduler, textOf, utf8, VirtualTime } from "@quorate/base";
+import {
+  ParcelKind,
+  seededPrng,
+  systemClock,
+  systemScheduler,
+  textOf,
+  utf8,
+  VirtualTime,
+} from "@quorate/base";
 import { transportContract } from "../testing/transport.contract";
+import { publishPayload, requestPayload } from "./send-payload";
 import { lastingPayload, type RequestResult, type Transport } from "./transport";
 import { MemoryNetwork } from "../testing/memory-network";
 import { ProcessExchange } from "./process-exchange";
@@ -60,6 +69,38 @@ describe("ProcessExchange", () => {
     expect(ask(place, gateway, "shared.x", utf8("2"))).toBe("no-answer");
     const large = "x".repeat(5000);
     expect(ask(place, gateway, "own.x", utf8(large))).toBe(`answer to ${large}`);
+  });
+
+  it.each([
+    ["gateway", [{ count: 1 }, { count: 2 }], 0],
+    ["elsewhere", ["1", "2"], 2],
+  ] as const)(
+    "encodes the parcels to and from the %s only if they leave the process",
+    (sender, expected, encodings) => {
+      const place = start();
+      const encode = jest.fn(({ count }: { count: number }) => utf8(`${count}`));
+      const kind = new ParcelKind(encode);
+      const heard: unknown[] = [];
+      place.node.subscribe("own.x", (request) => {
+        heard.push(kind.valueIn(request) ?? textOf(request.payload));
+        publishPayload(place.node, request.reply!, kind.pack({ count: 2 }));
+      });
+      requestPayload(place[sender], "own.x", kind.pack({ count: 1 }), { timeoutMs: 50 }, (result) =>
+        heard.push(result.kind === "answer" && (kind.valueIn(result) ?? textOf(result.payload))),
+      );
+      place.time.advance(100);
+      expect(heard).toEqual(expected);
+      expect(encode).toHaveBeenCalledTimes(encodings);
+    },
+  );
+
+  it("gives bytes to a transport that knows no parcels", () => {
+    const own = { publish: jest.fn(), request: jest.fn() };
+    const parcel = new ParcelKind(utf8).pack("text");
+    publishPayload(own as unknown as Transport, "own.x", parcel);
+    requestPayload(own as unknown as Transport, "own.x", parcel, { timeoutMs: 50 }, () => undefined);
+    expect(own.publish).toHaveBeenCalledWith("own.x", utf8("text"), undefined);
+    expect(own.request).toHaveBeenCalledWith("own.x", utf8("text"), { timeoutMs: 50 }, expect.any(Function));
   });
 
   it("does not change communication with other processes", () => {

@@ -1,4 +1,4 @@
-import { copyOf, type Scheduler } from "@quorate/base";
+import { copyOf, EMPTY_BYTES, type Parcel, type Scheduler } from "@quorate/base";
 import {
   type BrokerLink,
   type LinkMessage,
@@ -24,7 +24,7 @@ interface Registration {
 
 /**
  * Connects services in the same process. Messages to subjects that only this process subscribes to, and their answers,
- * don't go through the broker. This saves both hops and the copies.
+ * don't go through the broker. This saves both hops and the copies, and for a parcel also the encoding.
  *
  * A service that has lost the broker can't send here either. So it is either connected to all others or to none.
  */
@@ -127,6 +127,26 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
       headers,
       noResponders: false,
       isLasting: true,
+    });
+    return true;
+  }
+
+  override sendParcel(
+    subject: string,
+    parcel: Parcel,
+    reply: string | undefined,
+    headers: Headers | undefined,
+  ): boolean {
+    const receiver = this.link.connected ? this.exchange.find(subject) : undefined;
+    if (receiver === undefined) return false;
+    this.exchange.deliver(receiver, {
+      subject,
+      payload: EMPTY_BYTES,
+      reply,
+      headers,
+      noResponders: false,
+      isLasting: true,
+      parcel,
     });
     return true;
   }

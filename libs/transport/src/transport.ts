@@ -1,4 +1,4 @@
-import { copyOf, type ByteArena } from "@quorate/base";
+import { copyOf, type ByteArena, type Parcel } from "@quorate/base";
 
 /**
  * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply. Nothing is
@@ -50,6 +50,17 @@ export interface Transport extends AsyncDisposable {
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void;
+
+  /** Like `publish`, for a receiver in this process. @returns False if nothing was sent. See `publishPayload`. */
+  publishParcel?(subject: string, parcel: Parcel, options?: PublishOptions): boolean;
+
+  /** Like `request`, for a receiver in this process. @returns False if nothing was sent; `callback` never runs then. */
+  requestParcel?(
+    subject: string,
+    parcel: Parcel,
+    options: RequestOptions,
+    callback: (result: RequestResult) => void,
+  ): boolean;
 
   /** Subscribes the endpoints of a service as a queue group, and announces them for discovery (`$SRV.*` on NATS). */
   serve(definition: ServiceDefinition): Promise<ServiceHandle>;
@@ -103,6 +114,8 @@ export interface InboundMessage {
   readonly reply: string | undefined;
   /** True if the payload never changes, so that it needs no copy. */
   readonly isLasting?: boolean | undefined;
+  /** Set if a sender in this process has sent a parcel. The payload is empty then. */
+  readonly parcel?: Parcel | undefined;
 }
 
 export interface RequestOptions {
@@ -121,6 +134,8 @@ export type RequestResult =
       readonly headers: Headers | undefined;
       /** True if the payload never changes, so that it needs no copy. */
       readonly isLasting?: boolean;
+      /** See {@link InboundMessage.parcel}. */
+      readonly parcel?: Parcel | undefined;
     }
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }

@@ -46,7 +46,7 @@ export class DeliveryQueue {
   /** Takes all items pushed since the last call as one delivery. */
   take(): readonly WatchItem[] {
     const items = this.#items;
-    if (items.length === 0) return items;
+    if (items.length === 0) return []; // `items` will still grow
     this.#sequence += 1;
     this.#unacknowledged.push({ sequence: this.#sequence, bytes: this.#itemBytes });
     this.#unacknowledgedBytes += this.#itemBytes;
@@ -70,7 +70,8 @@ export class DeliveryQueue {
 const ITEM_BYTES = 32;
 const WATCHER_BYTES = 4;
 
-function weightOf(item: WatchItem): number {
+/** Returns the bytes that an item takes of its stream's window. */
+export function weightOf(item: WatchItem): number {
   if (item.kind !== "events") return ITEM_BYTES;
   let bytes = ITEM_BYTES + item.watchers.length * WATCHER_BYTES;
   for (const event of item.events) bytes += event.length + 4;

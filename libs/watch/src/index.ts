@@ -9,3 +9,4 @@ export {
 } from "./watch-hub";
 export { WatchSubscriber, type Control, type Received, type SeenRevision } from "./watch-subscriber";
 export { hubBytesOf } from "./watcher";
+export { weightOf } from "./delivery-queue";

@@ -143,7 +143,7 @@ export class WatchSubscriber {
 
   /** Returns the next message to the source. It repeats each command until a delivery confirms it. */
   control(): Control {
-    return { ack: this.#consumed, firstCommand: this.#firstCommand, commands: this.#commands };
+    return { ack: this.#consumed, firstCommand: this.#firstCommand, commands: [...this.#commands] };
   }
 
   /**

@@ -18,6 +18,7 @@ import {
   headerOf,
   type Headers,
   isSendable,
+  publishPayload,
   type InboundMessage,
   type ServiceHandle,
   type Subscription,
@@ -42,6 +43,7 @@ import {
   shareOfSender,
   tryDecode,
   WATCH_COMMAND_LISTS,
+  WATCH_CONTROLS,
 } from "@quorate/protocol";
 import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
@@ -161,7 +163,7 @@ export class Fanout {
         clientMemory: dependencies.clientMemory,
         subjects,
         publish: (subject, payload, headers) =>
-          void transport.publish(subject, payload, { headers, lasting: true }),
+          void publishPayload(transport, subject, payload, { headers, lasting: true }),
         flush: () => this.#flush(),
         refuse: (reply, { code, text }) => this.#refuse(reply, text, code),
         publishWhole: (subject, payload) => this.#publishWhole(subject, payload),
@@ -382,7 +384,7 @@ export class Fanout {
   #control(message: InboundMessage, isPublic: boolean): void {
     const { payload, reply } = message;
     if (isPublic && hasTooManyCommands(payload)) return;
-    const control = decoded(payload, decodeWatchControl);
+    const control = WATCH_CONTROLS.valueIn(message) ?? decoded(payload, decodeWatchControl);
     if (control === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
     const request = { kind: "control", control, application, reply, trace: this.#traceOf(message) } as const;

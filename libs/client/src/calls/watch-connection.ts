@@ -1,24 +1,29 @@
-import { Deque, type Clock, type Scheduler, type Timer, backOffMs } from "@quorate/base";
+import { Deque, type Clock, type Parcel, type Scheduler, type Timer, backOffMs } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import {
   decodeWatchDelivery,
   decodeWatchOpened,
-  encodeWatchControl,
   encodeWatchOpen,
   tryDecode,
+  WATCH_CONTROLS,
+  WATCH_DELIVERIES,
   type RevisionTraces,
+  type WatchDeliveryMessage,
   type WatchOrigin,
 } from "@quorate/protocol";
-import type {
-  Headers,
-  InboundMessage,
-  RequestOptions,
-  RequestResult,
-  Subscription,
-  Transport,
+import {
+  publishPayload,
+  requestPayload,
+  type Headers,
+  type InboundMessage,
+  type RequestOptions,
+  type RequestResult,
+  type Subscription,
+  type Transport,
 } from "@quorate/transport";
 import {
   WatchSubscriber,
+  weightOf,
   type SourceId,
   type SeenRevision,
   type StreamId,
@@ -94,6 +99,8 @@ export interface WatchConnectionDependencies {
   /** Called after that, if several attempts to find one have failed. */
   readonly interrupted?: (() => void) | undefined;
 }
+
+type Inbound = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
 
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
 /** The watchers of a lost stream count against the quota until its fan-out notices the loss. So many attempts take longer than that. */
@@ -216,7 +223,7 @@ export class WatchConnection {
     if (!hasProgressed || (!isMuch && this.#consumedDeliveries < ACK_DELIVERIES)) return; // the next heartbeat acknowledges it
     const { source } = this.#subscriber;
     if (source === undefined) return;
-    this.dependencies.transport.publish(this.options.controlSubject(source), this.#control(false));
+    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#control(false));
   }
 
   /** Idempotent. */
@@ -374,7 +381,7 @@ export class WatchConnection {
   #closeStream(): void {
     const { source } = this.#subscriber;
     if (source === undefined) return;
-    this.dependencies.transport.publish(this.options.controlSubject(source), this.#control(true));
+    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#control(true));
   }
 
   /** Sends commands at the end of this turn, so that many share a message. */
@@ -410,7 +417,7 @@ export class WatchConnection {
     const { transport, pace } = this.dependencies;
     const session = this.#session;
     const answered = pace?.heartbeat.take();
-    transport.request(controlSubject(source), control, this.#requestOptions(session), (result) => {
+    requestPayload(transport, controlSubject(source), control, this.#requestOptions(session), (result) => {
       answered?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#isRefused(result, session)) return;
@@ -440,19 +447,16 @@ export class WatchConnection {
     return { timeoutMs, headers };
   }
 
-  #control(close: boolean): Uint8Array {
+  #control(close: boolean): Parcel {
     this.#consumedBytes = 0;
     this.#consumedDeliveries = 0;
     const stream = this.#subscriber.stream!;
-    return encodeWatchControl({ stream, ...this.#subscriber.control(), close });
+    return WATCH_CONTROLS.pack({ stream, ...this.#subscriber.control(), close });
   }
 
-  #receive({ payload, isLasting }: Pick<InboundMessage, "payload" | "isLasting">): void {
+  #receive(inbound: Inbound): void {
     if (this.#closed || this.#isReopening) return;
-    // The consumer gets views into it, which must last and be no `Buffer`.
-    const { buffer, byteOffset, length } = payload;
-    const bytes = isLasting === true ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(payload);
-    const message = tryDecode(decodeWatchDelivery, bytes);
+    const message = WATCH_DELIVERIES.valueIn(inbound) ?? decodedDelivery(inbound);
     if (message === undefined) return; // it counts as lost, and the next delivery shows the gap
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
@@ -470,11 +474,19 @@ export class WatchConnection {
     this.#hasRenewed = false;
     const { items, delivery } = received;
     if (message.delivery.items.length > 0) {
-      this.#unconsumed.push({ delivery, bytes: payload.length });
-      this.#unconsumedBytes += payload.length;
+      const bytes = message.delivery.items.reduce((sum, item) => sum + weightOf(item), 0);
+      this.#unconsumed.push({ delivery, bytes });
+      this.#unconsumedBytes += bytes;
     }
     this.dependencies.consumer(items, delivery, message.origin, message.traces);
   }
+}
+
+function decodedDelivery({ payload, isLasting }: Inbound): WatchDeliveryMessage | undefined {
+  // The consumer gets views into it, which must last and be no `Buffer`.
+  const { buffer, byteOffset, length } = payload;
+  const bytes = isLasting === true ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(payload);
+  return tryDecode(decodeWatchDelivery, bytes);
 }
 
 function whyNotOpened(result: RequestResult): string {

@@ -1,4 +1,4 @@
-import { copyOf, type Clock, type Scheduler, DeadlineTimer, type Instant } from "@quorate/base";
+import { copyOf, type Clock, type Scheduler, DeadlineTimer, type Instant, type Parcel } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
 import { MessageTooLargeError } from "../errors";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
@@ -65,7 +65,7 @@ export class RequestMux {
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
-    const { link, fragmenter, scheduler, clock } = this.dependencies;
+    const { link, fragmenter, scheduler } = this.dependencies;
     const { messageBytesMax } = this.options;
     const isWhole = !fragmenter.mustSplit(payload) || link.carriesWhole?.(subject, payload.length) === true;
     if (payload.length > messageBytesMax) throw new MessageTooLargeError(payload.length, messageBytesMax);
@@ -75,11 +75,8 @@ export class RequestMux {
     }
     // Copied, because the other parts are sent later and the caller may reuse its buffer.
     const parts = isWhole ? NO_PARTS : fragmenter.split(copyOf(payload), true);
-    const token = `r.${this.#sent.toString(36)}`;
-    this.#sent += 1;
-    const deadline = clock.now() + options.timeoutMs;
-    this.#pending.set(token, { token, subject, callback, rest: isWhole ? parts : parts.slice(1), deadline });
-    this.#deadlines.setBy(deadline, DEADLINE_SPACING_MS);
+    const token = this.#nextToken;
+    this.#expectAnswer(token, subject, options, callback, isWhole ? parts : parts.slice(1));
     const first = parts[0];
     const sent = link.send(
       subject,
@@ -91,6 +88,38 @@ export class RequestMux {
       options.lasting,
     );
     if (!sent && this.#pending.delete(token)) scheduler.post(() => callback({ kind: "not-sent" }));
+  }
+
+  /** See `Transport.requestParcel`. */
+  requestParcel(
+    subject: string,
+    parcel: Parcel,
+    options: RequestOptions,
+    callback: (result: RequestResult) => void,
+  ): boolean {
+    const { link } = this.dependencies;
+    if (this.#pending.size >= this.options.requestsMax) return false;
+    const token = this.#nextToken;
+    if (link.sendParcel?.(subject, parcel, `${link.inbox}.${token}`, options.headers) !== true) return false;
+    this.#expectAnswer(token, subject, options, callback, NO_PARTS);
+    return true;
+  }
+
+  get #nextToken(): string {
+    return `r.${this.#sent.toString(36)}`;
+  }
+
+  #expectAnswer(
+    token: string,
+    subject: string,
+    { timeoutMs }: RequestOptions,
+    callback: PendingRequest["callback"],
+    rest: PendingRequest["rest"],
+  ): void {
+    this.#sent += 1;
+    const deadline = this.dependencies.clock.now() + timeoutMs;
+    this.#pending.set(token, { token, subject, callback, rest, deadline });
+    this.#deadlines.setBy(deadline, DEADLINE_SPACING_MS);
   }
 
   /** Handles a message to `<inbox>.<token>`. Ignores late, repeated and foreign ones. */
@@ -137,10 +166,10 @@ export class RequestMux {
 
   #answer(
     request: PendingRequest,
-    { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,
+    { payload, isLasting = false, parcel }: Pick<InboundMessage, "payload" | "isLasting" | "parcel">,
     headers: Headers | undefined,
   ): void {
-    this.#finish(request, { kind: "answer", payload, headers, isLasting });
+    this.#finish(request, { kind: "answer", payload, headers, isLasting, parcel });
   }
 
   /** The timeout no longer applies to the answer as a whole, only to each of its parts. */

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, type Clock, type Scheduler } from "@quorate/base";
+import { EMPTY_BYTES, type Clock, type Parcel, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
 import { headerBytesOf, NO_ROOM, serviceErrorHeaders } from "../headers";
 import { inboxOf, isAnswerSubject, isSendable } from "../subject";
@@ -186,6 +186,19 @@ export class TransportCore implements Transport {
     callback: (result: RequestResult) => void,
   ): void {
     this.#mux.request(subject, payload, options, callback);
+  }
+
+  publishParcel(subject: string, parcel: Parcel, options?: PublishOptions): boolean {
+    return this.#link.sendParcel?.(subject, parcel, options?.reply, options?.headers) === true;
+  }
+
+  requestParcel(
+    subject: string,
+    parcel: Parcel,
+    options: RequestOptions,
+    callback: (result: RequestResult) => void,
+  ): boolean {
+    return this.#mux.requestParcel(subject, parcel, options, callback);
   }
 
   async serve(definition: ServiceDefinition): Promise<ServiceHandle> {

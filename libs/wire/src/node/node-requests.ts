@@ -1,5 +1,5 @@
 import type { Caller } from "@quorate/auth";
-import { EMPTY_BYTES } from "@quorate/base";
+import { EMPTY_BYTES, ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import {
   commandTracesOf,
@@ -152,11 +152,34 @@ export function encodeProposeRequest(request: ProposeRequest): Uint8Array {
 /** The field number of ProposeRequest.batch. */
 const BATCH_FIELD = 2;
 
-/** Encodes a ProposeRequest with these commands as its batch, and copies each of them only once. */
-export function encodeProposal(
-  { expectedTerm, gateway, sequence, answerAs, traces }: Omit<ProposeRequest, "batch">,
-  commands: readonly RawCommand[],
-): Uint8Array {
+/** A ProposeRequest whose batch is not encoded yet. */
+export interface Proposal extends Omit<ProposeRequest, "batch"> {
+  readonly commands: readonly RawCommand[];
+}
+
+export const PROPOSALS = new ParcelKind(encodeProposal);
+
+/** Encodes only the batch, which the log needs as bytes. Its memory never changes. */
+export function proposeRequestOf({
+  expectedTerm,
+  gateway,
+  sequence,
+  answerAs,
+  traces,
+  commands,
+}: Proposal): ProposeRequest {
+  return { expectedTerm, batch: encodeCommandBatch(commands), gateway, sequence, answerAs, traces };
+}
+
+/** Encodes a ProposeRequest, and copies each command only once. */
+function encodeProposal({
+  expectedTerm,
+  gateway,
+  sequence,
+  answerAs,
+  traces,
+  commands,
+}: Proposal): Uint8Array {
   const others = encodeProposeRequest({
     expectedTerm,
     batch: EMPTY_BYTES,

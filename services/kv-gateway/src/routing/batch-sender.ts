@@ -1,6 +1,13 @@
-import type { Headers, Transport, RequestResult } from "@quorate/transport";
+import { requestPayload, type Headers, type Transport, type RequestResult } from "@quorate/transport";
 import { memberWaitsOf, type Subjects, type AnswerAs, type Result } from "@quorate/wire";
-import { type Clock, type Instant, type Scheduler, type ActorRef, DeadlineTimer } from "@quorate/base";
+import {
+  type Clock,
+  type Instant,
+  type Payload,
+  type Scheduler,
+  type ActorRef,
+  DeadlineTimer,
+} from "@quorate/base";
 import { traceHeaders } from "@quorate/service";
 import type { RoutedCall, Attempt } from "../call/routed-call";
 import { definite, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
@@ -112,7 +119,7 @@ export abstract class BatchSender<
   protected request(
     { calls }: Batch,
     subject: string,
-    payload: Uint8Array,
+    payload: Payload,
     timeoutMs: number,
     answered: (result: RequestResult) => void,
     headers?: Headers,
@@ -123,7 +130,8 @@ export abstract class BatchSender<
     for (const call of calls) call.attempt = attempt;
     this.#waitedMs = attempt.sentAt - calls[0]!.startedAt;
     const traced = traceHeaders(trace);
-    transport.request(
+    requestPayload(
+      transport,
       subject,
       payload,
       {

@@ -31,7 +31,7 @@ import {
 } from "@quorate/base";
 import type { CommandTrace } from "@quorate/protocol";
 import type { RequestResult, Subscription } from "@quorate/transport";
-import { backlogHeaders, batchCostOf, encodeProposal, type Refusal } from "@quorate/wire";
+import { backlogHeaders, batchCostOf, PROPOSALS, type Refusal } from "@quorate/wire";
 import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
@@ -174,18 +174,18 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#sequence += 1;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
-    const head = {
+    const payload = PROPOSALS.pack({
       expectedTerm: batch.leader.term,
       gateway: this.options.gateway,
       sequence: this.#sequence,
       answerAs: this.dependencies.answerAs(),
       traces: tracesOf(batch.calls),
-    };
-    const payload = encodeProposal(head, batch.calls);
+      commands: batch.calls, // their kinds, bytes and callers never change
+    });
     const timeoutMs = latestDeadline(batch.calls) - clock.now();
     const { queue } = this;
     const headers =
-      queue.size === 0 ? undefined : backlogHeaders(queue.onlyClient ?? `gateway ${head.gateway}`);
+      queue.size === 0 ? undefined : backlogHeaders(queue.onlyClient ?? `gateway ${this.options.gateway}`);
     this.request(batch, subject, payload, timeoutMs, (result) => this.#answered(batch, result), headers);
   }
 

@@ -22,6 +22,8 @@ import {
   isApplicable,
   decodeNodeQuestion,
   encodeQuestionAnswer,
+  PROPOSALS,
+  proposeRequestOf,
   type AgedNote,
   type AnswerPartRequest,
   type NodeStatus,
@@ -122,7 +124,8 @@ export class NodeServer {
   }
 
   #propose(message: InboundMessage): void {
-    const request = tryDecode(decodeProposeRequest, message.payload);
+    const proposal = PROPOSALS.valueIn(message);
+    const request = proposal ? proposeRequestOf(proposal) : tryDecode(decodeProposeRequest, message.payload);
     const requester = this.#requester(message, "propose", request?.gateway);
     if (request === undefined) return requester.answer(malformed());
     // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be

@@ -6,7 +6,7 @@ import {
   type AuthCommand,
   type AuthState,
 } from "@quorate/auth";
-import { textOf, utf8, VirtualTime } from "@quorate/base";
+import { encodedPayload, textOf, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { decodeWatchDelivery, mvccpb, parseClusterName } from "@quorate/protocol";
 import { ClientMemory, createLogger, NO_PRESSURE, NO_TRACER } from "@quorate/service";
@@ -106,7 +106,8 @@ function start(clientMemory = new ClientMemory()) {
       memory: NO_PRESSURE,
       clientMemory,
       subjects: new Subjects(parseClusterName("c1")),
-      publish: (subject, payload) => {
+      publish: (subject, given) => {
+        const payload = encodedPayload(given);
         if (subject === broken) throw new RangeError("the message cannot be made");
         const isUnknown = subject === "answer" && decodeWatchDelivery(payload).kind === "unknown";
         const message = subject.startsWith("to") ? decodeWatchDelivery(payload) : undefined;

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/base";
+import { encodedPayload, type Clock, type Payload } from "@quorate/base";
 import { NAMELESS, type NamedWatchers } from "@quorate/inspection";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import type { ClientMemory, Logger, TraceContext } from "@quorate/service";
@@ -14,8 +14,8 @@ import {
 } from "@quorate/watch";
 import { GrpcCode } from "@quorate/grpc";
 import {
-  encodeWatchDelivery,
   encodeWatchOpened,
+  packDelivery,
   type RevisionTraces,
   type Share,
   type WatchControl,
@@ -75,7 +75,7 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
   /** Default: watchers may take any memory. */
   readonly clientMemory?: ClientMemory | undefined;
-  readonly publish: (subject: string, payload: Uint8Array, headers?: Headers) => void;
+  readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
   /** Sends a message in one piece. @returns False if it is larger than the broker allows. */
   readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
@@ -294,11 +294,12 @@ export class SubscriberStreams {
     const { source } = this.options;
     // etcd's events have no place for a trace, so gateways get none.
     const traces = stream.application && this.#traces.of(delivery.items);
-    const message = encodeWatchDelivery({ kind: "delivery", source, origin, delivery, traces });
+    const message = packDelivery({ kind: "delivery", source, origin, delivery, traces });
     const { publish, publishWhole, logger } = this.dependencies;
     if (!stream.whole) return publish(stream.deliver, message);
-    if (publishWhole(stream.deliver, message)) return;
-    logger.warn("a watch stream is ended: max_payload of the broker is too small", { bytes: message.length });
+    const bytes = encodedPayload(message);
+    if (publishWhole(stream.deliver, bytes)) return;
+    logger.warn("a watch stream is ended: max_payload of the broker is too small", { bytes: bytes.length });
     this.close(delivery.stream);
   }
 
@@ -483,9 +484,8 @@ export class SubscriberStreams {
     const { source } = this.options;
     const isServed = stream !== undefined && this.#streams.get(id) === stream;
     const delivery = isServed ? hub()?.position(id) : undefined;
-    if (delivery === undefined)
-      return publish(reply, encodeWatchDelivery({ kind: "unknown", source, stream: id }));
-    publish(reply, encodeWatchDelivery({ kind: "delivery", source, origin: this.#origin, delivery }));
+    if (delivery === undefined) return publish(reply, packDelivery({ kind: "unknown", source, stream: id }));
+    publish(reply, packDelivery({ kind: "delivery", source, origin: this.#origin, delivery }));
   }
 }
 

@@ -1,0 +1,31 @@
+/** A message that is encoded only if it leaves this process. Its receiver must ask {@link ParcelKind.valueIn} before it reads the payload. */
+export interface Parcel {
+  readonly kind: { encode(value: unknown): Uint8Array };
+  readonly value: unknown;
+}
+
+export type Payload = Uint8Array | Parcel;
+
+/** Packs and unpacks the parcels of one type. */
+export class ParcelKind<Value> {
+  /** @param encode Must return new bytes. */
+  constructor(readonly encode: (value: Value) => Uint8Array) {}
+
+  /** @param value Must never change afterwards, because a receiver in this process gets the same object. */
+  pack(value: Value): Parcel {
+    return { kind: this, value };
+  }
+
+  /** @returns `undefined` if the message has come as bytes. */
+  valueIn({ parcel }: { readonly parcel?: Parcel | undefined }): Value | undefined {
+    return parcel?.kind === this ? (parcel.value as Value) : undefined;
+  }
+}
+
+export function isParcel(payload: Payload): payload is Parcel {
+  return !ArrayBuffer.isView(payload);
+}
+
+export function encodedPayload(payload: Payload): Uint8Array {
+  return isParcel(payload) ? payload.kind.encode(payload.value) : payload;
+}
