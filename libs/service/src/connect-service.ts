@@ -3,6 +3,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { ShortWay, Transport } from "@quorate/transport";
 import {
   brokerAccess,
+  BrokerPings,
   connectWithRetry,
   type BrokerDeniedError,
   type BrokerSettings,
@@ -49,6 +50,9 @@ export interface ServiceConnectionDependencies {
   readonly shortWay?: ShortWay | undefined;
 }
 
+/** For all connections of this process to the broker that it runs itself. */
+export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
+
 /**
  * Connects a service to one of its brokers. Reads the credentials each time, because they may have been replaced.
  *
@@ -78,6 +82,10 @@ export async function connectService(
       name,
     },
     { waitMs: options.brokerWaitMs, logger, ...(failed && { denied: failed }) },
-    { clock: systemClock, shortWay: scope ? withinCluster(scope, role === "node", shortWay) : shortWay },
+    {
+      clock: systemClock,
+      shortWay: scope ? withinCluster(scope, role === "node", shortWay) : shortWay,
+      pings: options.hasOwnBroker === true ? OWN_BROKER_PINGS : undefined,
+    },
   );
 }

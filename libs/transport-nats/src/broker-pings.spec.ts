@@ -1,25 +1,22 @@
 import { VirtualTime } from "@quorate/base";
 import { BrokerPings } from "./broker-pings";
 
-function start(time: VirtualTime) {
+function start(time: VirtualTime, shared = new BrokerPings({}, time)) {
   const broker = { answers: true, isConnected: true, pingedAt: [] as number[], stale: 0, bytes: 0 };
-  const pings = new BrokerPings(
-    { intervalMs: 500, outMax: 2 },
-    {
-      clock: time,
-      isConnected: () => broker.isConnected,
-      ping: () => {
-        broker.pingedAt.push(time.now());
-        return broker.answers ? Promise.resolve() : new Promise(() => undefined);
-      },
-      receivedBytes: () => broker.bytes,
-      stale: () => {
-        broker.stale += 1;
-        broker.isConnected = false;
-      },
+  const connection = {
+    isConnected: () => broker.isConnected,
+    ping: () => {
+      broker.pingedAt.push(time.now());
+      return broker.answers ? Promise.resolve() : new Promise<void>(() => undefined);
     },
-  );
-  return { broker, pings };
+    receivedBytes: () => broker.bytes,
+    stale: () => {
+      broker.stale += 1;
+      broker.isConnected = false;
+    },
+  };
+  shared.add(connection);
+  return { broker, pings: { stop: () => shared.remove(connection) } };
 }
 
 /** Lets the answers arrive. */
@@ -39,6 +36,35 @@ describe("BrokerPings", () => {
     time.advance(5000);
     expect(one.broker.pingedAt).toEqual([500, 1000]);
     expect(other.broker.pingedAt).toEqual([500, 1000, 1500]);
+  });
+
+  it("lets connections to one broker take turns, and gives all up within 2 s of silence", async () => {
+    const time = new VirtualTime();
+    const shared = new BrokerPings({}, time);
+    const all = Array.from({ length: 6 }, () => start(time, shared).broker);
+    for (let beat = 0; beat < 6; beat += 1) {
+      time.advance(500);
+      expect(shared.areAnswered).toBe(true);
+      await answersArrive();
+    }
+    for (const { pingedAt } of all) expect(pingedAt).toEqual([pingedAt[0], pingedAt[0]! + 1500]);
+    for (const broker of all) broker.answers = false;
+    time.advance(1000);
+    expect([shared.areAnswered, ...all.map(({ stale }) => stale)]).toEqual([false, 0, 0, 0, 0, 0, 0]);
+    time.advance(1000);
+    expect([shared.areAnswered, ...all.map(({ stale }) => stale)]).toEqual([false, 1, 1, 1, 1, 1, 1]);
+  });
+
+  it("gives up one silent connection among others that work", async () => {
+    const time = new VirtualTime();
+    const shared = new BrokerPings({}, time);
+    const all = Array.from({ length: 6 }, () => start(time, shared).broker);
+    all[0]!.answers = false;
+    for (let beat = 0; beat < 5; beat += 1) {
+      time.advance(500);
+      await answersArrive();
+    }
+    expect(all.map(({ stale }) => stale)).toEqual([1, 0, 0, 0, 0, 0]);
   });
 
   it("keeps a connection for as long as a large message arrives on it", () => {

@@ -1,5 +1,6 @@
 export * from "./broker-access";
 export { askBroker, independentBrokers, type BrokerInfo } from "./broker-info";
+export { BrokerPings } from "./broker-pings";
 export * from "./connect-patiently";
 export * from "./errors";
 export { readHeaderBlock, writeHeaderBlock } from "./header-block";

@@ -12,7 +12,7 @@ import {
   type TransportStatus,
 } from "@quorate/transport";
 import { createInbox, type Msg, type NatsConnection, type ServerInfo } from "nats";
-import { BrokerPings, type BrokerPingsOptions } from "./broker-pings";
+import type { BrokerPings, PingedConnection } from "./broker-pings";
 import { endpointStatsOf, guardDiscovery, type ClientInternals } from "./client-internals";
 import { UnsendableSubjectError } from "./errors";
 import { leaveLameDuck, type LameDuckOptions } from "./lame-duck";
@@ -32,7 +32,7 @@ export interface NatsLinkOptions {
   readonly onNotice: (notice: TransportNotice) => void;
   readonly endsDeniedRequests: boolean;
   readonly lameDuck: LameDuckOptions;
-  readonly pings: BrokerPingsOptions;
+  readonly pings: BrokerPings;
 }
 
 /**
@@ -78,15 +78,15 @@ export class NatsLink implements BrokerLink {
     internals.onStatus((status) => {
       reportStatus(status, { ...options, onNotice }, { connection, internals, changed: this.#change });
     });
-    const pings = new BrokerPings(options.pings, {
-      clock,
+    const pinged: PingedConnection = {
       isConnected: () => internals.connected,
       ping: () => connection.flush(),
       receivedBytes: () => internals.receivedBytes,
       stale: () => internals.endStale(),
-    });
+    };
+    options.pings.add(pinged);
     void connection.closed().then(() => {
-      pings.stop();
+      options.pings.remove(pinged);
       this.#change("closed");
     });
   }

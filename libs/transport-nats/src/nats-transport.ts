@@ -1,6 +1,7 @@
 import { type Clock, pause, type Timer } from "@quorate/base";
 import { TransportCore, type ShortWay, type Transport } from "@quorate/transport";
 import { connect, NatsError, type NatsConnection } from "nats";
+import { BrokerPings } from "./broker-pings";
 import { internalsOf } from "./client-internals";
 import { BrokerRefusedError, BrokerUnreachableError } from "./errors";
 import { NatsLink } from "./nats-link";
@@ -19,6 +20,8 @@ export interface NatsTransportDependencies {
   readonly clock: Clock;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
+  /** Shared with other connections to the same broker. Default: this connection pings by itself. */
+  readonly pings?: BrokerPings | undefined;
 }
 
 /** {@link Transport} on a NATS broker. */
@@ -51,7 +54,7 @@ export const NatsTransport = {
           neededPayloadBytes: neededPayloadBytes(options),
           onNotice: options.onNotice ?? (() => {}),
           endsDeniedRequests: options.endsDeniedRequests ?? false,
-          pings: { intervalMs: options.pingIntervalMs ?? 500, outMax: options.pingOutMax ?? 2 },
+          pings: dependencies.pings ?? new BrokerPings(options, clock),
           lameDuck: {
             beforeMove: options.beforeMove ?? (() => Promise.resolve()),
             withinMs: options.moveWithinMs ?? 1000,

@@ -1,6 +1,6 @@
 import { startTimer } from "@quorate/base";
 import { RestartPolicy, SupervisedProcess } from "@quorate/programs";
-import { type Logger, type MemoryBudget } from "@quorate/service";
+import { OWN_BROKER_PINGS, type Logger, type MemoryBudget } from "@quorate/service";
 import { BrokerWatchdog } from "./broker-watchdog";
 import { RouteProblems } from "./route-problems";
 
@@ -121,6 +121,7 @@ export class BrokerProcess {
     await this.#listening.promise.finally(() => timer.cancel());
     this.#watchdog ??= new BrokerWatchdog(this.dependencies.url, {
       isExpected: () => this.#process.status === "running",
+      isAnswering: () => OWN_BROKER_PINGS.areAnswered,
       pid: () => this.#pid,
       replace: () => {
         this.dependencies.logger.error("the broker hangs: replacing it", { pid: this.#pid });

@@ -10,13 +10,16 @@ function watched() {
     isExpected: true,
     activity: (): ProcessActivity => ({ wantsToRun: false, usedMs: 0 }),
     kills: 0,
+    isAnswering: false,
+    questions: 0,
   };
   const watchdog = new BrokerWatchdog("nats://127.0.0.1:1", {
     isExpected: () => broker.isExpected,
+    isAnswering: () => broker.isAnswering,
     pid: () => 1,
     replace: () => void (broker.kills += 1),
     clock: { now: () => 0, setTimer: (_ms, task) => ((nextRound = task), { cancel: () => undefined }) },
-    ask: (_url, heard) => ((waiting = heard), () => (waiting = undefined)),
+    ask: (_url, heard) => ((broker.questions += 1), (waiting = heard), () => (waiting = undefined)),
     activity: () => Promise.resolve(broker.activity()),
   });
   const rounds = async (count: number): Promise<void> => {
@@ -38,6 +41,19 @@ describe("the watchdog of a broker", () => {
     await rounds(5);
     expect(broker.kills).toBe(0);
     await rounds(1);
+    expect(broker.kills).toBe(1);
+  });
+
+  it.each([
+    ["stops answering", false, 6],
+    ["only takes no new connections", true, 15],
+  ])("seldom asks one that answers pings, and replaces it if it %s", async (_, isAnswering, needed) => {
+    const { broker, rounds } = watched();
+    broker.isAnswering = true;
+    await rounds(60);
+    expect(broker.questions).toBe(7);
+    Object.assign(broker, { answer: undefined, isAnswering });
+    await rounds(needed);
     expect(broker.kills).toBe(1);
   });
 

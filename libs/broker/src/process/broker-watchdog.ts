@@ -8,6 +8,8 @@ export type Greeting = "greeted" | "refused" | "unknown";
 export interface BrokerWatchdogDependencies {
   /** False while the broker is down or paused on purpose. */
   readonly isExpected: () => boolean;
+  /** True while the broker answers on the connections that it has. Default: unknown. */
+  readonly isAnswering?: () => boolean;
   readonly pid: () => number | undefined;
   /** Kills the broker, so that it is started again. */
   readonly replace: () => void;
@@ -18,6 +20,8 @@ export interface BrokerWatchdogDependencies {
 }
 
 const ROUND_MS = 1000;
+/** A broker tells all other brokers of each new connection. So one that answers pings is asked only once in this many rounds. */
+const CALM_ROUNDS = 10;
 /** A broker hangs if it was silent for this many rounds in which it could have answered. */
 const HUNG_ROUNDS = 5;
 /** A broker that waits for a processor gets this many rounds. */
@@ -40,6 +44,7 @@ export class BrokerWatchdog implements Disposable {
   #silence: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
   /** Rounds since the first kill that no greeting has followed. */
   #replacingRounds: number | undefined;
+  #rounds = 0;
 
   constructor(
     private readonly url: string,
@@ -64,6 +69,9 @@ export class BrokerWatchdog implements Disposable {
   #round(): void {
     if (this.#replacingRounds !== undefined && this.#greeting !== "unknown") this.#replacingRounds += 1;
     if (!this.dependencies.isExpected()) return this.#forget();
+    this.#rounds += 1;
+    const isCalm = this.#greeting === "greeted" && this.dependencies.isAnswering?.() === true;
+    if (isCalm && this.#rounds % CALM_ROUNDS !== 0) return;
     if (this.#greeting === undefined || this.#greeting === "refused") void this.#judgeSilence();
     if (this.#greeting !== undefined) this.#ask();
   }
