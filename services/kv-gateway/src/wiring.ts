@@ -38,7 +38,7 @@ import { httpApi } from "./front/http/http-api";
 import { loadThread } from "./threads/load-thread";
 import { bundledPage } from "./front/http/page-code";
 import type { CertificateFiles } from "./monitoring/certificates";
-import { startInspection } from "./monitoring/start-inspection";
+import { type InspectionDependencies, startInspection } from "./monitoring/start-inspection";
 import { LimitCounters } from "./middleware/limits/limit-counters";
 import { metered, CallMeters } from "./middleware/metrics/call-meters";
 import { natsMethods } from "./front/nats/api-methods";
@@ -49,7 +49,7 @@ import { SlowReaders } from "./middleware/limits/slow-readers";
 /** Large bodies that are read at once. Parsing JSON holds up all other clients, so this is little even with much memory. */
 const LARGE_JSON_BYTES_MAX = 6 * 1024 * 1024;
 
-export interface GatewayEnvironment {
+export interface GatewayEnvironment extends Pick<InspectionDependencies, "offerNote"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Carries some of the messages without the broker. */

@@ -185,6 +185,7 @@ export class MemberProcess {
       shortWay: shortWays(this.#host.broker?.gatewayWay, shared.shortWay),
       clusterIdentity,
       otherCluster: () => node.otherCluster(),
+      offerNote: (make) => node.offerNote(make),
       nearFanout: fanout.source,
       isLeaderFar: () => node.isLeaderFar(),
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],

@@ -3,7 +3,7 @@ import { precedesFailover } from "@quorate/lifecycle";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
-import type { NodeStatus } from "@quorate/wire";
+import type { NodeStatus, Note } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
 import { SiteOrders, type SiteOrdersDependencies } from "./sites/site-orders";
@@ -382,6 +382,11 @@ export class RaftNode {
   /** Asks whether the brokers know no way to another member. See `PeerLink.probe`. */
   probe(member: MemberId, withinMs: number, settled: (isAbsent: boolean) => void): void {
     this.#consensus.peers.probe(member, withinMs, settled);
+  }
+
+  /** See `Notes.onDemand`. */
+  offerNote(make: (() => Note) | undefined): void {
+    this.#server.notes.onDemand = make;
   }
 
   /** Whether it answers clients, and is not about to stop. */

@@ -63,7 +63,7 @@ import { ThreadWatch } from "./threads/thread-watch";
 import { awaitVerdict } from "./healing/ask-leader";
 import type { HealRequest } from "./healing/heal-messages";
 
-export interface RunningNode extends MeasuredNode {
+export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
   readonly incarnation: number;
   readonly readiness: Readiness;
   /** Fails while the disk hangs, or a thread that uses it. */
@@ -349,6 +349,7 @@ function runningNode(
     },
     threadCheck: instantCheck("threads", () => threads.stuck),
     isLeaderFar: () => node.isLeaderFar,
+    offerNote: (make) => node.offerNote(make),
     isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),

@@ -18,10 +18,14 @@ export class Certificates {
     private readonly clock: Clock,
   ) {}
 
-  /** As of the last read. It begins the next one if that is due. */
+  /** As of the last read. */
   get expiries(): GatewayFacts["certificates"] {
-    if (this.clock.now() - this.#readAt >= READ_AGAIN_MS) void this.read();
     return this.#known;
+  }
+
+  /** Must be called regularly, because the files may be replaced. */
+  readIfDue(): void {
+    if (this.clock.now() - this.#readAt >= READ_AGAIN_MS) void this.read();
   }
 
   async read(): Promise<void> {

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
+import type { Note } from "@quorate/wire";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
 import type { Certificates } from "./certificates";
@@ -10,6 +11,8 @@ export interface GatewayReporterOptions {
   /** Tells gateways with the same name apart. */
   readonly id: string;
   readonly homeMember: MemberId | undefined;
+  /** Tells the member in this process how to make the note when somebody asks for it. Default: the note is sent every second. */
+  readonly offerNote?: ((make: (() => Note) | undefined) => void) | undefined;
 }
 
 const EVERY_MS = 1000;
@@ -35,11 +38,13 @@ export class GatewayReporter {
     private readonly clock: Clock,
   ) {
     this.#timer = everyBeat(clock, EVERY_MS, () => this.#report());
+    options.offerNote?.(() => this.#note());
     this.#report();
   }
 
   close(): void {
     this.#timer.cancel();
+    this.options.offerNote?.(undefined);
   }
 
   #tellRefusals(member: MemberId): void {
@@ -50,9 +55,8 @@ export class GatewayReporter {
     });
   }
 
-  #report(): void {
-    const { name, id, homeMember } = this.options;
-    const at = this.clock.now();
+  #note(): Note {
+    const { name, id } = this.options;
     const json = JSON.stringify({
       name,
       watchers: this.gateway.watch.watcherCount,
@@ -61,13 +65,21 @@ export class GatewayReporter {
       ...this.facts(),
       activity: this.gateway.activity.report(),
     } satisfies NoteContents["gateway"]);
+    return { sender: id, kind: "gateway", json };
+  }
+
+  #report(): void {
+    const { homeMember, offerNote } = this.options;
+    this.certificates.readIfDue();
     const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
     const member = members[this.#failures % members.length];
     if (member === undefined) return;
     this.#tellRefusals(member);
-    if (json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;
-    this.gateway.queries.leaveNote(member, { sender: id, kind: "gateway", json }, EVERY_MS, (isKept) => {
-      if (isKept) this.#kept = { json, at };
+    if (offerNote !== undefined) return;
+    const [note, at] = [this.#note(), this.clock.now()];
+    if (note.json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;
+    this.gateway.queries.leaveNote(member, note, EVERY_MS, (isKept) => {
+      if (isKept) this.#kept = { json: note.json, at };
       else this.#failures += 1;
     });
   }

@@ -15,7 +15,7 @@ import {
 import type { GatewayProcessOptions } from "../options";
 import type { MemberId } from "../routing/leader-view";
 import { Certificates, type CertificateFiles } from "./certificates";
-import { GatewayReporter } from "./gateway-reporter";
+import { GatewayReporter, type GatewayReporterOptions } from "./gateway-reporter";
 import { QueueSampler } from "../api/inspection/queue-sampler";
 import { UsageSampler } from "../api/inspection/usage-sampler";
 
@@ -24,7 +24,7 @@ export interface RunningInspection extends Disposable {
   readonly namedMetrics: MetricRegistry;
 }
 
-export interface InspectionDependencies {
+export interface InspectionDependencies extends Pick<GatewayReporterOptions, "offerNote"> {
   readonly gateway: Gateway;
   readonly homeMember: MemberId | undefined;
   readonly registry: MetricRegistry;
@@ -58,7 +58,7 @@ export async function startInspection(
       ? randomBytes(8).toString("hex")
       : [homeMember, options.name, options.advertiseClientUrl].join();
   const reporter = new GatewayReporter(
-    { name: options.name, id, homeMember },
+    { name: options.name, id, homeMember, offerNote: dependencies.offerNote },
     gateway,
     certificates,
     () => ({

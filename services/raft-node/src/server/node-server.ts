@@ -83,7 +83,7 @@ export class NodeServer {
   readonly #entryMemory = new ByteArena();
   readonly #deliveries = new DeliveryWindow();
   readonly #batchLimit = new BatchLimit();
-  readonly #notes: Notes;
+  readonly notes: Notes;
   /** Kept apart, so that fan-outs take no room from gateways and agents. */
   readonly fanoutNotes: Notes;
   /** Reads that were requested since the start. */
@@ -94,7 +94,7 @@ export class NodeServer {
     private readonly options: NodeServerOptions,
     private readonly dependencies: NodeServerDependencies,
   ) {
-    this.#notes = new Notes(dependencies.clock);
+    this.notes = new Notes(dependencies.clock);
     this.fanoutNotes = new Notes(dependencies.clock, FANOUT_NOTE_CHARACTERS_MAX);
   }
 
@@ -213,7 +213,7 @@ export class NodeServer {
 
   #answer(question: NodeQuestion): QuestionAnswer {
     const { metrics, timeline, expiredLeases } = this.dependencies;
-    const notes = (): AgedNote[] => [this.#ownNote(), ...this.#notes.all(), ...this.fanoutNotes.all()];
+    const notes = (): AgedNote[] => [this.#ownNote(), ...this.notes.all(), ...this.fanoutNotes.all()];
     switch (question.kind) {
       case "status":
         return {};
@@ -226,7 +226,7 @@ export class NodeServer {
       case "expired-leases":
         return { expired: expiredLeases.after(question.after) };
       case "leave-note":
-        this.#notes.put(question.note);
+        this.notes.put(question.note);
         return {};
     }
   }

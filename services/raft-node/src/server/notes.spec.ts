@@ -12,6 +12,15 @@ describe("Notes", () => {
     expect(notes.all()).toEqual([{ sender: "alive", kind: "gateway", json: "2", ageMs: 5000 }]);
   });
 
+  it("makes the note of a service in its process when it is asked for, at most once a second", () => {
+    const clock = new VirtualTime();
+    const notes = new Notes(clock);
+    let made = 0;
+    notes.onDemand = () => ({ sender: "near", kind: "gateway", json: `${(made += 1)}` });
+    const after = (ms: number) => (clock.advance(ms), notes.all()[0]?.json);
+    expect([0, 999, 60_000].map(after)).toEqual(["1", "1", "2"]);
+  });
+
   it("limits their number and size", () => {
     const notes = new Notes(new VirtualTime());
     for (let at = 0; at < 100; at += 1) notes.put({ sender: `${at}`, kind: "gateway", json: "" });

@@ -3,6 +3,8 @@ import type { AgedNote, Note } from "@quorate/wire";
 
 /** Senders repeat their notes at least every ten seconds. */
 const KEEP_MS = 25_000;
+/** A note on demand serves all questions for this long, so that many readers cost no more than one. */
+const FRESH_MS = 1000;
 const NOTES_MAX = 64;
 const NOTE_CHARACTERS_MAX = 256 * 1024;
 export const FANOUT_NOTE_CHARACTERS_MAX = 16 * 1024;
@@ -14,6 +16,9 @@ export const FANOUT_NOTE_CHARACTERS_MAX = 16 * 1024;
 export class Notes {
   /** The oldest comes first. */
   readonly #bySender = new Map<string, { readonly note: Note; readonly at: number }>();
+  /** Makes the note of a service in this process. It runs only when somebody asks for the notes. */
+  onDemand: (() => Note) | undefined;
+  #demandedAt = -Infinity;
 
   constructor(
     private readonly clock: Clock,
@@ -29,6 +34,10 @@ export class Notes {
   }
 
   all(): AgedNote[] {
+    if (this.onDemand !== undefined && this.clock.now() - this.#demandedAt >= FRESH_MS) {
+      this.#demandedAt = this.clock.now();
+      this.put(this.onDemand());
+    }
     const now = this.clock.now();
     return [...this.#bySender.values()]
       .map(({ note, at }) => ({ ...note, ageMs: Math.round(now - at) }))
