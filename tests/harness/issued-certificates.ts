@@ -1,7 +1,8 @@
 import { cpSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { credentials, type ChannelCredentials } from "@grpc/grpc-js";
+import type { ChannelCredentials } from "@grpc/grpc-js";
 
+import { clientPaths, clientTls } from "./certificate-folder";
 import { run } from "./child-process";
 import { nodeExecutable, serviceMain } from "./repository";
 
@@ -10,9 +11,8 @@ export class ClientFiles {
   constructor(private readonly folder: string) {}
 
   /** For the client library and for commands. */
-  get paths(): { readonly trustedCaFile: string; readonly certFile: string; readonly keyFile: string } {
-    const at = (name: string): string => join(this.folder, name);
-    return { trustedCaFile: at("ca.crt"), certFile: at("client.crt"), keyFile: at("client.key") };
+  get paths(): ReturnType<typeof clientPaths> {
+    return clientPaths(this.folder);
   }
 
   get pair(): { readonly cert: string; readonly key: string } {
@@ -21,8 +21,7 @@ export class ClientFiles {
   }
 
   get channel(): ChannelCredentials {
-    const { trustedCaFile, keyFile, certFile } = this.paths;
-    return credentials.createSsl(readFileSync(trustedCaFile), readFileSync(keyFile), readFileSync(certFile));
+    return clientTls(this.folder);
   }
 }
 
