@@ -1,9 +1,9 @@
 import { setFlagsFromString } from "node:v8";
+import { backgroundClock } from "@quorate/base";
+import { adaptHeapGrowth } from "./heap-growth";
 import { AMPLE_BYTES } from "./memory-budget";
 import { memoryLimitOf } from "./memory-limit";
 
-/** Growth of the heap before a full garbage collection, in percent. V8 uses up to this value for large heaps. */
-const GROWTH_PERCENT = 300;
 /**
  * Calls of a function before V8's best compiler takes it, in a process with little memory. V8's default is 3000. The compiler's code saves a member
  * about a fifth of its processor time. But while the compiler works, it takes some tens of MiB.
@@ -21,7 +21,14 @@ const SCARCE_OPTIMIZED_AFTER_CALLS = 20_000;
  * @param memoryLimit The value of `--memory-limit`.
  */
 export function tuneV8(memoryLimit: number | undefined): void {
-  setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
+  adaptHeapGrowth({
+    clock: backgroundClock,
+    processorMs: () => {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1000;
+    },
+    setGrowthPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
+  });
   setFlagsFromString("--external-memory-accounted-in-global-limit");
   if (memoryLimitOf(memoryLimit).bytes < AMPLE_BYTES)
     setFlagsFromString(`--invocation-count-for-turbofan=${SCARCE_OPTIMIZED_AFTER_CALLS}`);
