@@ -162,6 +162,24 @@ describe("RocksKeyValueStore", () => {
     expect(() => loaded.next()).toThrow(corruption);
   });
 
+  it("gives a column its share of the cache, or its own bound if that is less", async () => {
+    const opened = jest.spyOn(binding, "db_open");
+    await using _store = await RocksKeyValueStore.open({
+      directory: newDirectory(),
+      columns: ["one", "two", "three"],
+      cacheBytes: 6_000_000,
+      columnCacheBytesMax: { one: 1_000_000, two: 5_000_000 },
+      createIfMissing: true,
+    });
+    expect(opened.mock.calls[0]![1]).toMatchObject({
+      columns: {
+        one: { cacheSize: 1_000_000 },
+        two: { cacheSize: 2_000_000 },
+        three: { cacheSize: 2_000_000 },
+      },
+    });
+  });
+
   it("loads the rows of a scan on another thread, as they were at its start", async () => {
     await using store = await open(newDirectory());
     const keys = Array.from({ length: 2_000 }, (_, row) => `key-${1000 + row}`);

@@ -23,6 +23,8 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   readonly lookupColumns?: readonly Column[];
   /** Size of the block caches, divided evenly among the columns. Default 32 MiB. */
   readonly cacheBytes?: number;
+  /** Bounds the shares that single columns get of `cacheBytes`. */
+  readonly columnCacheBytesMax?: Readonly<Partial<Record<Column, number>>>;
   /**
    * Size of the memtables, divided evenly among the columns. Default 64 MiB.
    *
@@ -66,8 +68,9 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     const column = (name: Column): ColumnOptions => {
       const bytesOf = (total: number): number =>
         smallColumns.includes(name) ? SMALL_COLUMN_BYTES : Math.floor(total / sharing);
+      const cacheBytesMax = options.columnCacheBytesMax?.[name] ?? Infinity;
       return {
-        cacheSize: Math.min(CACHE_BYTES_MAX, bytesOf(options.cacheBytes ?? 32 * MIB)),
+        cacheSize: Math.min(CACHE_BYTES_MAX, cacheBytesMax, bytesOf(options.cacheBytes ?? 32 * MIB)),
         // Otherwise the memory would grow with the store.
         cacheIndexAndFilterBlocks: true,
         memtableMemoryBudget: bytesOf(options.memtableBytes ?? 64 * MIB),

@@ -13,7 +13,10 @@ const MIB = 1024 * 1024;
 
 /** The memory of the applied state. */
 export interface StateMemory {
-  readonly store: Pick<RocksSnapshotStorageOptions<StateColumn>, "memtableBytes" | "cacheBytes">;
+  readonly store: Pick<
+    RocksSnapshotStorageOptions<StateColumn>,
+    "memtableBytes" | "cacheBytes" | "columnCacheBytesMax"
+  >;
   readonly rows: Pick<StateMachineOptions, "cacheBytesMax" | "scannedBytesMax">;
 }
 
@@ -22,10 +25,15 @@ export interface StateMemory {
  * RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them, and more with a small budget.
  */
 export function stateMemoryOf(budget: MemoryBudget, quotaBytes: number): StateMemory {
+  // RocksDB keeps the blocks of deleted tables until its cache is full, and an update reads the previous value for its watchers. So the cache
+  // of large values fills however small the store is. Unless the user has chosen a limit, it gets what the indexes of a full store need.
+  const event =
+    budget.limit.source === "machine" ? Math.max(Math.floor(quotaBytes / 256), 32 * MIB) : Infinity;
   return {
     store: {
       memtableBytes: Math.min(Math.max(quotaBytes / 128, 64 * MIB), budget.stateMemtableBytes),
       cacheBytes: budget.blockCacheBytes,
+      columnCacheBytesMax: { event },
     },
     rows: { cacheBytesMax: budget.rowCacheBytes, scannedBytesMax: budget.scannedBytes },
   };
