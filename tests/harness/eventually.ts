@@ -15,7 +15,7 @@ export interface EventuallyOptions {
 /**
  * Calls `look` repeatedly until it returns something other than `undefined` or `false`, and returns that.
  *
- * An exception of `look` counts as "not yet", because checks of a starting server fail in many ways. The last one
+ * An exception of `look` counts as "not yet", because checks of a starting server fail in many ways. That of the last attempt
  * becomes the cause of the final error.
  *
  * @param what Completes the sentence "Waited in vain for …".
@@ -27,8 +27,8 @@ export async function eventually<T>(
   look: () => Promise<T | undefined | false> | T | undefined | false,
 ): Promise<T> {
   const deadline = performance.now() + options.withinMs;
-  let cause: unknown;
   for (;;) {
+    let cause: unknown;
     try {
       const found = await look();
       if (found !== undefined && found !== false) return found;
