@@ -20,9 +20,28 @@ export function clientPaths(certificates: string): Record<"trustedCaFile" | "cer
   return { trustedCaFile: at("ca.crt"), certFile: at("client.crt"), keyFile: at("client.key") };
 }
 
+/** Returns the flags with which a command reaches members. Without a folder, it uses no TLS. */
+export function clientFlags(addresses: readonly string[], certificates: string | undefined): string[] {
+  if (certificates === undefined) return [`--endpoints=${addresses.join()}`];
+  const { trustedCaFile, certFile, keyFile } = clientPaths(certificates);
+  const urls = addresses.map((address) => `https://${address}`);
+  return [
+    `--endpoints=${urls.join()}`,
+    `--cacert=${trustedCaFile}`,
+    `--cert=${certFile}`,
+    `--key=${keyFile}`,
+  ];
+}
+
 export function clientFiles(certificates: string): Record<"ca" | "key" | "cert", Buffer> {
   const { trustedCaFile, certFile, keyFile } = clientPaths(certificates);
   return { ca: readFileSync(trustedCaFile), key: readFileSync(keyFile), cert: readFileSync(certFile) };
+}
+
+/** Returns the option `tls` of the package `nats`. Without `host`, the package looks for "localhost" in the certificate. */
+export function natsTls(certificates: string): Record<"caFile" | "certFile" | "keyFile" | "host", string> {
+  const { trustedCaFile, ...own } = clientPaths(certificates);
+  return { ...own, caFile: trustedCaFile, host: "127.0.0.1" };
 }
 
 /** Without a folder, the client uses no TLS. */

@@ -1,6 +1,6 @@
 import { connect, type KV, type NatsConnection, StorageType } from "nats";
 
-import { clientPaths } from "./certificate-folder";
+import { natsTls } from "./certificate-folder";
 
 /** Servers with TLS demand this login. */
 export const JETSTREAM_LOGIN = { user: "bench", pass: "secret" };
@@ -35,12 +35,7 @@ export class JetStreamBucket implements AsyncDisposable {
     certificates: string | undefined,
     options: Parameters<ReturnType<NatsConnection["jetstream"]>["views"]["kv"]>[1],
   ): Promise<JetStreamBucket> {
-    const paths = certificates === undefined ? undefined : clientPaths(certificates);
-    // Without `host`, the package looks for "localhost" in the certificate.
-    const login = paths && {
-      ...JETSTREAM_LOGIN,
-      tls: { ...paths, caFile: paths.trustedCaFile, host: "127.0.0.1" },
-    };
+    const login = certificates !== undefined && { ...JETSTREAM_LOGIN, tls: natsTls(certificates) };
     // By default the client takes a stack trace for each request, which would limit the measured rate.
     const connection = await connect({ servers: [...urls], noAsyncTraces: true, ...login });
     try {

@@ -2,12 +2,10 @@ import { parseArgs } from "node:util";
 
 import { optionalOperationNames, usualOperationNames, type Operation } from "./operations";
 
-export const targetNames = ["quorate-grpc", "quorate-native", "etcd", "jetstream"] as const;
-/**
- * Targets that are only measured on request, each in a cluster of its own. One is Quorate over gRPC with event subjects. The
- * other is stacked Quorate: one process and one broker for each member, with all load on the leader as for etcd.
- */
-export const optionalTargetNames = ["quorate-events", "stacked-grpc", "stacked-native"] as const;
+/** Stacked Quorate has one process and one broker for each member. All load goes to the leader, as for etcd. */
+export const targetNames = ["stacked-grpc", "stacked-native", "etcd", "jetstream"] as const;
+/** Targets that are only measured on request: Quorate with a process for each service. The last one has event subjects. */
+export const optionalTargetNames = ["quorate-grpc", "quorate-native", "quorate-events"] as const;
 export type TargetName = (typeof targetNames)[number] | (typeof optionalTargetNames)[number];
 
 const usualCallerCounts = [1, 100, 1000];

@@ -1,9 +1,10 @@
 import { EtcdServer, etcdProgram } from "../harness/etcd-server";
 import { JetStreamCluster } from "../harness/jetstream-cluster";
+import { certificatesFolder } from "../harness/operator";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import type { TargetName } from "./bench-options";
 import type { TargetAddress } from "./load-target";
-import { startStackedMembers } from "./stacked-members";
+import { startSecuredMembers } from "./stacked-members";
 
 /** A running cluster to measure. */
 export interface RunningTarget {
@@ -28,6 +29,9 @@ export async function startTargets(
 ): Promise<RunningTargets> {
   const targets = new Map<TargetName, RunningTarget>();
   const remarks: string[] = [];
+  if (names.some((name) => name.startsWith("quorate-")))
+    remarks.push("the targets quorate-* are development clusters, without TLS and secrets");
+  const certificates = cleanUp.use(await certificatesFolder()).path;
   for (const name of names) {
     if (targets.has(name)) continue;
     switch (name) {
@@ -37,20 +41,20 @@ export async function startTargets(
           break;
         }
         progress("starting three members of etcd");
-        const etcd = cleanUp.use(await EtcdServer.start(3));
+        const etcd = cleanUp.use(await EtcdServer.start(3, [], { certificates }));
         // The leader's address is etcd's best case, because the other members forward requests to it.
-        const address = { door: "grpc", address: await etcd.leaderAddress() } as const;
+        const address = { door: "grpc", address: await etcd.leaderAddress(), certificates } as const;
         targets.set(name, { address, pids: () => etcd.pids, store: name });
         break;
       }
       case "jetstream": {
         progress("starting three members of JetStream");
-        const cluster = cleanUp.use(await JetStreamCluster.start());
+        const cluster = cleanUp.use(await JetStreamCluster.start("always", certificates));
         if (!cluster.isSynced)
           remarks.push(
             "this nats-server (before 2.10) acknowledges JetStream's writes before they are on disk",
           );
-        const address = { door: "jetstream", urls: cluster.urls } as const;
+        const address = { door: "jetstream", urls: cluster.urls, certificates } as const;
         targets.set(name, { address, pids: () => cluster.pids, store: name });
         break;
       }
@@ -63,10 +67,14 @@ export async function startTargets(
       case "stacked-grpc":
       case "stacked-native": {
         progress("starting three stacked members of Quorate");
-        const { cluster, pids } = await startStackedMembers(cleanUp, { members: 3 });
+        const { cluster, pids, secrets } = await startSecuredMembers(cleanUp, { members: 3 });
         const { address, natsUrl } = cluster.planOf(await cluster.leader());
-        const native = { door: "native", brokerUrl: natsUrl, cluster: cluster.name } as const;
-        targets.set("stacked-grpc", { address: { door: "grpc", address }, pids, store: "stacked" });
+        const native = { door: "native", brokerUrl: natsUrl, cluster: cluster.name, ...secrets } as const;
+        targets.set("stacked-grpc", {
+          address: { door: "grpc", address, ...secrets },
+          pids,
+          store: "stacked",
+        });
         targets.set("stacked-native", { address: native, pids, store: "stacked" });
         break;
       }

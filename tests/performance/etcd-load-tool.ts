@@ -1,4 +1,4 @@
-import { clientPaths } from "../harness/certificate-folder";
+import { clientFlags } from "../harness/certificate-folder";
 import { run } from "../harness/child-process";
 import { endedChildrenCpuSeconds } from "../harness/process-usage";
 import { measureSettled, type Loaded, type Suite } from "./measure-scenario";
@@ -70,23 +70,11 @@ export function etcdLoadTool(program: string): Suite {
         const calls = Math.ceil(scenario.calls * scale);
         const addresses = await target.addresses();
         return await measureSettled(target, () =>
-          runTool(program, accessFlags(addresses, target.certificates), { ...scenario, calls }),
+          runTool(program, clientFlags(addresses, target.certificates), { ...scenario, calls }),
         );
       };
     },
   };
-}
-
-function accessFlags(addresses: readonly string[], certificates: string | undefined): string[] {
-  if (certificates === undefined) return [`--endpoints=${addresses.join()}`];
-  const { trustedCaFile, certFile, keyFile } = clientPaths(certificates);
-  const urls = addresses.map((address) => `https://${address}`);
-  return [
-    `--endpoints=${urls.join()}`,
-    `--cacert=${trustedCaFile}`,
-    `--cert=${certFile}`,
-    `--key=${keyFile}`,
-  ];
 }
 
 async function runTool(program: string, access: readonly string[], scenario: ToolScenario): Promise<Loaded> {

@@ -1,12 +1,12 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 
+import { clientTls } from "../harness/certificate-folder";
 import { CallError, EtcdClient } from "../harness/etcd-client";
-import { EtcdServer } from "../harness/etcd-server";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { threadUsage } from "../harness/thread-usage";
-import { startStackedMembers } from "./stacked-members";
+import { startStackedTargets, type StackedTarget } from "./stacked-targets";
 
 const usage = `Removes many keys at once from Quorate and from etcd, one after the other, and measures how long the calls of others
 wait meanwhile.
@@ -46,7 +46,7 @@ type Kind = (typeof KINDS)[number];
 
 interface Target {
   readonly name: string;
-  readonly address: string;
+  readonly openWatch: () => EtcdWatch;
   readonly client: EtcdClient;
   /** Further connections: one for each kind of call that is measured. */
   readonly probes: readonly [EtcdClient, EtcdClient, EtcdClient, EtcdClient];
@@ -93,13 +93,8 @@ async function main(): Promise<void> {
     throw new TypeError("an option has a wrong value");
   const load = { keys, value: Buffer.alloc(Number(values["value-bytes"]), "v"), isWatched: values.watch };
   await using cleanUp = new AsyncDisposableStack();
-  const etcd = cleanUp.use(await EtcdServer.start(members));
-  const targets = [target("etcd", await etcd.leaderAddress(), () => etcd.pids)];
-  for (const program of values.program === undefined ? [undefined] : [undefined, values.program]) {
-    const { cluster, pids } = await startStackedMembers(cleanUp, { members, build: program });
-    const { address } = cluster.planOf(await cluster.leader());
-    targets.push(target(program ?? "quorate", address, pids));
-  }
+  const builds = values.program === undefined ? [] : [values.program];
+  const targets = await Promise.all((await startStackedTargets(cleanUp, { members, builds })).map(connectTo));
   for (const { client } of targets) await client.leaseGrant({ ...OTHER_LEASE, TTL: LEASE_SECONDS });
   const ended = new AbortController();
   cleanUp.defer(() => ended.abort());
@@ -124,14 +119,20 @@ async function main(): Promise<void> {
   for (const { client, probes } of targets) for (const one of [client, ...probes]) one.close();
 }
 
-function target(name: string, address: string, pids: () => readonly number[]): Target {
-  const connect = (): EtcdClient => new EtcdClient({ address, deadlineMs: DEADLINE_MS });
-  return { name, address, client: connect(), probes: [connect(), connect(), connect(), connect()], pids };
+async function connectTo({ name, leader, pids, certificates }: StackedTarget): Promise<Target> {
+  const [address, tls] = [await leader(), clientTls(certificates)];
+  const connect = (): EtcdClient => new EtcdClient({ address, tls, deadlineMs: DEADLINE_MS });
+  const openWatch = (): EtcdWatch => new EtcdWatch(address, {}, undefined, tls);
+  return { name, openWatch, client: connect(), probes: [connect(), connect(), connect(), connect()], pids };
 }
 
 let nextLease = 1;
 
-async function measure({ address, client, probes, pids }: Target, kind: Kind, load: Load): Promise<Figures> {
+async function measure(
+  { openWatch, client, probes, pids }: Target,
+  kind: Kind,
+  load: Load,
+): Promise<Figures> {
   const { keys, value, isWatched } = load;
   const isLeased = kind === "revoke" || kind === "expiry";
   const ID = isLeased ? nextLease++ : 0;
@@ -140,7 +141,7 @@ async function measure({ address, client, probes, pids }: Target, kind: Kind, lo
   const renewals = new AbortController();
   if (kind === "expiry") void renew(client, ID, renewals.signal);
   await (kind === "leases" ? fillWithLeases(client, load) : fill(client, keys, value, ID));
-  const watch = isWatched ? new EtcdWatch(address) : undefined;
+  const watch = isWatched ? openWatch() : undefined;
   watch?.create(RANGE);
   const { header } = await client.range({ key: OTHER });
   if (kind === "compaction") await client.deleteRange(RANGE);

@@ -1,4 +1,8 @@
+import { join } from "node:path";
+import { writeNewCredentials } from "@quorate/broker";
+
 import { MemberCluster, type MemberClusterOptions } from "../harness/member-cluster";
+import { certificatesFolder } from "../harness/operator";
 import { processTree } from "../harness/process-tree";
 import { serviceMain } from "../harness/repository";
 
@@ -20,4 +24,25 @@ export async function startStackedMembers(
   cluster.startFounders();
   await cluster.leader();
   return { cluster, pids: () => cluster.founders.flatMap((name) => processTree(cluster.pidOf(name)!)) };
+}
+
+/** What clients need at members that are set up as in production. */
+export interface Secrets {
+  /** The folder with the certificates. */
+  readonly certificates: string;
+  /** The secret of a NATS client. */
+  readonly credentialsFile: string;
+}
+
+/** Starts members whose clients and peers use TLS and need certificates, and whose NATS clients also need a secret. */
+export async function startSecuredMembers(
+  cleanUp: AsyncDisposableStack,
+  options: Parameters<typeof startStackedMembers>[1],
+): Promise<StackedMembers & { readonly secrets: Secrets }> {
+  const certificates = cleanUp.use(await certificatesFolder()).path;
+  const credentialsFile = join(certificates, "client-bench.nkey");
+  writeNewCredentials(credentialsFile);
+  const flags = [...(options.flags ?? []), "--nats-clients", certificates];
+  const members = await startStackedMembers(cleanUp, { ...options, certificates, flags, natsScheme: "tls" });
+  return { ...members, secrets: { certificates, credentialsFile } };
 }

@@ -2,7 +2,8 @@ import { parseArgs } from "node:util";
 
 import { threadUsage, usedSince } from "../harness/thread-usage";
 import { generateLoad, generateWatchLoad } from "./generate-load";
-import { startStackedMembers } from "./stacked-members";
+import type { TargetAddress } from "./load-target";
+import { startSecuredMembers } from "./stacked-members";
 import { scenarios, type CallLoad, type Scenario } from "./stacked-scenarios";
 import { textTable } from "./text-table";
 
@@ -18,6 +19,8 @@ const CHOSEN = ["put", "get"].flatMap((operation) => [
 ]);
 const WARM_UP_SECONDS = 3;
 
+type Target = TargetAddress & { readonly door: "grpc" };
+
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: { only: { type: "string", default: CHOSEN.join() }, seconds: { type: "string", default: "5" } },
@@ -28,14 +31,15 @@ async function main(): Promise<void> {
   if (!(seconds > 0) || chosen.length === 0) throw new TypeError("an option has a wrong value");
   await using cleanUp = new AsyncDisposableStack();
   const environment = { QUORATE_BALLAST_BYTES: "0" };
-  const { cluster, pids } = await startStackedMembers(cleanUp, { members: 3, environment });
+  const { cluster, pids, secrets } = await startSecuredMembers(cleanUp, { members: 3, environment });
   const { address } = cluster.planOf(await cluster.leader());
+  const target: Target = { door: "grpc", address, certificates: secrets.certificates };
   const columns: ReadonlyMap<string, number>[] = [];
   for (const scenario of chosen) {
-    if (scenario.kind === "calls" && scenario.load.operation !== "put") await fill(scenario.load, address);
-    await run(scenario, address, WARM_UP_SECONDS);
+    if (scenario.kind === "calls" && scenario.load.operation !== "put") await fill(scenario.load, target);
+    await run(scenario, target, WARM_UP_SECONDS);
     const before = threadUsage(pids());
-    const calls = await run(scenario, address, seconds);
+    const calls = await run(scenario, target, seconds);
     const used = usedSince(before, threadUsage(pids()));
     columns.push(new Map([...used].map(([name, { cpuMs }]) => [name, (cpuMs * 1000) / calls])));
   }
@@ -47,8 +51,7 @@ async function main(): Promise<void> {
   console.log(textTable(["µs of a call on", ...chosen.map(({ name }) => name)], rows, ["µs of a call on"]));
 }
 
-async function fill(load: CallLoad, address: string): Promise<void> {
-  const target = { door: "grpc", address } as const;
+async function fill(load: CallLoad, target: Target): Promise<void> {
   await generateLoad({
     ...load,
     target,
@@ -61,13 +64,12 @@ async function fill(load: CallLoad, address: string): Promise<void> {
 }
 
 /** @returns The number of calls. For watchers it is the number of puts. */
-async function run(scenario: Scenario, address: string, seconds: number): Promise<number> {
+async function run(scenario: Scenario, target: Target, seconds: number): Promise<number> {
   if (scenario.kind === "watch") {
     const puts = Math.ceil(scenario.load.putsPerSecond * seconds);
-    await generateWatchLoad({ ...scenario.load, address, puts });
+    await generateWatchLoad({ ...scenario.load, ...target, puts });
     return puts;
   }
-  const target = { door: "grpc", address } as const;
   const { calls } = await generateLoad({ target, seed: 1, ...scenario.load, seconds, warmUpSeconds: 0 });
   return calls;
 }

@@ -1,10 +1,8 @@
 import { parseArgs } from "node:util";
 
-import { EtcdServer, etcdProgram } from "../harness/etcd-server";
-import { QuorateCluster } from "../harness/quorate-cluster";
-import { threadUsage, usedSince } from "../harness/thread-usage";
 import { median } from "./figures";
 import { generateWatchLoad } from "./generate-load";
+import { startStackedTargets, type StackedTarget } from "./stacked-targets";
 import { textTable } from "./text-table";
 import type { WatchLoadOptions, WatchLoadResult } from "./watch-load";
 
@@ -14,7 +12,6 @@ interface Scenario {
 }
 
 const VALUE_BYTES = 256;
-const SERVICES = ["raft-node", "watch-fanout", "kv-gateway", "nats-server"] as const;
 
 /** Each scenario has up to five million events, or as many puts as fit into half a minute. */
 const scenarios: readonly Scenario[] = [
@@ -62,53 +59,20 @@ async function main(): Promise<void> {
   const rounds = Number(values.rounds);
   if (!(rounds >= 1) || chosen.length === 0) throw new TypeError("There is nothing to measure.");
   await using cleanUp = new AsyncDisposableStack();
-  const quorate = cleanUp.use(await QuorateCluster.start({ members: 3 }));
-  const targets: Targets = [["quorate", quorate.address()], ...(await startEtcd(cleanUp))];
-  const costs = new Map<string, readonly (readonly number[])[]>();
+  const targets = await startStackedTargets(cleanUp, { builds: [] });
   const results = new Map<string, WatchLoadResult[]>();
   for (let round = 0; round < rounds; round += 1) {
     for (const { name, load } of chosen) {
       // The order changes with every round.
-      for (const [target, address] of round % 2 === 0 ? targets : targets.toReversed()) {
-        const usedMs = processorTimer(quorate);
-        const result = await generateWatchLoad({ ...load, address });
-        if (target === "quorate")
-          costs.set(name, [...(costs.get(name) ?? []), usedMs().map((ms) => (ms * 1000) / load.puts)]);
+      for (const { name: target, leader, certificates } of round % 2 === 0 ? targets : targets.toReversed()) {
+        const result = await generateWatchLoad({ ...load, address: await leader(), certificates });
         const cell = `${name}/${target}`;
         results.set(cell, [...(results.get(cell) ?? []), result]);
         process.stderr.write(`round ${round + 1}/${rounds}  ${name} ${target}: ${describe(result)}\n`);
       }
     }
   }
-  console.log(`${report(chosen, targets, results)}\n\n${costReport(costs)}`);
-}
-
-type Targets = readonly (readonly [name: string, address: string])[];
-
-/** Returns no target if etcd is not installed. */
-async function startEtcd(cleanUp: AsyncDisposableStack): Promise<Targets> {
-  if (etcdProgram() === undefined) return [];
-  const etcd = cleanUp.use(await EtcdServer.start(3));
-  return [["etcd", await etcd.leaderAddress()]];
-}
-
-/** @returns A function that tells the processor time of each of the {@link SERVICES} since this call, in milliseconds. */
-function processorTimer({ processes }: QuorateCluster): () => readonly number[] {
-  const timers = SERVICES.map((wanted) => {
-    const pids = processes.flatMap(({ service, pid }) => (service === wanted ? (pid ?? []) : []));
-    const before = threadUsage(pids);
-    return () => usedSince(before, threadUsage(pids)).get("all")?.cpuMs ?? 0;
-  });
-  return () => timers.map((timer) => timer());
-}
-
-/** @param costs For each scenario and round, the microseconds of each service for one put. They include the creation of the watchers. */
-function costReport(costs: ReadonlyMap<string, readonly (readonly number[])[]>): string {
-  const rows = [...costs].map(([name, rounds]) => [
-    name,
-    ...SERVICES.map((_, at) => median(rounds.map((round) => round[at]!)).toFixed(0)),
-  ]);
-  return textTable(["µs for a put", ...SERVICES], rows, ["µs for a put"]);
+  console.log(report(chosen, targets, results));
 }
 
 function describe({ createdPerSecond, eventsPerSecond, latency }: WatchLoadResult): string {
@@ -118,13 +82,13 @@ function describe({ createdPerSecond, eventsPerSecond, latency }: WatchLoadResul
 
 function report(
   chosen: readonly Scenario[],
-  targets: Targets,
+  targets: readonly StackedTarget[],
   results: ReadonlyMap<string, readonly WatchLoadResult[]>,
 ): string {
   const figure = (name: string, target: string, of: (result: WatchLoadResult) => number): number =>
     median((results.get(`${name}/${target}`) ?? []).map(of));
   const rows = chosen.flatMap(({ name }) =>
-    targets.map(([target]) => {
+    targets.map(({ name: target }) => {
       const events = figure(name, target, ({ eventsPerSecond }) => eventsPerSecond);
       const rival = figure(name, "etcd", ({ eventsPerSecond }) => eventsPerSecond);
       return [
@@ -135,7 +99,7 @@ function report(
         figure(name, target, ({ latency }) => latency?.p50 ?? Number.NaN).toFixed(2),
         figure(name, target, ({ latency }) => latency?.p99 ?? Number.NaN).toFixed(2),
         figure(name, target, ({ generatorCores }) => generatorCores).toFixed(2),
-        target === "etcd" || Number.isNaN(rival) ? "" : `${(events / rival).toFixed(2)}x`,
+        target === "etcd" ? "" : `${(events / rival).toFixed(2)}x`,
       ].map((text) => (text === "NaN" ? "" : text));
     }),
   );

@@ -1,8 +1,11 @@
 import { connect, createInbox, headers } from "nats";
 import { etcdserverpb, wireId } from "@quorate/protocol";
+import { brokerAccess } from "@quorate/transport-nats";
 
+import { natsTls } from "../../harness/certificate-folder";
 import { GrpcConnection } from "../grpc-connection";
 import { KeepAliveStream } from "../keep-alive-stream";
+import type { Secrets } from "../stacked-members";
 
 const { LeaseKeepAliveRequest, LeaseKeepAliveResponse, WatchRequest } = etcdserverpb;
 const NATS_TIMEOUT_MS = 30_000;
@@ -18,8 +21,8 @@ const PATHS = {
 
 /** Where a client connects. */
 export type Door =
-  | { readonly way: "gRPC"; readonly address: string }
-  | { readonly way: "NATS"; readonly url: string; readonly cluster: string };
+  | { readonly way: "gRPC"; readonly address: string; readonly certificates: string }
+  | ({ readonly way: "NATS"; readonly url: string; readonly cluster: string } & Secrets);
 
 /** The calls of one part of a program. They reject if they fail. Answers are borrowed bytes. */
 export interface Calls {
@@ -42,15 +45,15 @@ export interface Connection extends AsyncDisposable {
 }
 
 export async function openConnection(door: Door): Promise<Connection> {
-  return door.way === "gRPC" ? overGrpc(door.address) : await overNats(door.url, door.cluster);
+  return door.way === "gRPC" ? overGrpc(door) : await overNats(door);
 }
 
 function ignore<T>(): T {
   return undefined as T;
 }
 
-function overGrpc(address: string): Connection {
-  const connection = new GrpcConnection(address);
+function overGrpc({ address, certificates }: Door & { readonly way: "gRPC" }): Connection {
+  const connection = new GrpcConnection(address, { certificates });
   interface WatchStream {
     readonly send: (message: Uint8Array) => void;
     take: (message: Buffer) => void;
@@ -87,9 +90,13 @@ function overGrpc(address: string): Connection {
   };
 }
 
-async function overNats(url: string, cluster: string): Promise<Connection> {
+async function overNats(door: Door & { readonly way: "NATS" }): Promise<Connection> {
+  const { url, cluster, certificates, credentialsFile } = door;
+  const { login, authenticator } = brokerAccess({ natsUrl: [url], brokerCredentials: credentialsFile });
+  const inboxPrefix = `quorate.${cluster}.inbox.${login!}`;
+  const access = { authenticator: authenticator!, inboxPrefix, tls: natsTls(certificates) };
   // Stack traces of requests would cost more than the requests.
-  const nats = await connect({ servers: url, noAsyncTraces: true });
+  const nats = await connect({ servers: url, noAsyncTraces: true, ...access });
   const asText = headers();
   asText.set("Content-Type", "text/json");
   const request = async (method: string, data: Uint8Array): Promise<Buffer> => {
@@ -108,7 +115,7 @@ async function overNats(url: string, cluster: string): Promise<Connection> {
       },
     }),
     watch: (key, end, revision, take) => {
-      const reply = createInbox();
+      const reply = createInbox(inboxPrefix);
       const inbox = nats.subscribe(reply, { callback: (_, { data }) => take(bufferOver(data)) });
       const create = JSON.stringify({ key, range_end: end, start_revision: revision });
       nats.publish(`quorate.${cluster}.watch.create`, create, { reply, headers: asText });

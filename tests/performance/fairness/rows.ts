@@ -1,3 +1,4 @@
+import { clientFlags } from "../../harness/certificate-folder";
 import { succeed } from "../../harness/child-process";
 import { forgetPeakMemory, peakMemoryMib } from "../../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -110,8 +111,7 @@ function historyRow(
           FLOOD_PREFIX,
           "--bytes",
           "10MiB",
-          "--endpoints",
-          await store.leader(),
+          ...clientFlags([await store.leader()], store.certificates),
         ];
         await succeed(nodeExecutable, [serviceMain("quorate"), ...command]);
       }

@@ -1,9 +1,11 @@
 import { setTimeout as pause } from "node:timers/promises";
 
+import { clientTls } from "../../harness/certificate-folder";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
+import { certificatesFolder } from "../../harness/operator";
 import { processUsage } from "../../harness/process-usage";
-import { startStackedMembers } from "../stacked-members";
+import { startSecuredMembers } from "../stacked-members";
 import type { Door } from "./connection";
 
 const QUIET = { cores: 0.3, stepMs: 200, withinMs: 4000 };
@@ -21,6 +23,8 @@ export interface Store {
   /** Returns the door of the current leader, or of a follower. */
   readonly door: (way: Door["way"], member?: "leader" | "follower") => Promise<Door>;
   readonly leader: () => Promise<string>;
+  /** The folder with the certificates that its clients need. */
+  readonly certificates: string;
   readonly pids: () => readonly number[];
   /** Returns the log of the first member of Quorate. */
   readonly log?: () => string;
@@ -33,20 +37,25 @@ export async function startStore(
   flags: readonly string[],
 ): Promise<Store> {
   if (isEtcd) {
-    const etcd = cleanUp.use(await EtcdServer.start(members, flags));
+    const certificates = cleanUp.use(await certificatesFolder()).path;
+    const etcd = cleanUp.use(await EtcdServer.start(members, flags, { certificates }));
     const door: Store["door"] = async (_, member = "leader") => ({
       way: "gRPC",
       address: choose(member, await etcd.leaderAddress(), etcd.addresses),
+      certificates,
     });
-    return { door, leader: () => etcd.leaderAddress(), pids: () => etcd.pids };
+    return { door, certificates, leader: () => etcd.leaderAddress(), pids: () => etcd.pids };
   }
-  const { cluster, pids } = await startStackedMembers(cleanUp, { members, flags, build });
+  const { cluster, pids, secrets } = await startSecuredMembers(cleanUp, { members, flags, build });
+  const { certificates } = secrets;
   const door: Store["door"] = async (way, member = "leader") => {
     const { address, natsUrl } = cluster.planOf(choose(member, await cluster.leader(), cluster.founders));
-    return way === "gRPC" ? { way, address } : { way, url: natsUrl, cluster: cluster.name };
+    return way === "gRPC"
+      ? { way, address, certificates }
+      : { way, url: natsUrl, cluster: cluster.name, ...secrets };
   };
   const leader = async (): Promise<string> => cluster.planOf(await cluster.leader()).address;
-  return { door, leader, pids, log: () => cluster.logOf("m1") };
+  return { door, certificates, leader, pids, log: () => cluster.logOf("m1") };
 }
 
 function choose(member: "leader" | "follower", leader: string, all: readonly string[]): string {
@@ -54,7 +63,11 @@ function choose(member: "leader" | "follower", leader: string, all: readonly str
 }
 
 export async function dropHistory(store: Store): Promise<void> {
-  const client = new EtcdClient({ address: await store.leader(), deadlineMs: 60_000 });
+  const client = new EtcdClient({
+    address: await store.leader(),
+    tls: clientTls(store.certificates),
+    deadlineMs: 60_000,
+  });
   try {
     const { header } = await client.range({ key: Buffer.from("any") });
     await client.compact({ revision: header!.revision!, physical: true });

@@ -1,13 +1,10 @@
-import { join } from "node:path";
-import { writeNewCredentials } from "@quorate/broker";
-
 import { run } from "../../harness/child-process";
 import { EtcdServer, etcdProgram } from "../../harness/etcd-server";
 import { JetStreamCluster } from "../../harness/jetstream-cluster";
 import { certificatesFolder } from "../../harness/operator";
 import { processTree } from "../../harness/process-tree";
 import type { TargetAddress } from "../load-target";
-import { startStackedMembers } from "../stacked-members";
+import { startSecuredMembers } from "../stacked-members";
 import { MEMBERS } from "../stacked-targets";
 
 export interface Member {
@@ -38,24 +35,9 @@ export async function stores(): Promise<readonly Store[]> {
 }
 
 async function startQuorate(cleanUp: AsyncDisposableStack): Promise<Members> {
-  const certificates = cleanUp.use(await certificatesFolder()).path;
-  const credentialsFile = join(certificates, "client-bench.nkey");
-  writeNewCredentials(credentialsFile);
-  const flags = ["--nats-clients", certificates];
-  const { cluster } = await startStackedMembers(cleanUp, {
-    members: MEMBERS,
-    certificates,
-    flags,
-    natsScheme: "tls",
-  });
+  const { cluster, secrets } = await startSecuredMembers(cleanUp, { members: MEMBERS });
   const members = cluster.founders.map((name): Member => ({
-    address: {
-      door: "native",
-      brokerUrl: cluster.planOf(name).natsUrl,
-      cluster: cluster.name,
-      certificates,
-      credentialsFile,
-    },
+    address: { door: "native", brokerUrl: cluster.planOf(name).natsUrl, cluster: cluster.name, ...secrets },
     pids: processTree(cluster.pidOf(name)!),
   }));
   return async () => leaderFirst(members, cluster.founders.indexOf(await cluster.leader()));
