@@ -59,7 +59,7 @@ export class ClusterTraffic implements Disposable {
       { perSecond: nodes / 10, run: (n: number) => this.#write(n, "leases", this.#leaseKey(n)) },
       { perSecond: nodes / 50, run: (n: number) => this.#write(n, "pods", this.#podKey(n * POD_STEP)) },
       { perSecond: nodes / 50, run: (n: number) => this.#read(n, this.#podKey(n * POD_STEP)) },
-      { perSecond: nodes / 100, run: (n: number) => this.#write(n, "events", `default/event-${n}`) },
+      { perSecond: nodes / 100, run: (n: number) => this.#write(n, "events", this.#eventKey(n)) },
       { perSecond: 1000 / COMPACTION_MS, run: () => this.#compact() },
     ].map((job) => ({ ...job, begun: 0 }));
   }
@@ -75,7 +75,7 @@ export class ClusterTraffic implements Disposable {
     };
     await Promise.all(Array.from({ length: FILLING_CALLERS }, fill));
     this.#compactTo = this.#revision;
-    const grant = LeaseGrantRequest.encode({ TTL: 36_000, ID: EVENT_LEASE }).finish();
+    const grant = LeaseGrantRequest.encode({ TTL: 365 * 86_400, ID: EVENT_LEASE }).finish();
     await this.#server(0).others.call("/etcdserverpb.Lease/LeaseGrant", grant, () => undefined);
     // An API server begins its watches one after the other, so their timers don't all fire at the same moment.
     for (let at = 0; at < RESOURCES; at += 1) {
@@ -138,7 +138,7 @@ export class ClusterTraffic implements Disposable {
     if (revision === undefined) throw new Error(`${path} has changed`);
     this.#times.writes.push(performance.now() - began);
     this.#revision = revision;
-    if (resource !== "events") this.#revisions.set(path, revision);
+    this.#revisions.set(path, revision);
   }
 
   async #read(number: number, name: string): Promise<void> {
@@ -177,6 +177,11 @@ export class ClusterTraffic implements Disposable {
 
   #leaseKey(number: number): string {
     return `kube-node-lease/node-${number % this.#nodes}`;
+  }
+
+  /** Kubernetes keeps an event for an hour. Here a new event then takes its key. */
+  #eventKey(number: number): string {
+    return `default/event-${number % Math.ceil((this.#nodes / 100) * 3600)}`;
   }
 
   #podKey(number: number): string {
