@@ -132,7 +132,10 @@ export class ClusterTraffic implements Disposable {
       failure: [{ requestRange: { key } }],
     }).finish();
     const revision = await this.#server(number)[resource].call("/etcdserverpb.KV/Txn", request, (bytes) => {
-      const { succeeded, header } = TxnResponse.decode(bytes);
+      const { succeeded, header, responses } = TxnResponse.decode(bytes);
+      // A write that has timed out may have taken effect. Without its revision, all later writes of the key would fail.
+      if (!succeeded)
+        this.#revisions.set(path, Number(responses[0]?.responseRange?.kvs?.[0]?.modRevision ?? 0));
       return succeeded ? Number(header?.revision) : undefined;
     });
     if (revision === undefined) throw new Error(`${path} has changed`);
