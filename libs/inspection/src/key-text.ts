@@ -1,11 +1,19 @@
+// A member spells keys of a megabyte while other work waits. So these functions make no object for a single byte.
+
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
+const PERCENT = 0x25;
+const DIGITS = "0123456789abcdef";
+/** The value of each byte as a hexadecimal digit, or -1. */
+const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
+  DIGITS.indexOf(String.fromCharCode(byte).toLowerCase()),
+);
 const PLAIN = /^[ -$&-~]*$/;
-/** One character of valid UTF-8 with several bytes, or else one byte, in a string with a character for each byte. */
-const CHARACTER =
-  /[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xed[\x80-\x9f][\x80-\xbf]|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}|[^ -$&-~]/g;
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
+/** UTF-8 forbids a longer form than a code point needs. This is the least code point for each length. */
+const CODE_POINT_MIN = { 2: 0x80, 3: 0x800, 4: 0x10000 };
+const CODE_POINT_MAX = 0x10ffff;
 
 /**
  * Spells any bytes as readable text: letters, digits, signs and spaces stay, and all other bytes and `%` become `%` and two
@@ -13,35 +21,48 @@ const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
  */
 export function keyText(key: Uint8Array): string {
   const text = DECODER.decode(key);
-  return PLAIN.test(text) ? text : latin1Of(key).replace(CHARACTER, spelled);
+  if (PLAIN.test(text)) return text;
+  const spelled = new Uint8Array(3 * key.length);
+  let length = 0;
+  for (let at = 0, printableEnd = 0; at < key.length; at += 1) {
+    const byte = key[at]!;
+    if (at >= printableEnd) printableEnd = at + printableBytesAt(key, at);
+    if (at < printableEnd) {
+      spelled[length++] = byte;
+    } else {
+      spelled[length++] = PERCENT;
+      spelled[length++] = DIGITS.charCodeAt(byte >> 4);
+      spelled[length++] = DIGITS.charCodeAt(byte & 0x0f);
+    }
+  }
+  return DECODER.decode(spelled.subarray(0, length));
 }
 
 /** Reads what {@link keyText} has written. A `%` without two hexadecimal digits stands for itself. */
 export function keyOfText(text: string): Uint8Array {
   const bytes = ENCODER.encode(text);
   if (!text.includes("%")) return bytes;
-  const latin1 = latin1Of(bytes).replace(/%([0-9a-fA-F]{2})/g, (_whole: string, digits: string) =>
-    String.fromCharCode(Number.parseInt(digits, 16)),
-  );
-  return bytesOfLatin1(latin1);
-}
-
-/** Returns a string with one character for each byte. It uses no `Buffer`, which browsers lack. */
-export function latin1Of(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return text;
-}
-
-export function bytesOfLatin1(text: string): Uint8Array {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0));
-}
-
-function spelled(part: string): string {
-  const bytes = bytesOfLatin1(part);
-  if (part.length > 1) {
-    const character = DECODER.decode(bytes);
-    if (PRINTABLE.test(character)) return character;
+  const digitAt = (at: number): number => DIGIT_VALUES[bytes[at] ?? 0]!;
+  let length = 0;
+  for (let at = 0; at < bytes.length;) {
+    const isEscape = bytes[at] === PERCENT && digitAt(at + 1) >= 0 && digitAt(at + 2) >= 0;
+    bytes[length++] = isEscape ? 16 * digitAt(at + 1) + digitAt(at + 2) : bytes[at]!;
+    at += isEscape ? 3 : 1;
   }
-  return Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
+  return bytes.subarray(0, length);
+}
+
+/** Returns the length of the character of UTF-8 that begins here, or 0 if it is invalid or doesn't stay as it is. */
+function printableBytesAt(key: Uint8Array, at: number): number {
+  const first = key[at]!;
+  if (first < 0xc0 || first >= 0xf8) return first >= 0x20 && first < 0x7f && first !== PERCENT ? 1 : 0;
+  const length = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+  let codePoint = first & (0x7f >> length);
+  for (let next = at + 1; next < at + length; next += 1) {
+    const byte = key[next] ?? 0;
+    if (byte >> 6 !== 0b10) return 0;
+    codePoint = (codePoint << 6) | (byte & 0x3f);
+  }
+  const isValid = codePoint >= CODE_POINT_MIN[length] && codePoint <= CODE_POINT_MAX;
+  return isValid && PRINTABLE.test(String.fromCodePoint(codePoint)) ? length : 0;
 }

@@ -1,6 +1,7 @@
 // Keys are texts here, as `keyText` spells them. In etcd's JSON, bytes are base64, numbers are strings, and zeros are left out.
 import { afterPrefix } from "@quorate/base";
-import { bytesOfLatin1, keyOfText, keyText, latin1Of } from "@quorate/inspection";
+import { keyOfText, keyText } from "@quorate/inspection";
+import { bytesOfLatin1, latin1Of } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError, stream } from "./requests";
 
 /** A version of a key, or its deletion. */

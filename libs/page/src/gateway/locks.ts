@@ -1,6 +1,7 @@
 // A lock or an election is only keys `NAME/LEASE`, with the lease in hexadecimal, and no member keeps a list of them.
 import { afterPrefix } from "@quorate/base";
-import { bytesOfLatin1, keyOfText, latin1Of } from "@quorate/inspection";
+import { keyOfText } from "@quorate/inspection";
+import { bytesOfLatin1, latin1Of } from "../values/latin1";
 import { contenderName } from "../values/contenders";
 import { coveredParts, NO_END, type KeyRange } from "../values/key-ranges";
 import { readLease, readLeaseIds } from "./cluster";

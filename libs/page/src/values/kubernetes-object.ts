@@ -1,7 +1,7 @@
 // Kubernetes stores "k8s\0" and a protobuf message `runtime.Unknown`: the type in field 1, the object in field 2.
 // Field 1 of every object is its metadata, with the name in field 1 and the namespace in field 3.
-import { latin1Of } from "@quorate/inspection";
 import { Reader, type Long } from "protobufjs/minimal";
+import { latin1Of } from "./latin1";
 import { plainTextOf } from "./plain-text";
 
 type Field = readonly [number: number, value: Uint8Array | string];

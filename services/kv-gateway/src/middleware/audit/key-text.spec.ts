@@ -1,3 +1,5 @@
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
 import { hexOf, utf8 } from "@quorate/base";
 import { keyOfText, keyText } from "@quorate/inspection";
 import * as fc from "fast-check";
@@ -12,6 +14,9 @@ describe("the text of a key", () => {
     ["line%0aend", utf8("line\nend")],
     ["%00%ff%c3", Uint8Array.of(0, 255, 0xc3)],
     ["%e2%80%ae", utf8("\u202e")],
+    ["😀~%7f", utf8("😀~\x7f")],
+    ["%c1%81%e0%83%a9", Uint8Array.of(0xc1, 0x81, 0xe0, 0x83, 0xa9)], // "Aé" in forms that are too long
+    ["%ed%a0%80%f4%90%80%80", Uint8Array.of(0xed, 0xa0, 0x80, 0xf4, 0x90, 0x80, 0x80)], // a surrogate, and beyond Unicode
   ])("is %s", (text, key) => {
     expect(keyText(key)).toBe(text);
   });
@@ -23,6 +28,22 @@ describe("the text of a key", () => {
         expect(hexOf(keyOfText(keyText(key)))).toBe(hexOf(key));
       }),
     );
+  });
+
+  it("may have capital digits, and a percent sign that stands for itself", () => {
+    expect(hexOf(keyOfText("%FF%g0%%41%4"))).toBe(`ff${hexOf(utf8("%g0%A%4"))}`);
+  });
+
+  it("is written and read for a million zero bytes in a heap that has no room for an object for each", () => {
+    const built = join(__dirname, "../../../../../libs/inspection/dist/key-text");
+    const program = `
+      const { keyOfText, keyText } = require(${JSON.stringify(built)});
+      const text = keyText(new Uint8Array(1_000_000));
+      process.stdout.write([text.length, keyOfText(text).length].join());`;
+    const { stdout } = spawnSync(process.execPath, ["--max-old-space-size=24", "-e", program], {
+      encoding: "utf8",
+    });
+    expect(stdout).toBe("3000000,1000000");
   });
 
   it("is cut after 1 KiB, with the length and the hash of the whole key", () => {
