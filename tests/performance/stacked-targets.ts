@@ -35,27 +35,26 @@ export interface StackedTargetOptions {
   readonly roundTripMs?: number;
   /** The folders of other checkouts of Quorate, which are built. */
   readonly builds: readonly string[];
+  /** For a benchmark that needs no comparison, on a machine without etcd. */
+  readonly omitsEtcd?: boolean;
 }
 
 /** Starts a cluster of etcd, one of Quorate, and one of each other build. etcd comes first in the result. */
 export async function startStackedTargets(
   cleanUp: AsyncDisposableStack,
-  { members: count = MEMBERS, roundTripMs = 0, isPlain = false, witness, builds }: StackedTargetOptions,
+  { members: count = MEMBERS, roundTripMs = 0, isPlain, witness, builds, omitsEtcd }: StackedTargetOptions,
 ): Promise<readonly StackedTarget[]> {
   const certificates = isPlain ? undefined : cleanUp.use(await certificatesFolder()).path;
   const network = {
     certificates,
     ...(roundTripMs > 0 && { advertised: cleanUp.use(new DelayedHost(roundTripMs)) }),
   };
-  const etcd = cleanUp.use(await EtcdServer.start(count, QUOTA_FLAGS, network));
-  const targets: StackedTarget[] = [
-    targetOf(
-      "etcd",
-      etcd.addresses,
-      () => etcd.leaderAddress(),
-      () => etcd.pids,
-    ),
-  ];
+  const targets: StackedTarget[] = [];
+  if (!omitsEtcd) {
+    const etcd = cleanUp.use(await EtcdServer.start(count, QUOTA_FLAGS, network));
+    const leader = (): Promise<string> => etcd.leaderAddress();
+    targets.push(targetOf("etcd", etcd.addresses, leader, () => etcd.pids));
+  }
   const voters =
     witness === undefined
       ? { members: count, flags: QUOTA_FLAGS }

@@ -1,5 +1,6 @@
 import { parseArgs } from "node:util";
 
+import { etcdProgram } from "../harness/etcd-server";
 import { median } from "./figures";
 import { generateWatchLoad } from "./generate-load";
 import { startStackedTargets, type StackedTarget } from "./stacked-targets";
@@ -46,7 +47,7 @@ const scenarios: readonly Scenario[] = [
   })),
 ];
 
-const usage = `Compares the watches of Quorate with those of a three-member etcd.
+const usage = `Compares the watches of Quorate with those of a three-member etcd, if etcd is installed.
 
   --rounds N    number of measurements of everything (3)
   --only TEXT   scenarios whose name contains this`;
@@ -59,7 +60,7 @@ async function main(): Promise<void> {
   const rounds = Number(values.rounds);
   if (!(rounds >= 1) || chosen.length === 0) throw new TypeError("There is nothing to measure.");
   await using cleanUp = new AsyncDisposableStack();
-  const targets = await startStackedTargets(cleanUp, { builds: [] });
+  const targets = await startStackedTargets(cleanUp, { builds: [], omitsEtcd: etcdProgram() === undefined });
   const results = new Map<string, WatchLoadResult[]>();
   for (let round = 0; round < rounds; round += 1) {
     for (const { name, load } of chosen) {
@@ -99,7 +100,7 @@ function report(
         figure(name, target, ({ latency }) => latency?.p50 ?? Number.NaN).toFixed(2),
         figure(name, target, ({ latency }) => latency?.p99 ?? Number.NaN).toFixed(2),
         figure(name, target, ({ generatorCores }) => generatorCores).toFixed(2),
-        target === "etcd" ? "" : `${(events / rival).toFixed(2)}x`,
+        target === "etcd" || Number.isNaN(rival) ? "" : `${(events / rival).toFixed(2)}x`,
       ].map((text) => (text === "NaN" ? "" : text));
     }),
   );
