@@ -1,5 +1,5 @@
 import { connect, createInbox, headers } from "nats";
-import { etcdserverpb, wireId } from "@quorate/protocol";
+import { etcdserverpb, parseClusterName, PublicSubjects, wireId } from "@quorate/protocol";
 import { brokerAccess } from "@quorate/transport-nats";
 
 import { natsTls } from "../../harness/certificate-folder";
@@ -93,7 +93,7 @@ function overGrpc({ address, certificates }: Door & { readonly way: "gRPC" }): C
 async function overNats(door: Door & { readonly way: "NATS" }): Promise<Connection> {
   const { url, cluster, certificates, credentialsFile } = door;
   const { login, authenticator } = brokerAccess({ natsUrl: [url], brokerCredentials: credentialsFile });
-  const inboxPrefix = `quorate.${cluster}.inbox.${login!}`;
+  const inboxPrefix = new PublicSubjects(parseClusterName(cluster)).inbox(login!);
   const access = { authenticator: authenticator!, inboxPrefix, tls: natsTls(certificates) };
   // Stack traces of requests would cost more than the requests.
   const nats = await connect({ servers: url, noAsyncTraces: true, ...access });

@@ -2,7 +2,7 @@ import { everyBeat, type Clock } from "@quorate/base";
 
 /**
  * How much a heap may grow before V8's next full collection, in percent. A busy process needs the large value, or it would collect several
- * times a second. With that value, a quiet process would pile up more garbage than `HeapKeeper` dares to collect at once.
+ * times a second. With that value, the heap of a quiet process would grow beyond the size up to which `HeapKeeper` collects it routinely.
  */
 const GROWTH_PERCENT = { busy: 300, quiet: 40 };
 const BEAT_MS = 1000;
