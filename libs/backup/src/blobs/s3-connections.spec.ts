@@ -78,6 +78,13 @@ describe("a CA bundle", () => {
     });
   });
 
+  it("needs no root CA, and gives no trust to the siblings of its certificates", async () => {
+    const endpoint = `https://${hostOf(secure)}`;
+    await open(endpoint, { ...KEYS, AWS_CA_BUNDLE: testCertificate("server") });
+    const sibling = { ...KEYS, AWS_CA_BUNDLE: testCertificate("replacement") };
+    await expect(open(endpoint, sibling)).rejects.toThrow("certificate");
+  });
+
   it("is ignored with a warning if it can't be read", async () => {
     await open(`http://${hostOf(plain)}`, { ...KEYS, AWS_CA_BUNDLE: join(folder, "none") });
     expect(warnings).toEqual([expect.stringMatching(/CA bundle .* ENOENT/)]);

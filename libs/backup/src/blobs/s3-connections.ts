@@ -30,7 +30,8 @@ export async function trustWith(
   } catch (error) {
     warn(`the CA bundle for S3 is ignored, because it can't be read: ${messageOf(error)}`);
   }
-  return createSecureContext({ ca: [...ca] });
+  // As in every other CA file, a chain may end at an intermediate CA.
+  return createSecureContext({ ca: [...ca], allowPartialTrustChain: true });
 }
 
 /** Returns the proxy variables in the form that Node reads as the AWS tools do; `undefined` if they name no proxy. */
