@@ -61,6 +61,14 @@ describe("what a release brings along", () => {
     expect(names.filter((name) => !licences.includes(`=\n${name} `))).toEqual([]);
   });
 
+  it("has the licence of each library that is linked into the prebuilt RocksDB", () => {
+    const recipe = read("node_modules/@nxtedition/rocksdb/deps/rocksdb/rocksdb.gyp");
+    const linked = Array.from(recipe.matchAll(/^ *"\/usr\/lib\/.*\/lib([\w-]+)\.a"/gm), ([, name]) => name!);
+    const licences = read("infra/release/linked-libraries.txt");
+    expect(linked).toContain("folly");
+    expect(linked.filter((name) => !new RegExp(`^  (lib)?${name}\\b`, "m").test(licences))).toEqual([]);
+  });
+
   it("has the licences of the packages in the client library", () => {
     const licences = read("libs/client/dist/package/THIRD-PARTY-LICENSES.txt");
     expect(licences.match(/(?<==\n)\S+(?= \d)/g)).toEqual([
