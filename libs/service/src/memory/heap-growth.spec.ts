@@ -1,11 +1,13 @@
 import { VirtualTime } from "@quorate/base";
 import { adaptHeapGrowth } from "./heap-growth";
+import { measureQuietTime } from "./quiet-time";
 
 function build() {
   const clock = new VirtualTime();
   const percents: number[] = [];
   let usedMs = 5000;
-  adaptHeapGrowth({ clock, processorMs: () => usedMs, setGrowthPercent: (one) => percents.push(one) });
+  const quietMs = measureQuietTime(clock, () => usedMs);
+  adaptHeapGrowth({ clock, quietMs, setGrowthPercent: (one) => percents.push(one) });
   const work = (seconds: number, share: number) => {
     for (let second = 0; second < seconds; second += 1) {
       usedMs += share * 1000;

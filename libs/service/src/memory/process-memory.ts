@@ -1,13 +1,15 @@
 import { setFlagsFromString } from "node:v8";
-import { backgroundClock, everyBeat, systemClock } from "@quorate/base";
+import { backgroundClock, systemClock } from "@quorate/base";
 import { mebibytes } from "../options/file-system";
 import type { Logger } from "../telemetry/logger";
 import { tuneAllocator } from "./allocator";
 import { ClientMemory } from "./client-memory";
+import { returnFreePages } from "./free-pages";
 import type { HeapKeeper } from "./heap-keeper";
 import { INCOMPLETE_REQUESTS, IncompleteRequests } from "./incomplete-requests";
 import { fatalBudget, memoryBudget, type MemoryBudget, AMPLE_BYTES } from "./memory-budget";
 import { MemoryCells, THREADS } from "./memory-cells";
+import { quietTimeOfProcess } from "./quiet-time";
 import { residentBytes } from "./resident-bytes";
 import { textOf } from "./memory-limit";
 import { PressureGauge, type MemoryPressure } from "./memory-pressure";
@@ -29,8 +31,6 @@ export interface MemoryUses {
 /** A measurement follows after so many bytes of requests and answers. */
 const TAKEN_BYTES_MAX = 1024 * 1024;
 const BROKER_MS = 100;
-/** Free memory is returned this often. V8's compilers and RocksDB's merges leave tens of MiB of it, even under a light load. */
-const TRIM_MS = 5000;
 
 /** Keeps a process and its broker within their budget. */
 export class ProcessMemory implements MemoryPressure {
@@ -72,7 +72,7 @@ export class ProcessMemory implements MemoryPressure {
     });
     // Otherwise V8 frees buffers some time after a collection, and counts them until the next one. A large budget can wait.
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
-    everyBeat(backgroundClock, TRIM_MS, () => allocator.trimInBackground());
+    returnFreePages(backgroundClock, quietTimeOfProcess(), () => allocator.trimInBackground());
     this.#looked();
     shareBudget(budget, this.#cells);
     this.#keeper = keepHeap("main", () => this.#looked());

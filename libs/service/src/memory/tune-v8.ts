@@ -3,6 +3,7 @@ import { backgroundClock } from "@quorate/base";
 import { adaptHeapGrowth } from "./heap-growth";
 import { AMPLE_BYTES } from "./memory-budget";
 import { memoryLimitOf } from "./memory-limit";
+import { quietTimeOfProcess } from "./quiet-time";
 
 /**
  * Calls of a function before V8's best compiler takes it, in a process with little memory. V8's default is 3000. The compiler's code saves a member
@@ -23,10 +24,7 @@ const SCARCE_OPTIMIZED_AFTER_CALLS = 20_000;
 export function tuneV8(memoryLimit: number | undefined): void {
   adaptHeapGrowth({
     clock: backgroundClock,
-    processorMs: () => {
-      const { user, system } = process.cpuUsage();
-      return (user + system) / 1000;
-    },
+    quietMs: quietTimeOfProcess(),
     setGrowthPercent: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
   });
   setFlagsFromString("--external-memory-accounted-in-global-limit");

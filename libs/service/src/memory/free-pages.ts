@@ -1,0 +1,17 @@
+import { everyBeat, type Clock } from "@quorate/base";
+import type { QuietMs } from "./quiet-time";
+
+/** The time between two returns. A busy process would take the pages back at once, and that costs it up to a tenth of its time. */
+const TRIM_MS = { quiet: 5000, busy: 60_000 };
+const QUIET_AFTER_MS = 15_000;
+
+/** Returns free pages to the system until the process ends. V8's compilers and RocksDB's merges leave tens of MiB, even under a light load. */
+export function returnFreePages(clock: Clock, quietMs: QuietMs, trim: () => void): void {
+  let waitedMs = 0;
+  everyBeat(clock, TRIM_MS.quiet, () => {
+    waitedMs += TRIM_MS.quiet;
+    if (quietMs() < QUIET_AFTER_MS && waitedMs < TRIM_MS.busy) return;
+    waitedMs = 0;
+    trim();
+  });
+}
