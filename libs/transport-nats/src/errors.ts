@@ -32,7 +32,7 @@ export class BrokerRefusedError extends Error {
   ) {
     super(
       `Cannot log in to the NATS broker at ${servers.join(", ")} (${messageOf(options.cause)}): ` +
-        "check user, password, token and TLS options against the broker's configuration",
+        "check user, password, token, TLS options and the secret in --broker-credentials (credentialsFile) against the broker's configuration",
       options,
     );
   }

@@ -9,4 +9,14 @@ describe("a request that the broker refuses", () => {
       /does not allow this user to use quorate\.prod\.cluster\.memberadd, so nothing was changed\. .*--broker-credentials/,
     );
   });
+
+  it.each([
+    ["quorate.prd.inbox.client-billing.x.>", true],
+    ["quorate.prod.cluster.memberadd", false],
+  ])("doubts the cluster's name only if the user's own inbox is refused: %s", async (subject, isDoubted) => {
+    const denied = new DeniedRequest();
+    denied.notice(subject);
+    const message = await denied.orResultOf(new Promise<string>(() => undefined)).catch(String);
+    expect(message.includes("--cluster")).toBe(isDoubted);
+  });
 });

@@ -1,5 +1,8 @@
 import { CommandError } from "../terminal/command-error";
 
+/** Every user may use its inbox, but only in its own cluster. */
+const INBOX = /^quorate\.[^.]+\.inbox\./;
+
 /** Ends a command whose request the broker has refused. It would wait in vain for the answer, and a refused call has changed nothing. */
 export class DeniedRequest {
   readonly #denied = Promise.withResolvers<never>();
@@ -12,6 +15,7 @@ export class DeniedRequest {
   notice(subject: string): void {
     const message =
       `The broker does not allow this user to use ${subject}, so nothing was changed. ` +
+      (INBOX.test(subject) ? "Check the name in --cluster first. If it is right, the user is wrong. " : "") +
       "Run the command on the machine of a member, as a user who may read its data directory: --data-dir DIR. Or give the secret of a user who may: --broker-credentials FILE. " +
       "A member keeps it in broker/admin.nkey, and that for `backup now --target` in broker/backup.nkey.";
     this.#denied.reject(new CommandError(message));
