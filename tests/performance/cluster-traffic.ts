@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
+import { messageOf } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 
 import { GrpcConnection } from "./grpc-connection";
@@ -25,7 +26,8 @@ export interface TrafficTimes {
   readonly writes: number[];
   readonly reads: number[];
   readonly events: number[];
-  failures: number;
+  /** The error of each call that has failed. */
+  readonly failures: string[];
 }
 
 /** An API server has one connection for each resource. */
@@ -45,7 +47,7 @@ export class ClusterTraffic implements Disposable {
   #compactTo = 0;
   /** The time of all runs so far. */
   #ranMs = 0;
-  #times: TrafficTimes = { writes: [], reads: [], events: [], failures: 0 };
+  #times: TrafficTimes = { writes: [], reads: [], events: [], failures: [] };
 
   constructor(addresses: readonly string[], nodes: number, certificates?: string) {
     this.#nodes = nodes;
@@ -93,7 +95,7 @@ export class ClusterTraffic implements Disposable {
    * @param speed Seconds of traffic that are sent in each second.
    */
   async run(seconds: number, speed = 1): Promise<TrafficTimes> {
-    const times = (this.#times = { writes: [], reads: [], events: [], failures: 0 });
+    const times: TrafficTimes = (this.#times = { writes: [], reads: [], events: [], failures: [] });
     const calls = new Set<Promise<unknown>>();
     const zero = performance.now() * speed - this.#ranMs;
     const endMs = this.#ranMs + seconds * speed * 1000;
@@ -104,7 +106,7 @@ export class ClusterTraffic implements Disposable {
         while (job.begun < (this.#ranMs / 1000) * job.perSecond) {
           const call: Promise<unknown> = job
             .run(job.begun++)
-            .catch(() => (times.failures += 1))
+            .catch((error: unknown) => times.failures.push(messageOf(error)))
             .then(() => calls.delete(call));
           calls.add(call);
         }

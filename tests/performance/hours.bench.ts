@@ -32,13 +32,14 @@ async function main(): Promise<void> {
   await traffic.prepare();
   for (let minute = 0; minute < hours * 60; minute += LINE_MINUTES) {
     const mibs: number[] = [];
-    let failures = 0;
+    const failures: string[] = [];
     while (mibs.length < LINE_MINUTES) {
-      failures += (await traffic.run(60 / speed, speed)).failures;
+      failures.push(...(await traffic.run(60 / speed, speed)).failures);
       mibs.push(Math.round(processUsage(pids()).anonymousMib));
     }
     const range = `${Math.min(...mibs)} to ${Math.max(...mibs)} MiB`;
-    console.log(`until minute ${minute + LINE_MINUTES}: ${range}, ${failures} failed calls`);
+    console.log(`until minute ${minute + LINE_MINUTES}: ${range}, ${failures.length} failed calls`);
+    for (const message of new Set(failures)) console.log(`  ${message}`);
   }
 }
 

@@ -38,7 +38,7 @@ export async function lagAndSwitch(cluster: SitesCluster): Promise<Record<string
       return performance.now() - from;
     });
     figures[`switch to ${site}, longest write ms`] = maxOf(writes);
-    figures[`switch to ${site}, failed calls`] = (await load).failures;
+    figures[`switch to ${site}, failed calls`] = (await load).failures.length;
   }
   return figures;
 }

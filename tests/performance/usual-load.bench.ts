@@ -94,7 +94,7 @@ async function measure(
     sample[`${name}, median ms`] = percentile(sorted, 0.5);
     sample[`${name}, p99 ms`] = percentile(sorted, 0.99);
   }
-  sample["failed calls"] = failures;
+  sample["failed calls"] = failures.length;
   for (const [name, { cpuMs, wakeUps }] of hasThreads ? used : []) {
     sample[`${name}: % of a core`] = cpuMs / seconds / 10 / members;
     sample[`${name}: wake-ups/s`] = wakeUps / seconds / members;
