@@ -57,6 +57,10 @@ describe("a key file", () => {
     await expect(BackupKey.fromFile(file(name, content, mode))).rejects.toThrow(why);
   });
 
+  it("is refused if it is a directory", async () => {
+    await expect(BackupKey.fromFile(root)).rejects.toThrow(/it is a directory/);
+  });
+
   it("is refused if it is missing", async () => {
     await expect(BackupKey.fromFile(join(root, "missing"))).rejects.toThrow(KeyFileError);
   });

@@ -32,7 +32,9 @@ export class BackupKey {
     let content: Buffer;
     try {
       await using file = await open(path, "r");
-      const { mode, size, uid } = await file.stat();
+      const stats = await file.stat();
+      if (stats.isDirectory()) throw new KeyFileError(path, "it is a directory: name the file in it");
+      const { mode, size, uid } = stats;
       if (!isPrivate(mode, { owner: uid, user: process.geteuid?.() ?? uid }))
         throw new KeyFileError(path, `others may read it (mode ${(mode & 0o777).toString(8)}): chmod 600 it`);
       if (size > FILE_BYTES_MAX) throw new KeyFileError(path, "it is too large to be a key");

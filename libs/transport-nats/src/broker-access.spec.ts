@@ -57,6 +57,7 @@ describe("brokerAccess", () => {
 
   it.each([
     ["a file that is not there", () => ({ brokerCredentials: join(folder, "none") }), /Cannot read/],
+    ["a directory", () => ({ brokerCredentials: folder }), /is a directory/],
     [
       "one that everybody may read",
       () => ({ brokerCredentials: file("open", seed, 0o644) }),

@@ -141,7 +141,9 @@ function credentialsIn(path: string): Pick<BrokerAccess, "authenticator" | "user
 
 function contentOf(path: string): string {
   try {
-    if ((statSync(path).mode & 0o007) !== 0)
+    const stats = statSync(path);
+    if (stats.isDirectory()) throw new Error("it is a directory: name the file in it");
+    if ((stats.mode & 0o007) !== 0)
       throw new BrokerAccessError(
         `All users can read the credentials in ${path}: restrict access with chmod 600, or defaultMode: 0440 for a Kubernetes volume`,
       );

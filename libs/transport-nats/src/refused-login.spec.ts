@@ -41,7 +41,9 @@ describe("a refused login", () => {
 
   it("is reported when it is refused again", async () => {
     refusals = 2;
-    await expect(connect()).rejects.toThrow(BrokerRefusedError);
+    const attempt = connect();
+    await expect(attempt).rejects.toThrow(BrokerRefusedError);
+    await expect(attempt).rejects.toThrow(/the secret in --broker-credentials/);
     expect(logins).toBe(2);
   });
 });
