@@ -1,7 +1,7 @@
 import { everyBeat, type Clock } from "@quorate/base";
 import type { QuietMs } from "./quiet-time";
 
-/** The time between two returns. A busy process would take the pages back at once, and that costs it up to a tenth of its time. */
+/** The time between two returns of free pages. A busy process would take them back at once, with several times as many page faults. */
 const TRIM_MS = { quiet: 5000, busy: 60_000 };
 const QUIET_AFTER_MS = 15_000;
 

@@ -15,7 +15,9 @@ export class DeniedRequest {
   notice(subject: string): void {
     const message =
       `The broker does not allow this user to use ${subject}, so nothing was changed. ` +
-      (INBOX.test(subject) ? "Check the name in --cluster first. If it is right, the user is wrong. " : "") +
+      (INBOX.test(subject)
+        ? "Check the name in --cluster first. If it is right, you need another login. "
+        : "") +
       "Run the command on the machine of a member, as a user who may read its data directory: --data-dir DIR. Or give the secret of a user who may: --broker-credentials FILE. " +
       "A member keeps it in broker/admin.nkey, and that for `backup now --target` in broker/backup.nkey.";
     this.#denied.reject(new CommandError(message));
