@@ -114,4 +114,13 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
     replace: "serializable",
     suites: ["simulation"],
   },
+  {
+    name: "audit-expects-header-everywhere",
+    breaks: "the audit log reads a revision only from answers that begin with etcd's header",
+    file: "services/kv-gateway/src/middleware/audit/request-audit.ts",
+    find: " && operation.hasHeader === true",
+    replace: "",
+    suites: ["unit:kv-gateway/request-audit"],
+    unsimulated: "simulated gateways have no audit log",
+  },
 ];

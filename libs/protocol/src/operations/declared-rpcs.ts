@@ -52,6 +52,13 @@ export function fieldsByMessage(types: readonly string[]): Readonly<Record<strin
   return found;
 }
 
+/** True if the first field of this message is etcd's `ResponseHeader`. @param fullName From {@link rpcSchemaOf}. */
+export function beginsWithHeader(fullName: string): boolean {
+  return Object.values((declaredAt(fullName) as IType).fields).some(
+    ({ id, type }) => id === 1 && fullNameOf(type, fullName) === "etcdserverpb.ResponseHeader",
+  );
+}
+
 /** A generated class of messages. */
 export interface MessageClass {
   decode(bytes: Uint8Array): Readonly<Record<string, unknown>>;

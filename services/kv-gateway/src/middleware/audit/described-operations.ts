@@ -20,6 +20,7 @@ import {
   v3electionpb,
   type WireInt64,
   batchOperation,
+  beginsWithHeader,
   messageClassOf,
   operationNames,
   OPERATIONS,
@@ -54,6 +55,8 @@ export interface DescribedOperation {
    * @throws {DecodeError}
    */
   readonly describe?: (request: Uint8Array, answer: Uint8Array | undefined) => AuditedRequest;
+  /** True if the answer begins with etcd's header, which has the revision. */
+  readonly hasHeader?: boolean;
   /** True: the parts of the request have entries of their own. It gets one itself only if it fails before them. */
   readonly inParts?: true;
   /** Set for a stream whose requests have entries of their own, as if it were {@link inParts}. */
@@ -209,7 +212,8 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
       if (kind === "none") return [];
       const logged =
         logs && named(messageClassOf(rpcSchemaOf(name).request), (request) => loggedFields(logs, request));
-      return [[name, { kind, ...logged, ...SPECIAL[name] }]];
+      const hasHeader = beginsWithHeader(rpcSchemaOf(name).response);
+      return [[name, { kind, hasHeader, ...logged, ...SPECIAL[name] }]];
     }),
   ),
   /** Only over NATS. */

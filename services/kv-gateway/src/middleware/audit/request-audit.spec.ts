@@ -4,6 +4,7 @@ import {
   encodeBatchRequest,
   etcdserverpb,
   fieldsByMessage,
+  quorate,
   rpcSchemaOf,
   v3electionpb,
   batchOperation,
@@ -98,6 +99,20 @@ describe("the audit of requests", () => {
       },
     ]);
   });
+
+  // The second name is also a valid header with a revision.
+  it.each(["east", "\u0018\u0007"])(
+    "takes no revision from an answer that begins with the site %j",
+    (site) => {
+      const { SiteRequest, SiteResponse } = quorate.api.v1;
+      const bench = new Bench();
+      const answer = ok(SiteResponse.encode({ site }).finish());
+      bench.call("quorate.api.v1.Sites/Switch", SiteRequest.encode({ site }).finish(), answer);
+      expect(bench.entries).toEqual([
+        { operation: "Switch", details: { site, dryRun: "false" }, outcome: "ok" },
+      ]);
+    },
+  );
 
   it.each([
     ["denied", definite("permission-denied")],

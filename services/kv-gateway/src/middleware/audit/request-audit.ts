@@ -214,7 +214,7 @@ class AuditedCall implements CallObserver {
     const request = decoded(describe);
     if (request === undefined || !filter.wantsKeys(request.keys)) return;
     const trace = this.#trace ?? (traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId);
-    const revision = answer === undefined ? 0 : headerRevisionOf(answer);
+    const revision = answer !== undefined && operation.hasHeader === true ? headerRevisionOf(answer) : 0;
     log.record({
       ...(user !== undefined && { user }),
       ...client,
