@@ -4,7 +4,7 @@ import { succeed } from "./child-process";
 import { nodeExecutable, repositoryRoot } from "./repository";
 
 /** The last release. It has the cluster version of this build, so its members can also replace those of this build. */
-export const lastCommit = "71829f28717fb5604b689bea0ecb010df56d218f";
+export const lastCommit = "c79b34b00037cfad152a514c3abce7eb18466e60";
 
 /** The oldest release whose members must work together with members of this version. */
 export const earlierCommit = "4edbb2b15db59e0be28b505f8730221639ae5ca3";
