@@ -487,6 +487,7 @@ export class RaftNode {
       voidedRequests: this.#applyFailures.voidedRequests,
       // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
+      ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruption.removedWithAlarm() }),
       ...(witness !== undefined && { witness: witness.state }),
       ...(witnessObjects.length > 0 && { witnessObjects }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),

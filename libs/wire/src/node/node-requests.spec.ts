@@ -191,6 +191,7 @@ describe("the status of a node", () => {
       dbSizeBytes: 2 ** 42,
       storedBytes: 2 ** 41,
       quotaBytes: 2 ** 43,
+      removedWithAlarm: [2n ** 64n - 1n],
       alarms: [
         { type: "no-space", memberId: 2n ** 64n - 1n },
         { type: "corrupt", memberId: 0n },

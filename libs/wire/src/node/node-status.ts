@@ -47,6 +47,8 @@ export interface NodeStatus {
   readonly quotaBytes: number;
   /** The active alarms. */
   readonly alarms: readonly Alarm[];
+  /** The removed members that one of them still names. Missing from earlier builds. */
+  readonly removedWithAlarm?: readonly bigint[];
   /** True if the log has lost entries. Until it has them again, the member serves no requests and can't lead. */
   readonly repairing: boolean;
   /** Unsafe options of this start, such as "--force-new-cluster". The operator must remove them again. */
@@ -101,6 +103,7 @@ export function wireStatus(status: NodeStatus): quorate.internal.v1.NodeStatus.$
     incomingVoters: status.joint?.incoming.map(wireId) ?? [],
     outgoingVoters: status.joint?.outgoing.map(wireId) ?? [],
     alarms: status.alarms.map(wireAlarm),
+    removedWithAlarm: status.removedWithAlarm?.map(wireId) ?? [],
     unsafeOptions: [...status.unsafeOptions],
     witnessObjects: [...(status.witnessObjects ?? [])],
   };
@@ -150,6 +153,9 @@ export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
     heldIndex: counterOf(message.heldIndex, "held_index"),
     voidedRequests: counterOf(message.voidedRequests, "voided_requests"),
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
+    ...(message.removedWithAlarm.length > 0 && {
+      removedWithAlarm: message.removedWithAlarm.map(unsignedId),
+    }),
     ...(message.healing !== "" && { healing: message.healing }),
     ...(message.witness !== "" && { witness: message.witness }),
     ...(message.witnessObjects.length > 0 && { witnessObjects: message.witnessObjects }),

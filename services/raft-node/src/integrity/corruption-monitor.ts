@@ -145,6 +145,11 @@ export class CorruptionMonitor {
     this.#alarmed = active;
   }
 
+  /** Their alarms refuse no writes, but stay until the leader or an operator disarms them. */
+  removedWithAlarm(): bigint[] {
+    return this.#corruptAlarms().filter((id) => this.#removed.includes(id as MemberId));
+  }
+
   #corruptAlarms(): bigint[] {
     const { alarms } = this.dependencies.view().condition;
     return alarms.filter(({ type }) => type === "corrupt").map(({ memberId }) => memberId);

@@ -13,14 +13,13 @@ import {
   type IncompleteRequests,
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
-import type { NodeStatus } from "@quorate/wire";
 import { utf8 } from "@quorate/base";
 import { ALARM_NAMES } from "@quorate/protocol";
-import { hasVote, isMajority } from "@quorate/quorum";
 import type { MemberId } from "../../routing/leader-view";
 import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
 import type { FailureListener } from "../../call/request-failure";
+import { alarmsOfCluster } from "../../monitoring/cluster-alarms";
 import { HealthChecks, type MemberLife } from "../../monitoring/health-checks";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import { GatewayMetrics } from "../../monitoring/gateway-metrics";
@@ -61,24 +60,6 @@ export interface HttpApiDependencies {
  * the limit holds for each JSON object.
  */
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
-
-/**
- * Returns the alarms that make a gateway unhealthy. The alarm of a damaged member doesn't, while a majority of sound members is left: that
- * member has stopped itself, and the others serve clients. Otherwise one damaged member would put all gateways out of service.
- */
-function alarmsOfCluster({ alarms, members, witnessObjects }: NodeStatus): NodeStatus["alarms"] {
-  const named = members.filter(({ id }) =>
-    alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id),
-  );
-  const voters = members.filter(hasVote).length;
-  // The witness counts like one more voter.
-  const witnesses = Number(witnessObjects !== undefined);
-  const isMajoritySound = isMajority(voters - named.length + witnesses, voters + witnesses);
-  return alarms.filter(
-    ({ type, memberId }) =>
-      type !== "corrupt" || !isMajoritySound || named.every(({ id }) => id !== memberId),
-  );
-}
 
 const NO_RESERVE = "NO RESERVE: the witness can't be used";
 /** What `/health` says although the cluster is healthy, by the state of the witness. */
