@@ -1,5 +1,6 @@
 export { DatabaseShare } from "./database-share";
 export { engine as loadEngine } from "./engine";
+export { repairOverlaidCopy } from "./overlaid-copy";
 export { processorLevel } from "./portable/processor";
 export { RocksKeyValueStore, type RocksKeyValueStoreOptions } from "./rocks-key-value-store";
 export { RocksSnapshotStorage, type RocksSnapshotStorageOptions } from "./rocks-snapshot-storage";

@@ -12,6 +12,7 @@ import type { DatabaseShare } from "./database-share";
 import { engine } from "./engine";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
 import { NativeIterator } from "./native-iterator";
+import { repairOverlaidCopy } from "./overlaid-copy";
 import { lookedUp } from "./read-bytes";
 import { namedRowsOf, textEndOf } from "./text-keys";
 
@@ -87,6 +88,10 @@ export class NativeDatabase {
     engine(); // its error is not about this directory
     try {
       if (createIfMissing) await makeDirectory(directory);
+      if (repairOverlaidCopy(directory) === "foreign")
+        throw Object.assign(new Error("files of another database were copied over it"), {
+          code: "LEVEL_CORRUPTION",
+        });
       const database = engine().db_init(directory);
       const columns = await new Promise<Readonly<Record<string, binding.ColumnHandle>>>((resolve, reject) => {
         engine().db_open(

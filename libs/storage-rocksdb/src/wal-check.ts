@@ -48,6 +48,27 @@ export function checkWal(directory: string): readonly WalDamage[] {
   });
 }
 
+/** The types of a whole record, and of the parts of one that spans blocks. */
+const PART = { whole: 1, first: 2, middle: 3, last: 4 } as const;
+
+/**
+ * Returns the payloads in a write-ahead log or a manifest, which have the same format. Like RocksDB, it ignores a torn record at the end.
+ *
+ * @returns `undefined` if sound records follow a damaged one.
+ */
+export function recordsOf(bytes: Buffer): Buffer[] | undefined {
+  const records: Buffer[] = [];
+  let parts: Buffer[] = [];
+  const { soundAfter } = scan(bytes, (at, length) => {
+    const [type, payload] = [bytes[at + HEADER_BYTES - 1], bytes.subarray(at + HEADER_BYTES, at + length)];
+    if (type === PART.whole) records.push(payload);
+    else if (type === PART.first) parts = [payload];
+    else if (type === PART.middle) parts.push(payload);
+    else if (type === PART.last) records.push(Buffer.concat([...parts, payload]));
+  });
+  return soundAfter === 0 ? records : undefined;
+}
+
 interface Scan {
   /** The number of sound records. */
   readonly sound: number;
@@ -56,7 +77,7 @@ interface Scan {
   readonly soundAfter: number;
 }
 
-function scan(bytes: Uint8Array): Scan {
+function scan(bytes: Uint8Array, found?: (at: number, length: number) => void): Scan {
   let sound = 0;
   let soundAfter = 0;
   let badAt: number | undefined;
@@ -66,6 +87,7 @@ function scan(bytes: Uint8Array): Scan {
     while (at < end) {
       const length = recordAt(bytes, at, Math.min(block + BLOCK_BYTES, bytes.length));
       if (length !== undefined) {
+        found?.(at, length);
         sound += 1;
         if (badAt !== undefined) soundAfter += 1;
         at += length;

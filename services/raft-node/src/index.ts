@@ -15,6 +15,7 @@ export {
 } from "./startup/restore/restore-members";
 export { continueCluster } from "./startup/restore/log-behind-state";
 export { storedIdentityOf } from "./startup/stored-identity";
+export { repairOverlaidData } from "./startup/overlaid-data";
 export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
 export { loadEngine, processorLevel } from "@quorate/storage-rocksdb";

@@ -17,9 +17,10 @@ import {
   hasTakenOver,
   INSIDE_ETCD,
   isEtcdFolder,
+  ownDirectoryIn,
 } from "@quorate/member-folder";
 import type { Logger } from "@quorate/service";
-import { storedIdentityOf } from "@quorate/raft-node";
+import { repairOverlaidData, storedIdentityOf } from "@quorate/raft-node";
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
 import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";
@@ -54,6 +55,7 @@ export async function settleFolder(
   const isBack = !hasTakenOver(folder) && bringBack(folder, { logger });
   // etcd may have run on that `member` meanwhile.
   if (isBack) return settleFolder(options, { logger });
+  repairOverlaidData(join(ownDirectoryIn(folder), "member"), logger);
   if (hasTakenOver(folder)) {
     // This also gives `member` back to a folder in which it was deleted to free the disk, so that it can be removed or replaced.
     return tryToMark(folder, { logger });

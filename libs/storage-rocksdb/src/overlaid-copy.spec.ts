@@ -1,0 +1,121 @@
+import { textOf, utf8 } from "@quorate/base";
+import { StorageCorruptionError } from "@quorate/storage";
+import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { NativeDatabase } from "./native-database";
+import { repairOverlaidCopy } from "./overlaid-copy";
+
+describe("a database over which an earlier copy was copied", () => {
+  let root: string;
+  let directory: string;
+  let copy: string;
+  let database: NativeDatabase;
+
+  beforeEach(async () => {
+    root = mkdtempSync(join(tmpdir(), "quorate-overlaid-"));
+    [directory, copy] = [join(root, "data"), join(root, "copy")];
+    await open();
+    put("a");
+    put("b", 40_000); // a record in two blocks
+    cpSync(directory, copy, { recursive: true });
+  });
+  afterEach(async () => {
+    await database.close();
+    rmSync(root, { recursive: true });
+  });
+
+  async function open(): Promise<void> {
+    const rows = {
+      cacheSize: 65_536,
+      cacheIndexAndFilterBlocks: false,
+      memtableMemoryBudget: 2 ** 20,
+      compaction: "level",
+      compression: false,
+    } as const;
+    database = await NativeDatabase.open({
+      directory,
+      columns: { rows },
+      createIfMissing: true,
+      parallelism: 1,
+    });
+  }
+
+  function put(key: string, bytes = 1): void {
+    const batch = database.batch();
+    database.put(batch, "rows", utf8(key), new Uint8Array(bytes));
+    database.write(batch, false);
+  }
+
+  async function restart(): Promise<void> {
+    await database.close();
+    await open();
+  }
+
+  async function copyBack(): Promise<void> {
+    await database.close();
+    cpSync(copy, directory, { recursive: true });
+  }
+
+  async function keys(): Promise<string> {
+    await restart();
+    const all = ["a", "b", "c", "d"].map(utf8);
+    const values = database.getMany("rows", all);
+    return all.flatMap((key, at) => (values[at] === undefined ? [] : textOf(key))).join("");
+  }
+
+  const filesOf = (place: string, kind: RegExp): string[] =>
+    readdirSync(place)
+      .filter((name) => kind.test(name))
+      .map((name) => join(place, name));
+  /** The write after this one begins a new log. */
+  const fillMemtable = (): void => put("c", 2 ** 21);
+
+  it("keeps all writes if it was opened in between, however often the copy comes back", async () => {
+    put("c");
+    await restart();
+    put("d");
+    for (const _time of [1, 2]) {
+      await copyBack();
+      expect(await keys()).toBe("abcd");
+    }
+  });
+
+  it.each([
+    ["is whole", 0, "ab"],
+    ["ends within a record", 100, "a"],
+  ])("otherwise has exactly the writes of a copy that %s", async (_how, missingBytes, expected) => {
+    fillMemtable();
+    put("d");
+    for (const log of filesOf(copy, /\.log$/)) truncateSync(log, statSync(log).size - missingBytes);
+    await copyBack();
+    expect(await keys()).toBe(expected);
+  });
+
+  it("is refused if it was replaced by another database in between", async () => {
+    await database.close();
+    rmSync(directory, { recursive: true });
+    await open();
+    await restart();
+    await copyBack();
+    await expect(open()).rejects.toThrow(StorageCorruptionError);
+  });
+
+  it("is not confused with a crash before a flush, which leaves a log that the manifest doesn't know", async () => {
+    fillMemtable();
+    cpSync(directory, copy, { recursive: true });
+    put("d");
+    await copyBack();
+    expect(filesOf(directory, /\.log$/)).toHaveLength(2);
+    expect(await keys()).toBe("abcd");
+  });
+
+  it("is not confused with a crash during an open, which leaves half of a newer manifest", async () => {
+    await restart();
+    for (const options of filesOf(directory, /^OPTIONS/)) rmSync(options);
+    for (const manifest of filesOf(directory, /^MANIFEST/)) truncateSync(manifest, 60);
+    await copyBack();
+    expect(repairOverlaidCopy(directory)).toBeUndefined();
+    expect([await keys(), await keys()]).toEqual(["ab", "ab"]);
+  });
+});

@@ -1,0 +1,93 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only before a database is opened */
+/**
+ * Repairs a database over which an earlier copy of itself was copied. The way back from `kubeadm upgrade` does that to a member that was
+ * taken over from etcd: the operator removes only `member`, and Quorate's data lie beside it.
+ *
+ * The file CURRENT then names the copy's manifest. RocksDB would delete the newer tables, but replay the newer write-ahead logs. It doesn't
+ * notice that the writes in between are missing.
+ *
+ * RocksDB never reuses the number of a file, and begins a new manifest and log at each open. So if the database was opened since the copy,
+ * its newer version is still whole. That one is preferred, because a member must not forget what it has acknowledged. Otherwise the copy has
+ * overwritten the only manifest, and only the copy is whole.
+ */
+import { readdirSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { hasErrorCode, maxOf } from "@quorate/base";
+import { replaceFile, syncDirectory } from "@quorate/files";
+import { manifestOf, sequencesOf } from "./engine-records";
+
+/** Which of the two versions the database has after the repair. */
+type KeptVersion = "newer" | "copy";
+
+/**
+ * Changes nothing in a database that only RocksDB has written, even if another process has it open. Deletes no file.
+ *
+ * @returns `undefined` if there was nothing to repair. "foreign": the files are of two databases, so any of them may be overwritten.
+ */
+export function repairOverlaidCopy(directory: string): KeptVersion | "foreign" | undefined {
+  try {
+    // The names are read first. So each file that is read later knows what a running database had finished by then.
+    const names = readdirSync(directory);
+    const current = readFileSync(join(directory, "CURRENT"), "utf8").trim();
+    if (!numbered(names, MANIFEST).includes(current)) return undefined;
+    return useNewerManifest(directory, names, current) ?? setLogsAfterGapAside(directory, names, current);
+  } catch (error) {
+    // Opening the database creates what is missing, or says what is wrong.
+    if (hasErrorCode(error, ["ENOENT", "ENOTDIR", "EISDIR", "EACCES", "EROFS"])) return undefined;
+    throw error;
+  }
+}
+
+const MANIFEST = /^MANIFEST-\d+$/;
+const OPTIONS = /^OPTIONS-\d+$/;
+const LOG = /^\d+\.log$/;
+
+function useNewerManifest(
+  directory: string,
+  names: readonly string[],
+  current: string,
+): "newer" | "foreign" | undefined {
+  // An open writes its options last. A manifest without later options is from an open that crashed, and may be incomplete.
+  const lastOpen = maxOf([0, ...numbered(names, OPTIONS).map(numberOf)]);
+  const others = numbered(names, MANIFEST).filter((name) => name !== current && numberOf(name) < lastOpen);
+  const newest = others.at(-1);
+  if (newest === undefined) return undefined;
+  const ids = [current, ...others].map((name) => manifestOf(readFileSync(join(directory, name)))?.databaseId);
+  if (new Set(ids.filter((id) => id !== undefined)).size > 1) return "foreign";
+  if (numberOf(newest) < numberOf(current)) return undefined;
+  replaceFile(join(directory, "CURRENT"), `${newest}\n`);
+  return "newer";
+}
+
+/** Only logs that began after the manifest's last edit are set aside, because no table depends on them. */
+function setLogsAfterGapAside(
+  directory: string,
+  names: readonly string[],
+  current: string,
+): "copy" | undefined {
+  const logs = numbered(names, LOG);
+  const manifest = logs.length > 1 ? manifestOf(readFileSync(join(directory, current))) : undefined;
+  if (manifest === undefined || numberOf(logs.at(-1)!) < manifest.nextFile) return undefined;
+  let expected = manifest.lastSequence + 1;
+  for (const [at, name] of logs.entries()) {
+    const batches = sequencesOf(readFileSync(join(directory, name)));
+    if (batches === undefined) return undefined; // RocksDB itself stops at a damaged record
+    if (at > 0 && numberOf(name) >= manifest.nextFile && batches.first > expected) {
+      for (const later of logs.slice(at))
+        renameSync(join(directory, later), join(directory, `after-gap-${later}`));
+      syncDirectory(directory);
+      return "copy";
+    }
+    expected = Math.max(expected, batches.next);
+  }
+  return undefined;
+}
+
+/** Returns the files of one kind, oldest first. */
+function numbered(names: readonly string[], kind: RegExp): string[] {
+  return names.filter((name) => kind.test(name)).sort((a, b) => numberOf(a) - numberOf(b));
+}
+
+function numberOf(name: string): number {
+  return Number(/\d+/.exec(name)![0]);
+}

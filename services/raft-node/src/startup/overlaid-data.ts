@@ -1,0 +1,22 @@
+import { join } from "node:path";
+import { LOG_DIRECTORY } from "@quorate/member-folder";
+import type { Logger } from "@quorate/service";
+import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
+
+/** Opening a database repairs it too, but in silence. An operator who has copied a backup back must learn which data the member has. */
+export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {
+  for (const path of [join(dataDir, LOG_DIRECTORY), join(dataDir, "state")]) {
+    const kept = repairOverlaidCopy(path);
+    if (kept === "newer")
+      logger.warn(
+        "an earlier copy was copied over this database. The newer data are whole, and stay in use. To go back to the copy, empty the whole " +
+          "data directory before you put the copy there",
+        { path },
+      );
+    if (kept === "copy")
+      logger.warn(
+        "the write-ahead logs have a gap, as when an earlier copy is copied over a database. The logs after the gap are renamed to after-gap-*, and not used",
+        { path },
+      );
+  }
+}
