@@ -17,13 +17,10 @@ const units = readdirSync(folder).filter((file) => file.endsWith(".service"));
 const ours = units.filter((file) => file !== "quorate-broker.service");
 
 /** Exit codes for faults that another start can't fix, such as bad options. */
-const LEFT_DOWN = [
-  2,
-  STATELESS_EXIT.cannotStart,
-  ...[EXIT.dataDirectory, EXIT.fenced, EXIT.memberRemoved, EXIT.unsupportedVersion],
-];
+const LEFT_DOWN = [2, EXIT.dataDirectory, EXIT.fenced, EXIT.memberRemoved, EXIT.unsupportedVersion];
 /** Exit codes for faults that may be gone at the next start. The broker may reload its configuration, for example. */
 const STARTED_AGAIN = [
+  EXIT.cannotListen,
   EXIT.brokerUnavailable,
   EXIT.storageFailed,
   EXIT.invariantBroken,
@@ -35,6 +32,17 @@ describe("the systemd units", () => {
   it.each(ours)("%s: is restarted only if a restart can help", (file) => {
     expect(settingOf(file, "Restart")).toBe("on-failure");
     expect(settingOf(file, "RestartPreventExitStatus")).toBe(LEFT_DOWN.join(" "));
+    expect(settingOf(file, "RestartForceExitStatus")).toBe("SIGHUP");
+  });
+
+  it.each(units)("%s: has no limit of starts", (file) => {
+    expect(settingOf(file, "StartLimitIntervalSec")).toBe("0");
+  });
+
+  it.each(["quorate-member.service", "raft-node@.service"])("%s: waits for the disk of its data", (file) => {
+    expect(settingOf(file, "ExecStart")!.split(" ")).toContain(
+      `--data-dir=${settingOf(file, "RequiresMountsFor")}`,
+    );
   });
 
   it("cover every exit code", () => {

@@ -23,6 +23,7 @@ import { WriteLoad } from "./write-load";
 const WITHIN_MS = 60_000;
 /** Exit code for a data directory that a member can't use. */
 const DATA_DIRECTORY = 73;
+const DIRECTORY_IN_USE = 75;
 /** Everything that clients can read up to a revision. */
 async function contentsOf(client: EtcdClient, address: string, upTo: number) {
   const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
@@ -279,7 +280,7 @@ whereEtcdIsInstalled("a folder of a single etcd", () => {
 
     const free = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
     members.start("m1", "--listen-client-urls", free[0]!, "--listen-peer-urls", free[1]!);
-    expect(await members.ended("m1")).toBe(DATA_DIRECTORY);
+    expect(await members.ended("m1")).toBe(DIRECTORY_IN_USE);
     expect(members.logOf("m1")).toContain("etcd runs there");
     await etcd.end("m1", "SIGKILL");
 
@@ -293,6 +294,26 @@ whereEtcdIsInstalled("a folder of a single etcd", () => {
     expect(`${header?.revision}`).toBe("4");
     const { grantedTTL, keys } = await client.call(etcdMethods.leaseTimeToLive, { ID: ID ?? 0, keys: true });
     expect([`${grantedTTL}`, keys.map(textOf)]).toEqual(["5000", ["key"]]);
+  }, 120_000);
+
+  it("then keeps all writes when kubeadm's backup of the running member is copied back", async () => {
+    const { dataDir } = members.planOf("m1");
+    const backup = `${dataDir}.backup`;
+    await cp(dataDir, backup, { recursive: true });
+    await client.put({ key: Buffer.from("after the backup") });
+    await members.stop("m1");
+    members.start("m1");
+    await serving();
+    await client.put({ key: Buffer.from("after the upgrade") });
+    await members.stop("m1");
+
+    await rm(join(dataDir, "member"), { recursive: true });
+    await cp(backup, dataDir, { recursive: true });
+    members.start("m1");
+    await serving();
+    const { kvs } = await client.range({ key: Buffer.from("a"), rangeEnd: Buffer.from("z") });
+    expect(kvs.map(({ key }) => textOf(key))).toEqual(["after the backup", "after the upgrade", "key"]);
+    expect(members.logOf("m1")).toContain("an earlier copy was copied over this database");
   }, 120_000);
 });
 

@@ -7,6 +7,7 @@ export { brokerCountAdvice, voterCountAdvice, type Advice } from "./options/clus
 export {
   ConfigurationError,
   InformationRequest,
+  type BrokenRule,
   type ConfigurationProblem,
 } from "./options/configuration-error";
 export {
@@ -116,3 +117,4 @@ export { explained, systemReason } from "./options/system-reason";
 export { openFilesMax, PROCESS_FILES } from "./metrics/open-files";
 export { processFacts } from "./process-facts";
 export type { HeapKeeper } from "./memory/heap-keeper";
+export { dnsSearchNames } from "./options/dns-search";

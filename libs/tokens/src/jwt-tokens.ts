@@ -16,6 +16,9 @@ export class TokenSettingsError extends Error {
   override readonly name = "TokenSettingsError";
 }
 
+/** A key file may come later, from a mount or an agent that fetches secrets. */
+export class UnreadableKeyError extends TokenSettingsError {}
+
 /** Where the keys are and what to do with them, as in etcd. */
 interface JwtSettings {
   readonly algorithm: Algorithm;
@@ -143,7 +146,7 @@ function fileOf(field: string, path: string | undefined): Buffer | undefined {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     return readFileSync(path);
   } catch (error) {
-    throw new TokenSettingsError(`--auth-token: cannot read ${field}: ${messageOf(error)}`);
+    throw new UnreadableKeyError(`--auth-token: cannot read ${field}: ${messageOf(error)}`);
   }
 }
 

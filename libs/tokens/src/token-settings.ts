@@ -1,5 +1,5 @@
-import { integer, matching } from "@quorate/service";
-import { JwtTokens, jwtSettingsOf, TokenSettingsError } from "./jwt-tokens";
+import { integer, matching, type BrokenRule } from "@quorate/service";
+import { JwtTokens, jwtSettingsOf, TokenSettingsError, UnreadableKeyError } from "./jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenDependencies, TokenProvider } from "./token-provider";
 
@@ -27,12 +27,13 @@ export const TOKEN_SETTINGS = {
 } as const;
 
 /** @returns One sentence for a setting that can't be used. */
-export function checkTokenSettings({ authToken }: { readonly authToken: string }): string[] {
+export function checkTokenSettings({ authToken }: { readonly authToken: string }): BrokenRule[] {
   if (authToken === "simple") return [];
   try {
     new JwtTokens(jwtSettingsOf(authToken));
     return [];
   } catch (error) {
+    if (error instanceof UnreadableKeyError) return [{ allowed: error.message, mayPass: true }];
     if (error instanceof TokenSettingsError) return [error.message];
     throw error;
   }

@@ -166,7 +166,10 @@ describe("a JSON Web Token", () => {
   });
 
   it("needs settings that make sense", () => {
-    const problemOf = (authToken: string): string => checkTokenSettings({ authToken }).join();
+    const problemOf = (authToken: string): string =>
+      checkTokenSettings({ authToken })
+        .map((rule) => (typeof rule === "string" ? rule : rule.allowed))
+        .join();
     expect(problemOf("simple")).toBe("");
     expect(problemOf(`jwt,sign-method=RS256,${keys}`)).toBe("");
     expect(problemOf("jwt,sign-method=none,pub-key=x")).toMatch(/sign-method must be one of/);

@@ -7,6 +7,7 @@ import {
   listOf,
   matching,
   oneOf,
+  type BrokenRule,
   type OptionsOf,
   processName,
   QUORATE_VERSION,
@@ -123,7 +124,7 @@ export const GATEWAY_SETTINGS = {
 export function checkGatewaySettings(
   settings: OptionsOf<typeof GATEWAY_SETTINGS>,
   urls: readonly string[],
-): string[] {
+): BrokenRule[] {
   return [
     ...checkTlsSettings(settings, [...urls, ...(settings.listenPageUrls ?? [])]),
     ...checkTokenSettings(settings),

@@ -3,7 +3,7 @@
  * has a matching code.
  */
 export const EXIT = {
-  /** An address to listen on is taken, or the audit log can't be written. A restart does not help. */
+  /** An address to listen on is taken or missing, or the audit log can't be written. At boot, this often passes by itself. */
   cannotListen: 64,
   /** No broker answered in time, or a broker refused the login. */
   brokerUnavailable: 69,

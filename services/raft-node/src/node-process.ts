@@ -28,6 +28,7 @@ import { pageMetrics } from "./monitoring/page-metrics";
 import { shownPeerUrls, type NodeOptions } from "./options";
 import { startAdvice } from "./startup/start-advice";
 import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
+import { repairOverlaidData } from "./startup/overlaid-data";
 import { startNode, type NodeEnvironment, type RunningNode } from "./wiring";
 import { applicantOf } from "./lifecycle/base-host";
 import { decidedOptions, NodeHost } from "./lifecycle/node-host";
@@ -100,6 +101,7 @@ export class NodeProcess {
         registry: pageMetrics(() => this.#running),
       });
       loadEngine(); // before the threads, which then neither choose nor compile it
+      repairOverlaidData(options.dataDir, logger);
       const host = this.dependencies.host ?? (await this.#decide());
       options = this.options;
       this.#running = await startNode(options, {
@@ -123,7 +125,7 @@ export class NodeProcess {
         restart: () => {
           if (this.#isStopping) return;
           logger.warn("this member starts again, because of quorate recover or a failover");
-          void this.#restart(EXIT.storageFailed);
+          void this.#restart();
         },
         refused: ({ text }) => {
           logger.error(`ending: ${text}`);
@@ -255,11 +257,11 @@ export class NodeProcess {
       process.exit(EXIT.storageFailed);
     }
     await Promise.race([told, pause(ANNOUNCE_MS)]);
-    await this.#restart(EXIT.fenced);
+    await this.#restart();
   }
 
-  /** Starts again in the same process. If that is not possible, the process ends with `code`, and a supervisor may start it. */
-  async #restart(code: number): Promise<never> {
+  /** Starts again in the same process. If that is not possible, the process ends with a code after which a supervisor starts it. */
+  async #restart(): Promise<never> {
     this.#isFencing = this.#isStopping = true;
     try {
       await this.dependencies.below?.stop();
@@ -267,7 +269,7 @@ export class NodeProcess {
     } catch (error) {
       this.dependencies.logger.error("cannot start again", { error: asError(error) });
     }
-    process.exit(code);
+    process.exit(EXIT.storageFailed);
   }
 
   /** Ends the process because the cluster has a version that this build can't apply. */
@@ -306,7 +308,7 @@ export class NodeProcess {
     try {
       if (autoHeal && fenceOf(dataDir)?.isOnlyCopy === false) {
         this.dependencies.logger.warn("healing: this member starts again, to set its data aside");
-        return await this.#restart(code);
+        return await this.#restart();
       }
     } catch (error) {
       this.dependencies.logger.error("cannot start again", { error: asError(error) });

@@ -6,7 +6,12 @@ export interface ConfigurationProblem {
   readonly given: string | undefined;
   /** The allowed values, or the rule that is broken. */
   readonly allowed: string;
+  /** The value may be right, but what it names isn't there yet: a file on a late mount, or a record in DNS. */
+  readonly mayPass?: boolean;
 }
+
+/** The sentence for a broken rule between options, alone or with `mayPass`. */
+export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "mayPass">;
 
 /** A process was started with invalid options. The message lists all problems, one per line. */
 export class ConfigurationError extends Error {
@@ -17,6 +22,11 @@ export class ConfigurationError extends Error {
     super(
       `Cannot start with these options:\n${problems.map((problem) => `  ${describe(problem)}`).join("\n")}`,
     );
+  }
+
+  /** The systemd units restart a process after 64, but not after 2. */
+  get exitCode(): 2 | 64 {
+    return this.problems.every(({ mayPass }) => mayPass === true) ? 64 : 2;
   }
 }
 

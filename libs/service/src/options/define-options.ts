@@ -4,6 +4,7 @@ import { QUORATE_VERSION } from "../telemetry/version";
 import {
   ConfigurationError,
   InformationRequest,
+  type BrokenRule,
   type ConfigurationProblem,
   type OptionSummary,
 } from "./configuration-error";
@@ -49,7 +50,7 @@ interface ProgramIdentity {
 export interface ProgramDefinition<D extends OptionDefinitions> extends ProgramIdentity {
   readonly options: D;
   /** Checks rules between options. Returns a sentence for each broken rule. */
-  readonly check?: (options: OptionsOf<D>) => readonly string[];
+  readonly check?: (options: OptionsOf<D>) => readonly BrokenRule[];
 }
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -86,7 +87,13 @@ export function defineOptions<const D extends OptionDefinitions>(
     const options = Object.freeze(values) as OptionsOf<D>;
     const broken = program.check?.(options) ?? [];
     if (broken.length > 0) {
-      throw new ConfigurationError(broken.map((allowed) => ({ source: "", given: undefined, allowed })));
+      throw new ConfigurationError(
+        broken.map((rule) => ({
+          source: "",
+          given: undefined,
+          ...(typeof rule === "string" ? { allowed: rule } : rule),
+        })),
+      );
     }
     return options;
   };
@@ -94,7 +101,7 @@ export function defineOptions<const D extends OptionDefinitions>(
 
 /**
  * Returns the options of this process, or ends it. Help and version go to standard output, with exit code 0. Errors go to
- * standard error, with exit code 2.
+ * standard error, with their exit code.
  */
 export function optionsOfProcess<Options>(
   parse: (argv: readonly string[], env: Environment) => Options,
@@ -108,7 +115,7 @@ export function optionsOfProcess<Options>(
     }
     if (error instanceof ConfigurationError) {
       process.stderr.write(`${error.message}\n`);
-      process.exit(2);
+      process.exit(error.exitCode);
     }
     throw error;
   }

@@ -86,7 +86,11 @@ function documentsIn(path: string): Settings[] {
     kind = fileKindOf(bytes);
     if (kind === undefined) return settingsIn(editedText(bytes));
   } catch (error) {
-    throw unusable(path, `cannot be read: ${messageOf(error)}`);
+    throw unusable(
+      path,
+      `cannot be read: ${messageOf(error)}`,
+      (error as NodeJS.ErrnoException).syscall !== undefined,
+    );
   }
   throw unusable(path, `is ${kind}, not YAML`);
 }
@@ -133,6 +137,6 @@ function textOf(name: string, { value, text }: SingleValue): string {
   return String(value);
 }
 
-function unusable(path: string, allowed: string): ConfigurationError {
-  return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed }]);
+function unusable(path: string, allowed: string, mayPass = false): ConfigurationError {
+  return new ConfigurationError([{ source: `--config-file ${path}`, given: undefined, allowed, mayPass }]);
 }

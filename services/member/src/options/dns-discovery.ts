@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { ConfigurationError } from "@quorate/service";
+import { ConfigurationError, dnsSearchNames } from "@quorate/service";
 
 export interface DiscoveryOptions {
   /** The value of `--discovery-srv`. */
@@ -68,14 +68,21 @@ function askDns(services: readonly string[], hosts: readonly string[]): DnsAnswe
     const [services, hosts] = JSON.parse(process.argv[1]);
     const all = (items, ask) => Promise.all(items.map((item) => ask(item).catch(() => [])));
     (async () => {
-      const found = await all(services, (name) => dns.resolveSrv(name));
+      const found = await all(services, async (names) => {
+        for (const name of names) {
+          const records = await dns.resolveSrv(name).catch(() => []);
+          if (records.length > 0) return records;
+        }
+        return [];
+      });
       const targets = found.map((records) => records.map(({ name, port }) => ({ host: name.replace(/\\.$/, ""), port })));
       const known = [...new Set([...hosts, ...targets.flat().map(({ host }) => host)])];
       const addresses = await all(known, async (host) => (await dns.lookup(host, { all: true })).map(({ address }) => address));
       console.log(JSON.stringify({ targets, addresses: Object.fromEntries(known.map((host, at) => [host, addresses[at]])) }));
     })();`;
+  const names = services.map((service) => dnsSearchNames(service));
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-  const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([services, hosts])], {
+  const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([names, hosts])], {
     encoding: "utf8",
     timeout: ANSWER_MS,
   });
@@ -83,5 +90,5 @@ function askDns(services: readonly string[], hosts: readonly string[]): DnsAnswe
 }
 
 function failed(domain: string, why: string): ConfigurationError {
-  return new ConfigurationError([{ source: "--discovery-srv", given: domain, allowed: why }]);
+  return new ConfigurationError([{ source: "--discovery-srv", given: domain, allowed: why, mayPass: true }]);
 }

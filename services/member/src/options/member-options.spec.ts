@@ -319,3 +319,16 @@ describe("the options of a member's services", () => {
     });
   });
 });
+
+describe("the exit code for unusable options", () => {
+  it.each([
+    [64, ["--config-file=/nowhere/etcd.yaml"]],
+    [64, ["--log-outputs=/nowhere/etcd.log"]],
+    [64, ["--auth-token=jwt,sign-method=HS256,priv-key=/nowhere/key"]],
+    [2, [`--config-file=${__filename}`]],
+    [2, ["--auth-token=jwt,sign-method=none"]],
+    [2, ["--log-outputs=/nowhere/etcd.log", "--spare"]],
+  ])("is %i for %j", (exitCode, argv) => {
+    expect(() => parseMemberOptions(argv, {})).toThrow(expect.objectContaining({ exitCode }) as Error);
+  });
+});

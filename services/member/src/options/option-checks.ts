@@ -1,14 +1,14 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
-import { isEncryptedUrl } from "@quorate/service";
+import { isEncryptedUrl, type BrokenRule } from "@quorate/service";
 import type { PeerOptions } from "@quorate/broker";
 
 /** Outputs of `--log-outputs` that are no files. */
 const STREAMS: ReadonlySet<string> = new Set(["default", "stdout", "stderr", "systemd/journal"]);
 
 /** @returns A sentence for each file that can't be written. */
-export function checkLogOutputs(outputs: readonly string[]): string[] {
+export function checkLogOutputs(outputs: readonly string[]): BrokenRule[] {
   return outputs.flatMap((path) => {
     if (STREAMS.has(path)) return [];
     try {
@@ -16,7 +16,7 @@ export function checkLogOutputs(outputs: readonly string[]): string[] {
       accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
       return [];
     } catch (error) {
-      return [`--log-outputs: ${path} can't be written: ${messageOf(error)}`];
+      return [{ allowed: `--log-outputs: ${path} can't be written: ${messageOf(error)}`, mayPass: true }];
     }
   });
 }

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { asError } from "@quorate/base";
 import { StoredMemberError } from "@quorate/member-folder";
+import { StorageLockedError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
 import { etcdPlaces, EtcdFolder } from "./etcd-folder";
 import { preparedBookmark } from "./prepared-record";
@@ -15,7 +16,10 @@ interface LeftByEtcd {
   readonly walDir?: string | undefined;
 }
 
-/** @throws {StoredMemberError} etcd runs there, or its data can't be taken over whole. The text says what to do. */
+/**
+ * @throws {StorageLockedError} etcd runs there. It may be stopping.
+ * @throws {StoredMemberError} Its data can't be taken over whole. The text says what to do.
+ */
 export function readEtcdFolder(left: LeftByEtcd): EtcdFolder {
   const etcd = read(left);
   const refusals = refusalsOf(etcd);
@@ -30,7 +34,7 @@ function read({ folder, walDir }: LeftByEtcd): EtcdFolder {
   const places = etcdPlaces(folder, walDir);
   const holder = lockHolder(join(places.snapshots, "db"));
   if (holder !== undefined)
-    throw new StoredMemberError(
+    throw new StorageLockedError(
       `Cannot take over the data of etcd in ${folder}: etcd runs there (process ${holder}). Stop it first.`,
     );
   try {

@@ -1,5 +1,6 @@
 import type { SrvRecord } from "node:dns";
 import { resolveSrv } from "node:dns/promises";
+import { dnsSearchNames } from "@quorate/service";
 import { booleanOf } from "../endpoints/endpoint-settings";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 
@@ -21,7 +22,7 @@ export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: Disco
 /** Returns a value for `--endpoints` from the SRV records of `--discovery-srv`. @throws {CommandError} */
 export async function discoveredEndpoints(
   { discoverySrv, discoverySrvName }: DiscoveryFlags,
-  lookUp: (name: string) => Promise<readonly SrvRecord[]> = resolveSrv,
+  lookUp: (name: string) => Promise<readonly SrvRecord[]> = searchSrv,
 ): Promise<string> {
   const rest = `${discoverySrvName ? `-${discoverySrvName}` : ""}._tcp.${discoverySrv}`;
   const services = { https: `_etcd-client-ssl${rest}`, http: `_etcd-client${rest}` };
@@ -32,4 +33,12 @@ export async function discoveredEndpoints(
   );
   if (found.flat().length > 0) return found.flat().join();
   throw new CommandError(`DNS gives no SRV records for ${Object.values(services).join(" or ")}.`);
+}
+
+async function searchSrv(service: string): Promise<readonly SrvRecord[]> {
+  for (const name of dnsSearchNames(service)) {
+    const records = await resolveSrv(name).catch(() => []);
+    if (records.length > 0) return records;
+  }
+  return [];
 }

@@ -1,6 +1,6 @@
 import { InvariantError } from "@quorate/base";
 import { BrokerUnreachableError, TransportConfigurationError } from "@quorate/transport-nats";
-import { StorageFullError, StorageWriteError } from "@quorate/storage";
+import { StorageFullError, StorageOpenError, StorageWriteError } from "@quorate/storage";
 import { startExitCode, unexpectedEnd } from "./exit-reasons";
 
 const systemError = (code: string): Error => Object.assign(new Error(`${code}: it failed`), { code });
@@ -10,6 +10,7 @@ describe("startExitCode", () => {
     ["a taken address", systemError("listen"), 64],
     ["a broker that is away", new BrokerUnreachableError(["a:1"], 1, { cause: "x" }), 69],
     ["a full disk", systemError("ENOSPC"), 70],
+    ["a shortage of the machine", new StorageOpenError("000004.log: Too many open files in system"), 70],
     ["something unforeseen", new Error("x is not a function"), 70],
     ["a broken rule", new InvariantError("terms rise"), 71],
     ["a directory of another user", systemError("EACCES"), 73],

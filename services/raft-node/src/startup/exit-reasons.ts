@@ -14,6 +14,9 @@ import { ThreadStartError } from "../threads/thread-ref";
 /** Errors of the file system that last until an operator corrects the path or its permissions. */
 const UNUSABLE_PATH = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "ENAMETOOLONG"];
 
+/** The machine is short of descriptors, memory or threads. RocksDB and the loader of its library say so only in their texts. */
+const SHORTAGE = /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
+
 /** Returns the exit code of a member that can't start. It tells whether another start makes sense. */
 export function startExitCode(error: Error): number {
   if (hasCode(error, "listen") || hasCode(error, "audit-log")) return EXIT.cannotListen;
@@ -33,6 +36,7 @@ export function startExitCode(error: Error): number {
   if (isTooOld(error)) return EXIT.unsupportedVersion;
   if (hasCode(error, "storage-locked")) return EXIT.alreadyRunning;
   if (isDiskFull(error) || hasCode(error, "storage-write")) return EXIT.storageFailed;
+  if (SHORTAGE.test(error.message)) return EXIT.storageFailed;
   if (error instanceof ThreadStartError || error instanceof StorageError) return EXIT.dataDirectory;
   if (UNUSABLE_PATH.some((code) => hasCode(error, code))) return EXIT.dataDirectory;
   return hasCode(error, "invariant") ? EXIT.invariantBroken : EXIT.storageFailed;

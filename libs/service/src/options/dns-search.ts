@@ -1,0 +1,42 @@
+import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
+
+/** resolv.conf(5) caps the option `ndots` at this value. */
+const NDOTS_MAX = 15;
+
+/**
+ * Returns the names to ask DNS for, in order, until one has records. Node applies the search domains only when it looks up addresses.
+ * etcd applies them to SRV records too, by the rules of Go's resolver, which are followed here.
+ *
+ * @param settings Content of `/etc/resolv.conf`.
+ * @param host This machine's name. Its domain is searched if the settings name none.
+ */
+export function dnsSearchNames(
+  name: string,
+  settings: string = resolverSettings(),
+  host: string = hostname(),
+): string[] {
+  if (name.endsWith(".")) return [name];
+  let domains: readonly string[] = [];
+  let ndots = 1;
+  for (const line of settings.split("\n")) {
+    const [keyword, ...values] = line.trim().split(/\s+/);
+    if (keyword === "search") domains = values;
+    if (keyword === "domain" && values.length > 0) domains = values.slice(0, 1);
+    const option = keyword === "options" ? values.findLast((value) => value.startsWith("ndots:")) : undefined;
+    if (option !== undefined) ndots = Math.min(Number.parseInt(option.split(":")[1]!, 10) || 0, NDOTS_MAX);
+  }
+  domains = domains.filter((domain) => domain !== ".");
+  if (domains.length === 0) domains = /\.(.+)/.exec(host)?.slice(1) ?? [];
+  const searched = domains.map((domain) => `${name}.${domain}`);
+  return name.split(".").length > ndots ? [name, ...searched] : [...searched, name];
+}
+
+function resolverSettings(): string {
+  try {
+    // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
+    return readFileSync("/etc/resolv.conf", "utf8");
+  } catch {
+    return ""; // the defaults apply
+  }
+}
