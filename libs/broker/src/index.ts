@@ -7,10 +7,11 @@ export {
   developmentUsersText,
   type BrokerLogin,
   type BrokerUsers,
+  withApplications,
 } from "./config/broker-users";
 export { accountStreams, streamsText, type ImportingAccount } from "./config/account-imports";
+export { applicationLogins, listApplications } from "./config/application-secrets";
 export {
-  applicationLogins,
   notedPrefixes,
   noteHeardPrefixes,
   secretPathOf,

@@ -59,6 +59,17 @@ export function brokerUsersText({
   return admitsByItself ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
 }
 
+/** Returns a configuration with other applications than before. @throws {TypeError} As {@link brokerUsersText}. */
+export function withApplications(
+  config: string,
+  cluster: ClusterName,
+  logins: readonly BrokerLogin[],
+): string {
+  return config
+    .replace(/^ {4}# client-[^]*?^ {4}\}\n/gm, "")
+    .replace(/^ {2}users: \[$/m, (start) => [start, ...loginsText(cluster, logins)].join("\n"));
+}
+
 /** Returns the same users for the block of an account. @throws {TypeError} As {@link brokerUsersText}. */
 export function accountUsersText(cluster: ClusterName, logins: readonly BrokerLogin[]): string {
   return ["users: [", ...loginsText(cluster, logins), "]", ""].join("\n");

@@ -1,10 +1,8 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or once after the operator has changed the files */
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { messageOf } from "@quorate/base";
-import { eventPrefixBytes, isEventPrefix } from "@quorate/protocol";
-import { BrokerAccessError, identityIn, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
-import type { BrokerLogin } from "./broker-users";
+import { isEventPrefix } from "@quorate/protocol";
+import { BrokerAccessError, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
 
 /**
  * Writes the secret of a new user to a file that only its owner may read.
@@ -28,12 +26,15 @@ export function keepOrWriteCredentials(path: string): string {
   return existsSync(path) ? publicKeyIn(path) : writeNewCredentials(path);
 }
 
+/** Returns the names that the file of a user's secret may have. The first that exists counts. */
+export function secretFilesOf(name: string): string[] {
+  return ["creds", "password", "nkey"].map((kind) => `${name}.${kind}`);
+}
+
 /** Returns the file of a user's secret: one that the operator has put into `folder`, or else the place for an nkey. */
 export function secretPathOf(folder: string, name: string): string {
-  const given = ["creds", "password"]
-    .map((kind) => join(folder, `${name}.${kind}`))
-    .find((path) => existsSync(path));
-  return given ?? join(folder, `${name}.nkey`);
+  const paths = secretFilesOf(name).map((file) => join(folder, file));
+  return paths.find((path) => existsSync(path)) ?? paths.at(-1)!;
 }
 
 /**
@@ -64,37 +65,4 @@ export function notedPrefixes(folder: string, name: string): string[] | undefine
       `--nats-clients: ${path} is no list of prefixes. Write it with quorate broker-config --events`,
     );
   return prefixes;
-}
-
-/** The names that `quorate broker-config --clients` gives to secrets. */
-const SECRET = /^(client-.+)\.(?:nkey|password)$/;
-
-/**
- * Returns the broker's users for the applications whose secrets are in `folder`.
- *
- * @throws {BrokerAccessError} The folder or a secret can't be read, or there is none.
- */
-export function applicationLogins(folder: string): readonly BrokerLogin[] {
-  const names = new Set(namesIn(folder).flatMap((file) => SECRET.exec(file)?.[1] ?? []));
-  const logins = [...names].map((name): BrokerLogin => ({
-    name,
-    roles: ["client"],
-    hears: notedPrefixes(folder, name)?.map(eventPrefixBytes),
-    ...identityIn(secretPathOf(folder, name)),
-  }));
-  if (logins.length === 0)
-    throw new BrokerAccessError(
-      `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
-    );
-  return logins;
-}
-
-function namesIn(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder).sort();
-  } catch (cause) {
-    throw new BrokerAccessError(`--nats-clients: cannot read the directory: ${messageOf(cause)}`, {
-      cause,
-    });
-  }
 }

@@ -10,10 +10,19 @@ export class ApplicationInboxes {
   readonly #byKey = new Map<unknown, string>();
   readonly #byUser = new Map<unknown, string>();
 
+  constructor(
+    private readonly cluster: ClusterName,
+    logins: readonly BrokerLogin[],
+  ) {
+    this.replace(logins);
+  }
+
   /** @param logins Users of the broker. Those without the role `client` are left out. */
-  constructor(cluster: ClusterName, logins: readonly BrokerLogin[]) {
+  replace(logins: readonly BrokerLogin[]): void {
+    this.#byKey.clear();
+    this.#byUser.clear();
     for (const login of logins.filter(({ roles }) => roles.includes("client"))) {
-      const prefix = `${new Subjects(cluster).inbox(inboxTokenOf(login))}.`;
+      const prefix = `${new Subjects(this.cluster).inbox(inboxTokenOf(login))}.`;
       if ("user" in login) this.#byUser.set(login.user, prefix);
       else this.#byKey.set(login.publicKey, prefix);
     }

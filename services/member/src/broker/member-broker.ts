@@ -1,5 +1,6 @@
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { Timer } from "@quorate/base";
 import { EXIT } from "@quorate/raft-node";
 import {
   isEncryptedUrl,
@@ -11,7 +12,6 @@ import {
 } from "@quorate/service";
 import { findNatsServer, freePort, natsServerInstallation } from "@quorate/programs";
 import {
-  applicationLogins,
   ApplicationInboxes,
   type BrokerRoutes,
   directRoutes,
@@ -20,6 +20,7 @@ import {
   reasonInFiles,
   reasonForRelay,
   relayedRoutes,
+  withApplications,
   withRoutes,
   BrokerProcess,
   NatsEntrance,
@@ -34,6 +35,7 @@ import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
+import { ApplicationWatch } from "./application-watch";
 import { knowsRoutePools } from "./broker-version";
 
 /** The broker of a member, with its connections to the other members' brokers. */
@@ -75,9 +77,19 @@ export async function startMemberBroker(
   for (const { text, url, remedy } of natsWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
   const routes = await routesOf(await withChosenPeerPorts(options), dependencies);
-  const applications = options.natsClients === undefined ? undefined : applicationLogins(options.natsClients);
-  const inboxes = new ApplicationInboxes(parseClusterName(options.cluster), applications ?? []);
+  const cluster = parseClusterName(options.cluster);
+  const applications =
+    options.natsClients === undefined ? undefined : new ApplicationWatch(options.natsClients, logger);
+  const inboxes = new ApplicationInboxes(cluster, applications?.logins ?? []);
   const entrance = natsEntranceOf(options, inboxes, dependencies);
+  if (applications !== undefined && entrance === undefined)
+    logger.warn(
+      "applications connect to the broker itself, so those that stop reading can exceed the memory limit",
+      {
+        url: options.listenNatsUrl,
+        remedy: "name one address of this machine in --listen-nats-url, or use tls://",
+      },
+    );
   const config = writeBrokerConfig(
     settings.dataDir,
     {
@@ -90,7 +102,7 @@ export async function startMemberBroker(
       filesMax: openFilesMax(),
       routes: { cluster: options.brokerCluster, withoutPool: knowsRoutePools(program), ...routes.plan },
     },
-    { applications, anonymousPassword: entrance?.password },
+    { applications: applications?.logins, anonymousPassword: entrance?.password },
   );
   const broker = new BrokerProcess([program, "-c", config], {
     logger: logger.child({ service: "nats-server" }),
@@ -103,17 +115,23 @@ export async function startMemberBroker(
   });
   broker.start();
   let rewritten = Promise.resolve();
+  const reconfigure = (change: (text: string) => string): Promise<void> => {
+    const done = rewritten.then(async () => {
+      await replaceFileAsync(config, change(await readFile(config, "utf8")));
+      broker.reload();
+    });
+    rewritten = done.catch(() => undefined); // the caller reports it
+    return done;
+  };
   routes.started({
     reload: () => broker.reload(),
     connectTo: (others) => {
-      rewritten = rewritten
-        .then(async () => {
-          await replaceFileAsync(config, withRoutes(await readFile(config, "utf8"), others));
-          broker.reload();
-        })
-        .catch((error: unknown) => logger.warn("cannot tell the broker of other members", { error }));
+      reconfigure((text) => withRoutes(text, others)).catch((error: unknown) =>
+        logger.warn("cannot tell the broker of other members", { error }),
+      );
     },
   });
+  let following: Timer | undefined;
   return {
     get fault() {
       return broker.fault;
@@ -121,7 +139,7 @@ export async function startMemberBroker(
     get id() {
       return broker.id;
     },
-    gatewayWay: entrance?.gatewayWay(parseClusterName(options.cluster)),
+    gatewayWay: entrance?.gatewayWay(cluster),
     keptOut: () => broker.keptOut(),
     connect: (peerUrls) => routes.connect(peerUrls),
     redial: (peerUrls) => routes.redial(peerUrls),
@@ -129,10 +147,16 @@ export async function startMemberBroker(
       await broker.listening();
       routes.listening?.();
       await entrance?.listen();
+      // At a reload, the broker closes the connections whose secrets it no longer knows.
+      following ??= applications?.follow((logins) => {
+        inboxes.replace(logins);
+        return reconfigure((text) => withApplications(text, cluster, logins));
+      });
       for (const url of applicationUrls(options))
         logger.info("the broker serves applications", { url, admits: options.natsAdmits });
     },
     stop: async () => {
+      following?.cancel();
       entrance?.close();
       await broker.stop();
       routes.close();

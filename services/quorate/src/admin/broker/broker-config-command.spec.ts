@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textOf } from "@quorate/base";
@@ -115,11 +115,76 @@ describe("quorate broker-config", () => {
     [{ clients: "a", events: "a=x/" }, { clients: "a", events: "all" }, /client-a: subscribe \S+event\.>/],
     [{ members: "m=a1" }, { members: "m=*" }, /^Wider rights for member-m: .* more\.$/],
     [{}, { anyClient: true }, /^Newly admitted: connections without credentials/],
-    [{}, { clients: "a", admins: "b" }, /^Newly admitted: admin-b/],
+    [{}, { admins: "b" }, /^Newly admitted: admin-b/],
     [importers, { ...importers, importers: "A=ann,A=al,B=bob" }, /account-A: subscribe \S+inbox\.al\.>/],
   ])("says what is wider than %j in %j", (first, second, line) => {
     expect(write(first)).toEqual([]);
     expect(write(second)).toEqual([expect.stringMatching(line)]);
+  });
+
+  it("names each user and account that loses its access, and empties the imports of the account", () => {
+    write({ ...importers, admins: "ops" });
+    expect(write({ ...importers, importers: "A=ann" })).toEqual([
+      "No longer admitted: admin-ops.",
+      "No longer admitted: account-B.",
+    ]);
+    expect(read("account-B.conf")).toBe("exports: [\n]\nimports: [\n]\n");
+  });
+
+  describe("with credentials/ copied over a member's older copy", () => {
+    const secret = (file: string): string => join(out, "credentials", file);
+    const admitted = (flags: object): string[] => {
+      write(flags);
+      cpSync(join(out, "credentials"), join(out, "copy"), { recursive: true });
+      return applicationLogins(join(out, "copy")).map((login) => ("user" in login ? login.user : login.name));
+    };
+    beforeEach(() => void admitted({}));
+
+    it.each([
+      [[]],
+      [["client-b.nkey"]],
+      [["client-b.nkey", "../permissions.conf"]],
+      // Earlier releases wrote no list.
+      [["applications.txt", "client-b.nkey"]],
+      [["applications.txt", "../permissions.conf"]],
+    ])("removes an application until it is named again, after %j were deleted", (deleted: string[]) => {
+      for (const file of deleted) rmSync(secret(file));
+      expect(admitted({ clients: "a" })).toEqual(["client-a"]);
+      expect(admitted({ clients: "a,c" })).toEqual(["client-a", "client-c"]);
+      expect(admitted({})).toEqual(["client-a", "client-b"]);
+    });
+
+    it("names the secret that is left, once", () => {
+      expect(write({ clients: "a" })).toContainEqual(expect.stringContaining(secret("client-b.nkey")));
+      expect(write({ clients: "a" })).toEqual([]);
+    });
+
+    it("removes the last application, and the member still starts", () => {
+      expect(admitted({ clients: undefined })).toEqual([]);
+    });
+
+    it("removes a password that a key has replaced", () => {
+      writeFileSync(secret("client-b.password"), "bob:secret\n", { mode: 0o600 });
+      expect(admitted({})).toEqual(["client-a", "bob"]);
+      rmSync(secret("client-b.password"));
+      expect(admitted({})).toEqual(["client-a", "client-b"]);
+    });
+
+    it.each([true, false])(
+      "admits and reports a secret that no run has named (with a list: %s)",
+      (hasList) => {
+        if (!hasList) rmSync(secret("applications.txt"));
+        writeFileSync(secret("client-c.password"), "carl:secret\n", { mode: 0o600 });
+        const unlisted = jest.fn();
+        expect(applicationLogins(secret(""), unlisted)).toHaveLength(3);
+        expect(unlisted.mock.calls).toEqual([[secret("client-c.password")]]);
+      },
+    );
+
+    it("refuses a list that was cut off before its removals", () => {
+      writeFileSync(secret("applications.txt"), "admitted client-a.nkey\n");
+      expect(() => applicationLogins(secret(""))).toThrow("is incomplete");
+    });
   });
 
   it("says nothing about rights that become narrower", () => {

@@ -9,10 +9,12 @@ import {
   brokerUsersText,
   type BrokerLogin,
   inboxTokenOf,
+  listApplications,
   notedPrefixes,
   noteHeardPrefixes,
   type PlannedLogin,
   secretPathOf,
+  streamsText,
   writeNewCredentials,
 } from "@quorate/broker";
 import {
@@ -23,7 +25,7 @@ import {
   parseClusterName,
 } from "@quorate/protocol";
 import { accountFiles, importingAccounts, type AccountFlags } from "./account-files";
-import { heardIn, widenings, writtenRights, type Rights } from "./written-rights";
+import { heardIn, removals, widenings, writtenRights, type Rights } from "./written-rights";
 
 interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags {
   readonly cluster: string;
@@ -140,8 +142,21 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   }
   if (kept !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
-  if (before !== undefined)
-    for (const line of widenings(before, writtenRights(out, flags.account)!)) warn(line);
+  if (before !== undefined) {
+    const after = writtenRights(out, flags.account)!;
+    for (const line of widenings(before, after)) warn(line);
+    for (const who of removals(before, after)) {
+      warn(`No longer admitted: ${who}.`);
+      // With a removed account's old imports, a broker refuses the reload, and everybody keeps their access.
+      const imports = join(out, `${who}.conf`);
+      if (who.startsWith("account-") && existsSync(imports)) writeFileSync(imports, streamsText(who, []));
+    }
+  }
+  const users = planned.map(({ name }) => name);
+  for (const path of listApplications(folder, users, [...(before?.keys() ?? [])]))
+    warn(
+      `${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients. At a member of an earlier release, delete this secret and restart the member.`,
+    );
   const inbox = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
   return [

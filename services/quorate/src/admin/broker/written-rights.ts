@@ -70,6 +70,11 @@ export function widenings(before: Rights, after: Rights): string[] {
   });
 }
 
+/** Returns the users and accounts that have lost their access. */
+export function removals(before: Rights, after: Rights): string[] {
+  return [...before.keys()].filter((who) => who !== ANONYMOUS && !after.has(who));
+}
+
 function covers(old: string, right: string): boolean {
   // To subjectMatches, a final > in the subject is one token, which a * would match.
   return old === right || ((old.endsWith(">") || !right.endsWith(">")) && subjectMatches(old, right));

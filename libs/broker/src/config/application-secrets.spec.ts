@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { applicationLogins, writeNewCredentials } from "./credential-files";
+import { applicationLogins } from "./application-secrets";
+import { writeNewCredentials } from "./credential-files";
 
 describe("applicationLogins", () => {
   let folder: string;

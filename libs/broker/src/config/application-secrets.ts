@@ -1,0 +1,118 @@
+/**
+ * Decides which secrets in the directory of `--nats-clients` give access.
+ *
+ * Deleting the secret of a removed application would not be enough: operators copy the directory over its older copy at each member, and
+ * the file would stay there. So `quorate broker-config` keeps a list beside the secrets, which says of each file whether it is admitted or
+ * removed. A file that the list doesn't name is admitted, because operators may add secrets by hand, and earlier releases wrote no list.
+ */
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or once after the operator has changed the files */
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { messageOf } from "@quorate/base";
+import { eventPrefixBytes } from "@quorate/protocol";
+import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
+import type { BrokerLogin } from "./broker-users";
+import { notedPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
+
+/** By the name of the secret's file. */
+type SecretList = ReadonlyMap<string, "admitted" | "removed">;
+
+/** The names that `quorate broker-config --clients` gives to secrets. */
+const SECRET = /^(client-.+)\.(?:nkey|password)$/;
+const LIST = "applications.txt";
+const LIST_LINE = /^(admitted|removed) (client-.+)$/;
+/** It stands last, so that a list which was copied only in part is noticed. */
+const LIST_END = "# Written by `quorate broker-config` for members with --nats-clients.";
+
+/**
+ * Writes the list: the secrets of all other applications are removed.
+ *
+ * @param users The names of all users, such as `client-billing`.
+ * @param earlierUsers Those of the last run. Members may still have secrets that were deleted here.
+ * @returns The paths of the secrets that are newly removed, and still in `folder`.
+ */
+export function listApplications(
+  folder: string,
+  users: readonly string[],
+  earlierUsers: readonly string[],
+): string[] {
+  const before = listIn(textOfList(folder) ?? "");
+  const present = filesIn(folder);
+  const admitted = users.map((name) => basename(secretPathOf(folder, name)));
+  const left = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFilesOf);
+  const files = [...new Set([...before.keys(), ...present, ...left])].filter((file) => SECRET.test(file));
+  if (files.length === 0) return [];
+  const lines = files.map((file) => `${admitted.includes(file) ? "admitted" : "removed"} ${file}`);
+  writeFileSync(join(folder, LIST), [...lines.sort(), LIST_END, ""].join("\n"));
+  return files
+    .filter((file) => present.includes(file) && !admitted.includes(file) && before.get(file) !== "removed")
+    .map((file) => join(folder, file));
+}
+
+/**
+ * Returns the broker's users for the applications whose secrets are in `folder`. There are none if all were removed.
+ *
+ * @param unlisted Gets each secret that gives access although the last run of `quorate broker-config` did not name it.
+ * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the secrets are missing.
+ */
+export function applicationLogins(folder: string, unlisted?: (path: string) => void): readonly BrokerLogin[] {
+  const text = textOfList(folder);
+  if (text?.includes(LIST_END) === false)
+    throw new BrokerAccessError(
+      `--nats-clients: ${join(folder, LIST)} is incomplete. Copy it again, or run quorate broker-config again`,
+    );
+  const list = listIn(text ?? "");
+  const files = filesIn(folder).filter((file) => list.get(file) !== "removed");
+  const names = new Set(files.flatMap((file) => SECRET.exec(file)?.[1] ?? []));
+  const areAllRemoved = list.size > 0 && ![...list.values()].includes("admitted");
+  if (names.size === 0 && !areAllRemoved)
+    throw new BrokerAccessError(
+      `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
+    );
+  const permissions = text === undefined ? permissionsBeside(folder) : undefined;
+  return [...names].map((name): BrokerLogin => {
+    const file = secretFilesOf(name).find((candidate) => files.includes(candidate))!;
+    const isUnlisted = text === undefined ? permissions?.includes(`# ${name}: `) === false : !list.has(file);
+    if (isUnlisted) unlisted?.(join(folder, file));
+    return {
+      name,
+      roles: ["client"],
+      hears: notedPrefixes(folder, name)?.map(eventPrefixBytes),
+      ...identityIn(join(folder, file)),
+    };
+  });
+}
+
+function listIn(text: string): SecretList {
+  const lines = text
+    .split(/\r?\n/)
+    .map((line) => LIST_LINE.exec(line))
+    .filter((line) => line !== null);
+  return new Map(lines.map(([, state, file]) => [file!, state === "admitted" ? "admitted" : "removed"]));
+}
+
+function textOfList(folder: string): string | undefined {
+  const path = join(folder, LIST);
+  try {
+    return existsSync(path) ? readFileSync(path, "utf8") : undefined;
+  } catch (cause) {
+    throw new BrokerAccessError(`--nats-clients: cannot read ${path}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** After a run of an earlier release, only this file shows who was left out. A member needn't have it. */
+function permissionsBeside(folder: string): string | undefined {
+  try {
+    return readFileSync(join(folder, "..", "permissions.conf"), "utf8");
+  } catch {
+    return undefined;
+  }
+}
+
+function filesIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder).sort();
+  } catch (cause) {
+    throw new BrokerAccessError(`--nats-clients: cannot read the directory: ${messageOf(cause)}`, { cause });
+  }
+}

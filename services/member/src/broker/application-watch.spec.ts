@@ -1,0 +1,45 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { writeNewCredentials, type BrokerLogin } from "@quorate/broker";
+import { SILENT_LOGGER } from "@quorate/service";
+import { ApplicationWatch } from "./application-watch";
+
+describe("ApplicationWatch", () => {
+  let folder: string;
+  let watch: ApplicationWatch;
+  const path = (name: string): string => join(folder, `client-${name}.nkey`);
+
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), "applications-"));
+    for (const name of ["a", "b"]) writeNewCredentials(path(name));
+    watch = new ApplicationWatch(folder, SILENT_LOGGER);
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  /** Returns whom the broker was told to admit, if it was told anything. */
+  async function check(): Promise<string | undefined> {
+    const admit = jest.fn((_logins: readonly BrokerLogin[]) => Promise.resolve());
+    await watch.check(admit);
+    return admit.mock.lastCall?.[0].map(({ name }) => name).join();
+  }
+
+  it("tells the broker of a change once, when the files have settled", async () => {
+    rmSync(path("b"));
+    expect([await check(), await check(), await check()]).toEqual([undefined, "client-a", undefined]);
+  });
+
+  it("keeps the applications while a file is invalid", async () => {
+    writeFileSync(path("b"), "half");
+    expect([await check(), await check()]).toEqual([undefined, undefined]);
+    writeNewCredentials(path("b"));
+    expect([await check(), await check()]).toEqual([undefined, "client-a,client-b"]);
+  });
+
+  it("tries again if the broker's configuration could not be written", async () => {
+    rmSync(path("b"));
+    await check();
+    await watch.check(() => Promise.reject(new Error("the disk is full")));
+    expect(await check()).toBe("client-a");
+  });
+});

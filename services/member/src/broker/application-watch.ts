@@ -1,0 +1,88 @@
+import { readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { backgroundClock, everyBeat, messageOf, type Timer } from "@quorate/base";
+import { applicationLogins, type BrokerLogin } from "@quorate/broker";
+import type { Logger } from "@quorate/service";
+
+const CHECK_MS = 1000;
+
+/** Tells the broker which applications have access from now on. */
+type Admit = (logins: readonly BrokerLogin[]) => Promise<void>;
+
+/** Follows the directory of `--nats-clients`, so that a removed application or a replaced secret loses its access without a restart. */
+export class ApplicationWatch {
+  #logins: readonly BrokerLogin[];
+  /** The stamp of the files at the last check, and when they were last read. */
+  #seen: string | undefined;
+  #read: string | undefined;
+  /** What the broker has. It differs from `#logins` until its configuration could be written. */
+  #admitted: readonly BrokerLogin[];
+  readonly #unlisted = new Set<string>();
+
+  /** @throws {BrokerAccessError} The directory can't be used. */
+  constructor(
+    private readonly folder: string,
+    private readonly logger: Logger,
+  ) {
+    this.#admitted = this.#logins = this.#readLogins();
+  }
+
+  get logins(): readonly BrokerLogin[] {
+    return this.#logins;
+  }
+
+  follow(admit: Admit): Timer {
+    let checking: Promise<void> | undefined;
+    return everyBeat(backgroundClock, CHECK_MS, () => {
+      checking ??= this.check(admit).finally(() => (checking = undefined));
+    });
+  }
+
+  async check(admit: Admit): Promise<void> {
+    const stamp = await stampOf(this.folder).catch(messageOf);
+    // A directory that is still being copied would lock out the applications that it lacks so far.
+    const isSettled = stamp === this.#seen;
+    this.#seen = stamp;
+    try {
+      if (isSettled && stamp !== this.#read) {
+        this.#read = stamp;
+        this.#logins = this.#readLogins();
+      }
+      if (isDeepStrictEqual(this.#logins, this.#admitted)) return;
+      await admit(this.#logins);
+      this.#admitted = this.#logins;
+      this.logger.info("the applications of --nats-clients have changed", {
+        admitted: this.#logins.map(({ name }) => name),
+      });
+    } catch (error) {
+      this.logger.error("cannot apply the change of --nats-clients: the earlier secrets still give access", {
+        error,
+      });
+    }
+  }
+
+  #readLogins(): readonly BrokerLogin[] {
+    return applicationLogins(this.folder, (path) => {
+      if (this.#unlisted.has(path)) return;
+      this.#unlisted.add(path);
+      this.logger.warn(
+        `${path} gives access, although the last run of quorate broker-config did not name it`,
+        {
+          remedy:
+            "delete the file, or run quorate broker-config again with all applications that should have access",
+        },
+      );
+    });
+  }
+}
+
+/** Returns a text that changes when a file is added, deleted, written or given another mode. */
+async function stampOf(folder: string): Promise<string> {
+  const stamps: string[] = [];
+  for (const file of await readdir(folder)) {
+    const stats = await stat(join(folder, file)).catch(() => undefined);
+    stamps.push(`${file}:${stats?.ino}:${stats?.size}:${stats?.ctimeMs}`);
+  }
+  return stamps.join();
+}
