@@ -54,7 +54,7 @@ function entrance({ hasTurns = false, isShort = false } = {}) {
     clock,
     incomplete: new IncompleteRequests({ bytesMax: hasTurns ? Infinity : 250_000, timeoutMs: 30_000 }, clock),
     turns: hasTurns ? new LargeRequests(100_000, clock) : undefined,
-    unread: new UnreadMessages(500_000, { ...NO_PRESSURE, isShort }, () => undefined),
+    unread: new UnreadMessages(500_000, { ...NO_PRESSURE, isShort }, clock, () => undefined),
     metBug: jest.fn(),
   };
 }
@@ -82,8 +82,8 @@ function connect(shared = entrance(), hasSecret = false, inboxPrefix = hasSecret
 }
 
 /** A connection whose first request has reached the gateway. */
-async function inUse(shared = entrance()) {
-  const connection = connect(shared);
+async function inUse(shared = entrance(), hasSecret = false) {
+  const connection = connect(shared, hasSecret, "");
   await connection.client.sends(INBOX + put("first"));
   await connection.broker.sends("PONG\r\n");
   await connection.broker.got();
@@ -163,21 +163,23 @@ describe("ApplicationConnection", () => {
     expect([await broker.got(), ...values()]).toEqual([sent]);
   });
 
-  it("lets clients with a secret share no limit with others", async () => {
-    const shared = entrance({ isShort: true });
-    const all = [connect(shared, true), connect(shared, true)];
-    const value = "v".repeat(300_000);
-    for (const { client, broker } of all) {
-      client.stopReading();
-      await broker.sends(`MSG a 1 ${value.length}\r\n${value}\r\n`);
-      await client.sends(put(value).slice(0, -10));
-    }
-    shared.clock.advance(40_000);
-    for (const { client, broker } of all) {
-      await client.sends(put(value).slice(-10));
-      expect([client.socket.destroyed, (await broker.got()).endsWith(put(value))]).toEqual([false, true]);
-    }
-  });
+  it.each([true, false])(
+    "disconnects a stalled client before one with a new, larger backlog (secrets: %s)",
+    async (hasSecret) => {
+      const shared = entrance({ isShort: true });
+      const [stalled, slow] = [connect(shared, hasSecret), connect(shared, hasSecret)];
+      const message = (bytes: number): string => `MSG a 1 ${bytes}\r\n${"v".repeat(bytes)}\r\n`;
+      for (const { client, broker } of [stalled, slow]) {
+        client.stopReading();
+        await broker.sends(message(200_000));
+      }
+      shared.clock.advance(5000);
+      await slow.client.readAgain();
+      slow.client.stopReading();
+      await slow.broker.sends(message(400_000));
+      expect([stalled, slow].map(({ client }) => client.socket.destroyed)).toEqual([true, false]);
+    },
+  );
 
   it.each(["CONNECT {}\r\n", `SUB ${"a".repeat(4096)}`])("ends at invalid line %#", async (line) => {
     const { client, broker } = connect();
@@ -340,14 +342,17 @@ describe("ApplicationConnection", () => {
     const [most, rest] = [put(value).slice(0, -10), put(value).slice(-10)];
     const REFUSAL = /^HMSG _INBOX\.a\.1 7 .*etcdserver: too many requests/s;
 
-    it("refuses the oldest request beyond the limit for all, and its client may go on", async () => {
-      const shared = entrance();
-      const all = [await inUse(shared), await inUse(shared), await inUse(shared)] as const;
-      for (const { client } of all) await client.sends(most);
-      for (const { client } of all) await client.sends(rest + put("next"));
-      expect(all.map(({ values }) => values())).toEqual([["next"], [value, "next"], [value, "next"]]);
-      expect(await all[0].client.got()).toMatch(REFUSAL);
-    });
+    it.each([true, false])(
+      "refuses the oldest request beyond the limit for all, and its client may go on (secret: %s)",
+      async (hasSecret) => {
+        const shared = entrance();
+        const all = [await inUse(shared, hasSecret), await inUse(shared), await inUse(shared)] as const;
+        for (const { client } of all) await client.sends(most);
+        for (const { client } of all) await client.sends(rest + put("next"));
+        expect(all.map(({ values }) => values())).toEqual([["next"], [value, "next"], [value, "next"]]);
+        expect(await all[0].client.got()).toMatch(REFUSAL);
+      },
+    );
 
     it("gives the broker no part of a message, and disconnects a client that it can't answer", async () => {
       const { client, broker } = connect();

@@ -23,7 +23,7 @@ import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
 import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quorate/transport";
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
-import type { GatewayLink } from "./gateway-link";
+import type { AnswerWriter, GatewayLink } from "./gateway-link";
 import { commandOf, guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
 import { LINE_END, NatsPipe } from "./nats-pipe";
 import { StandInPongs } from "./stand-in-pongs";
@@ -87,6 +87,7 @@ const MESSAGE_END = utf8(LINE_END);
 const PING = `PING${LINE_END}`;
 const PONG = `PONG${LINE_END}`;
 const TOO_LATE = "the rest of a message did not arrive in time";
+const THROUGH_BROKER: AnswerWriter = () => false;
 
 /** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
@@ -112,11 +113,7 @@ export class ApplicationConnection {
     private readonly options: ApplicationConnectionOptions,
     private readonly dependencies: ApplicationConnectionDependencies,
   ) {
-    const { client, broker, clock, metBug } = dependencies;
-    // A client with a secret has only the limits that the broker would give it, so no other client can crowd it out.
-    const { incomplete, turns, unread } = options.hasSecret
-      ? { unread: dependencies.unread.forOneClient() }
-      : dependencies;
+    const { client, broker, clock, metBug, incomplete, turns, unread } = dependencies;
     this.#inboxPrefix = options.inboxPrefix;
     this.#signOfLifeAt = clock.now();
     this.#pongs = new StandInPongs(client, clock);
@@ -136,6 +133,7 @@ export class ApplicationConnection {
     });
     const refused = (why: "too-late" | "too-many"): void => this.#refuse(why);
     this.#upload = new Upload(options.address, { incomplete, turns, pipe: this.#toBroker, refused });
+    client.on("drain", () => unread.forget(client));
     client.once("close", () => {
       this.#message = undefined;
       this.#upload.close();
@@ -276,7 +274,8 @@ export class ApplicationConnection {
       payload: bytes.subarray(headerBytes, end),
       noResponders: false,
     };
-    return this.dependencies.gateway()?.call(message, this.#answer.bind(this, reply, sid)) === true;
+    const answer = this.options.hasSecret ? THROUGH_BROKER : this.#answer.bind(this, reply, sid);
+    return this.dependencies.gateway()?.call(message, answer) === true;
   }
 
   /** On a slow link, the client's own ping waits behind its message. A ping from here shows it that the connection works. */
@@ -305,7 +304,7 @@ export class ApplicationConnection {
   }
 
   #answer(subject: string, sid: string, payload: Uint8Array, reply?: string, headers?: Headers): boolean {
-    if (this.options.hasSecret || !this.#inboxes.has(sid)) return false;
+    if (!this.#inboxes.has(sid)) return false;
     const route = reply === undefined ? `${subject} ${sid}` : `${subject} ${sid} ${reply}`;
     if (headers === undefined) return this.#send(`MSG ${route} ${payload.length}`, [payload]);
     const block = writeHeaderBlock(headers);

@@ -70,7 +70,7 @@ export class NatsEntrance {
         largeRequestBytes === undefined
           ? undefined
           : new LargeRequests(largeRequestBytes, systemClock, memory),
-      unread: new UnreadMessages(brokerPendingBytes, memory ?? NO_PRESSURE, () =>
+      unread: new UnreadMessages(brokerPendingBytes, memory ?? NO_PRESSURE, systemClock, () =>
         memory?.limitReached("unread-answers"),
       ),
       metBug: (error) => logRequestBug(logger, error),

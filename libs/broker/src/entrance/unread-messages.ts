@@ -1,7 +1,14 @@
 import type { Writable } from "node:stream";
+import type { Clock, Instant } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/service";
 
 type Client = Pick<Writable, "writableLength" | "destroyed" | "destroy">;
+
+interface Backlog {
+  readonly bytes: number;
+  /** When it began, or was last seen to shrink. */
+  readonly since: Instant;
+}
 
 /** A smaller backlog is part of what a connection takes anyway. */
 const FREE_BYTES_MAX = 64 * 1024;
@@ -12,36 +19,42 @@ const FREE_BYTES_MAX = 64 * 1024;
  */
 export class UnreadMessages {
   /** The backlog of each client when it last grew. */
-  readonly #backlogs = new Map<Client, number>();
+  readonly #backlogs = new Map<Client, Backlog>();
   #bytes = 0;
 
   /** @param bytesMax For one client, and for all together while memory is short. */
   constructor(
     private readonly bytesMax: number,
     private readonly memory: MemoryPressure,
+    private readonly clock: Pick<Clock, "now">,
     private readonly limitReached: () => void,
   ) {}
 
-  /** Returns a limit of the same size that no other client shares. */
-  forOneClient(): UnreadMessages {
-    return new UnreadMessages(this.bytesMax, this.memory, this.limitReached);
-  }
-
-  /** Must be called after each write to a client. Clients with the largest backlogs may be disconnected. */
+  /** Must be called after each write to a client. This or other clients may be disconnected. */
   note(client: Client): void {
     const grown = this.#count(client, client.writableLength);
+    if (grown < 0 && this.#backlogs.has(client))
+      this.#backlogs.set(client, { bytes: client.writableLength, since: this.clock.now() });
     if (grown <= 0) return;
     this.memory.took(grown);
     if (client.writableLength > this.bytesMax) this.#disconnect(client);
     if (this.#bytes <= this.bytesMax || !this.memory.isShort) return;
     for (const other of this.#backlogs.keys()) this.#count(other, other.writableLength);
-    while (this.#bytes > this.bytesMax)
-      this.#disconnect([...this.#backlogs].reduce((most, other) => (other[1] > most[1] ? other : most))[0]);
+    while (this.#bytes > this.bytesMax) this.#disconnect(this.#mostStalled());
   }
 
-  /** The client is gone. */
+  /** The client has read everything, or is gone. */
   forget(client: Client): void {
     this.#count(client, 0);
+  }
+
+  /** By size alone, a healthy client that has just got a large answer would go before many stalled ones. So the wait counts too. */
+  #mostStalled(): Client {
+    const now = this.clock.now();
+    const weight = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);
+    return [...this.#backlogs].reduce((most, other) =>
+      weight(other[1]) > weight(most[1]) ? other : most,
+    )[0];
   }
 
   #disconnect(client: Client): void {
@@ -53,9 +66,10 @@ export class UnreadMessages {
   /** @returns The bytes by which the backlog has grown. */
   #count(client: Client, backlog: number): number {
     const bytes = backlog <= FREE_BYTES_MAX || client.destroyed ? 0 : backlog;
-    const grown = bytes - (this.#backlogs.get(client) ?? 0);
+    const before = this.#backlogs.get(client);
+    const grown = bytes - (before?.bytes ?? 0);
     if (bytes === 0) this.#backlogs.delete(client);
-    else this.#backlogs.set(client, bytes);
+    else this.#backlogs.set(client, { bytes, since: before?.since ?? this.clock.now() });
     this.#bytes += grown;
     return grown;
   }

@@ -4,6 +4,8 @@ import { OWN_BROKER_PINGS, type Logger, type MemoryBudget } from "@quorate/servi
 import { BrokerWatchdog } from "./broker-watchdog";
 import { RouteProblems } from "./route-problems";
 
+type BrokerBudget = Pick<MemoryBudget, "brokerBytes" | "brokerGrowthPercent">;
+
 export interface BrokerProcessDependencies {
   readonly logger: Logger;
   /** Where the broker listens for services. */
@@ -11,8 +13,7 @@ export interface BrokerProcessDependencies {
   /** Called when the broker has ended too often and is not restarted. */
   readonly failed: (error: Error) => void;
   /** The broker shares this memory with the process. */
-  readonly memory?:
-    { readonly budget: Pick<MemoryBudget, "brokerBytes">; brokerPid: number | undefined } | undefined;
+  readonly memory?: { readonly budget: BrokerBudget; brokerPid: number | undefined } | undefined;
 }
 
 /** The broker ended before it listened at its addresses. */
@@ -40,14 +41,14 @@ const STOP_MS = 3000;
  * often. With GOGC=400 it does so a fifth as often, and delivers a fifth more ranges of 1,000 keys. A GOGC of the user's
  * environment wins.
  *
- * @param memoryBytes Above this size it collects garbage more often again. Default: never.
+ * @param budget Default: the broker has no memory limit.
  */
-export function brokerEnvironment(memoryBytes?: number): NodeJS.ProcessEnv {
+export function brokerEnvironment(budget?: BrokerBudget): NodeJS.ProcessEnv {
   // A GOMEMLIMIT that was meant for etcd doesn't fit the broker.
   return {
-    GOGC: "400",
+    GOGC: String(budget?.brokerGrowthPercent ?? 400),
     ...process.env,
-    ...(memoryBytes !== undefined && { GOMEMLIMIT: String(memoryBytes) }),
+    ...(budget !== undefined && { GOMEMLIMIT: String(budget.brokerBytes) }),
   };
 }
 
@@ -86,7 +87,7 @@ export class BrokerProcess {
     this.#process = new SupervisedProcess({
       launch: () => ({
         command,
-        env: brokerEnvironment(dependencies.memory?.budget.brokerBytes),
+        env: brokerEnvironment(dependencies.memory?.budget),
         output,
         guard: { signal: "INT" },
       }),

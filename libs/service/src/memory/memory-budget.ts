@@ -78,7 +78,12 @@ export interface MemoryBudget {
   /** The pools of the allocator. `undefined`: one for each thread, which is faster. */
   readonly arenas: number | undefined;
 
-  /** Above this size the broker collects garbage more often. */
+  /** By how much the broker's heap may grow between two collections. So its share of the memory follows its connections. */
+  readonly brokerGrowthPercent: number;
+  /**
+   * Near this size the broker collects garbage without pause. It can't be changed while the broker runs, so it must leave room for all
+   * connections that fit into the memory, at about 80 KiB each.
+   */
   readonly brokerBytes: number;
   /** Messages that the broker holds for one client that doesn't read. */
   readonly brokerPendingBytes: number;
@@ -133,7 +138,8 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     arenas: spare < 512 * MIB ? 2 : undefined,
     returnedBlockBytes: share(100, 2 * MIB, 32 * MIB),
 
-    brokerBytes: share(8, 24 * MIB, 1024 * MIB),
+    brokerGrowthPercent: bytes < AMPLE_BYTES ? 100 : 400,
+    brokerBytes: share(1.5, 320 * MIB, Infinity),
     brokerPendingBytes: Math.min(64 * MIB, largeAnswerBytes + 8 * MIB),
   };
 }
