@@ -7,7 +7,7 @@ import { repositoryRoot } from "../harness/repository";
 import { EXCUSES } from "./excuses";
 
 /** The released commits. Add a row for each release. */
-export const RELEASES = ["c5cd3175", "4edbb2b1", "10c51d1d", "71829f28"];
+export const RELEASES = ["c5cd3175", "4edbb2b1", "10c51d1d", "71829f28", "c79b34b0"];
 
 export interface Release {
   readonly name: string;
@@ -50,6 +50,7 @@ function unpack(commit: string): string {
   const standIns = {
     node_modules: "node_modules",
     "libs/wire/gen": "libs/protocol/gen",
+    "libs/protocol/gen": "libs/protocol/gen",
     "libs/etcd-data/gen": "libs/etcd-data/gen",
   };
   for (const [path, today] of Object.entries(standIns))

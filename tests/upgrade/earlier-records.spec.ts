@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { BackupRepository, clustersIn, DirectoryBlobStore } from "@quorate/backup";
 import { QuorateClient } from "@quorate/client";
 
 import { succeed } from "../harness/child-process";
@@ -8,7 +9,7 @@ import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 import { packed, unpacked } from "./archives";
-import { ask, contentsOf, eventsOf, QUEUE, type Records } from "./records-scene";
+import { ask, contentsOf, eventsOf, QUEUE, type Ancestor, type Records } from "./records-scene";
 
 function expectedOf(folder: TemporaryFolder): Records {
   return JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as Records;
@@ -57,6 +58,25 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-records.")))(
       await using cluster = await QuorateCluster.start({ members: 1 });
       await ask(cluster, ["import", join(archive.path, "export.jsonl"), "--into-non-empty"]);
       expect(await contentsOf(cluster)).toEqual(expectedOf(archive).contents);
+    });
+  },
+);
+
+describe.each(readdirSync(packed).filter((name) => name.includes("-lineage.")))(
+  "the release of %s",
+  (name) => {
+    it("has left a backup whose lineage names the cluster that a recovery has replaced", async () => {
+      await using archive = await unpacked(name);
+      const { clusterId, revision } = JSON.parse(
+        readFileSync(join(archive.path, "expected.json"), "utf8"),
+      ) as Ancestor;
+      const store = await DirectoryBlobStore.openExisting(join(archive.path, "backups"));
+      const [cluster] = await clustersIn(store);
+      const repository = new BackupRepository({ cluster: cluster!, key: undefined }, { store });
+      const { manifests } = await repository.list();
+      expect(await repository.lineageOf(manifests[0]!)).toMatchObject({
+        ancestors: [{ clusterId: BigInt(clusterId), fork: { revision } }],
+      });
     });
   },
 );

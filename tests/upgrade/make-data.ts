@@ -4,11 +4,13 @@ import { join } from "node:path";
 import { buildEarlier } from "../harness/earlier-build";
 import { EtcdClient } from "../harness/etcd-client";
 import { settledMemberStates } from "../harness/member-states";
-import { QuorateCluster } from "../harness/quorate-cluster";
+import { OtherBuild } from "../harness/other-build";
+import type { QuorateCluster, QuorateOptions } from "../harness/quorate-cluster";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { pack } from "./archives";
 import { addUsers, observe, playScene } from "./data-scene";
-import { writeRecords } from "./records-scene";
+import { backUpRecovered, writeRecords } from "./records-scene";
+import { AS_STANDBY, letOneServeAlone, ownSite, startIn, switchTo } from "./topology-scenes";
 
 /**
  * Makes the archives in `data/`: builds a commit, writes data with it, and packs the data directories with the expected
@@ -19,22 +21,38 @@ import { writeRecords } from "./records-scene";
 async function makeData(commit: string, built: string | undefined): Promise<void> {
   await using folder = await temporaryFolder("make-data");
   const build = built ?? (await buildEarlier(commit, join(folder.path, "build")));
-  const archive = async (name: string, members: number, scene: Scene): Promise<void> => {
+  const archive = async (name: string, write: (kept: string) => Promise<object>): Promise<void> => {
     const kept = join(folder.path, name);
-    mkdirSync(join(kept, "data"), { recursive: true });
-    await using cluster = await QuorateCluster.start({ members, build });
-    writeFileSync(join(kept, "expected.json"), JSON.stringify(await scene(cluster, kept), null, 1));
-    await settledMemberStates(cluster, 20_000);
-    // Some data is only in the write-ahead log then, as after a crash.
-    for (const member of cluster.members) await cluster.tell("kill", member);
-    for (const part of ["topology.json", ...cluster.members])
-      cpSync(join(cluster.dataDir, part), join(kept, "data", part), { recursive: true });
-    dropReports(join(kept, "data"));
+    mkdirSync(kept);
+    writeFileSync(join(kept, "expected.json"), JSON.stringify(await write(kept), null, 1));
+    dropReports(kept);
     dropPath(kept);
     process.stdout.write(`${await pack(kept, `${commit.slice(0, 7)}-${name}.tar.gz`)}\n`);
   };
-  for (const members of [1, 3]) await archive(`${members}`, members, writeKeys);
-  await archive("records", 1, (cluster, kept) => writeRecords(cluster, build, kept));
+  const archiveCluster = (name: string, options: QuorateOptions, scene: Scene): Promise<void> =>
+    archive(name, async (kept) => {
+      await using cluster = await startIn(kept, { ...options, build });
+      const expected = await scene(cluster, kept);
+      const running = cluster.members.filter((member) => cluster.process(member).pid !== undefined);
+      if (running.length === cluster.members.length) await settledMemberStates(cluster, 20_000);
+      // Some data is only in the write-ahead log then, as after a crash.
+      for (const member of running) await cluster.tell("kill", member);
+      for (const part of ["topology.json", ...cluster.members])
+        cpSync(join(cluster.dataDir, part), join(kept, "data", part), { recursive: true });
+      return expected;
+    });
+  await archive("lineage", (kept) => backUpRecovered(build, kept));
+  await archiveCluster("standby", { members: 1, environment: AS_STANDBY }, async (cluster) => {
+    await using voter = new OtherBuild(build, cluster, ownSite);
+    await switchTo(cluster, await cluster.addMember("learner"), voter, build);
+    return await writeKeys(cluster);
+  });
+  await archiveCluster("witness", { members: 2 }, async (cluster, kept) => {
+    await letOneServeAlone(cluster, build, kept);
+    return await writeKeys(cluster);
+  });
+  for (const members of [1, 3]) await archiveCluster(`${members}`, { members }, writeKeys);
+  await archiveCluster("records", { members: 1 }, (cluster, kept) => writeRecords(cluster, build, kept));
 }
 
 /** Writes to a cluster, and may put files into the folder `kept`. @returns What a later build must answer. */

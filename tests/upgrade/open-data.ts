@@ -11,7 +11,7 @@ import { RELEASES } from "../released/releases";
 import { packed, unpacked } from "./archives";
 import { errorOfPast, observe, type Observation } from "./data-scene";
 
-function expectedOf(folder: TemporaryFolder): Observation {
+export function expectedOf(folder: TemporaryFolder): Observation {
   return JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as Observation;
 }
 

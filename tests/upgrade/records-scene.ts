@@ -5,15 +5,24 @@ import type { QuorateClient } from "@quorate/client";
 import type { ClusterEvent } from "@quorate/inspection";
 
 import { succeed } from "../harness/child-process";
+import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
+import { MemberCluster } from "../harness/member-cluster";
 import type { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
+import { untilWritable } from "../harness/until-writable";
 import { addUsers, auth } from "./data-scene";
 
 /** What a release has answered about the data of `writeRecords`. */
 export interface Records {
   readonly contents: Contents;
   readonly events: readonly ClusterEvent[];
+}
+
+/** The cluster that `quorate recover` has replaced, and its last revision. */
+export interface Ancestor {
+  readonly clusterId: string;
+  readonly revision: number;
 }
 
 /** What a data directory, a backup and an export must all bring back. */
@@ -56,6 +65,25 @@ export async function writeRecords(cluster: QuorateCluster, build: string, kept:
     return events.every(({ id }) => saved.includes(id));
   });
   return { contents: await contentsOf(cluster, build), events };
+}
+
+/** Recovers a member of `build`, and puts a backup of it into `kept`. The lineage of that backup names the replaced cluster. */
+export async function backUpRecovered(build: string, kept: string): Promise<Ancestor> {
+  const program = serviceMain("quorate", build);
+  await using cluster = await MemberCluster.plan({ members: 1, program });
+  const { address, dataDir } = cluster.planOf("m1");
+  const command = (...words: readonly string[]): Promise<string> =>
+    succeed(nodeExecutable, [program, ...words, "--data-dir", dataDir]);
+  cluster.start("m1");
+  await untilWritable(address, 60_000);
+  const client = new EtcdClient({ address });
+  const { header } = await client.put({ key: Buffer.from("last") }).finally(() => client.close());
+  await cluster.stop("m1");
+  await command("recover", "--yes");
+  cluster.start("m1");
+  await untilWritable(address, 60_000);
+  await command("backup", "now", "--target", join(kept, "backups"));
+  return { clusterId: `${header?.clusterId}`, revision: Number(header?.revision) };
 }
 
 export async function contentsOf(cluster: QuorateCluster, build = repositoryRoot): Promise<Contents> {
