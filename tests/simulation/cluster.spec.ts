@@ -11,7 +11,7 @@ const SEEDS = 5;
 const SEEDS_MS_MAX = 15 * 60_000;
 
 // Goal: no seed breaks a guarantee. Method: a cluster of real actors with simulated time, broker and disks, see
-// simulation.ts. `npm run simulate` plays any seeds, the gate plays 100, and `.ci/run --all` 400.
+// simulation.ts. `npm run simulate` plays new seeds.
 describe("a simulated cluster", () => {
   it(
     `keeps all guarantees with the first ${SEEDS} seeds`,

@@ -1,5 +1,5 @@
 /** Most sets of this many seeds reach the state by chance. */
-const SOME = 400;
+export const SOME = 400;
 /** For states that need two rare events at once. */
 const MANY = 4000;
 

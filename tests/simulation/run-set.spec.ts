@@ -38,8 +38,7 @@ const RICH: SimulationReport = {
   traceHash: 0,
 };
 
-function setOf(seeds: number, report: Partial<SimulationReport>): RunSet {
-  const set = new RunSet();
+function setOf(seeds: number, report: Partial<SimulationReport>, set = new RunSet()): RunSet {
   for (let seed = 1; seed <= seeds; seed += 1) set.add({ ...RICH, ...report, seed });
   return set;
 }
@@ -62,6 +61,22 @@ describe("a set of seeds", () => {
     expect(setOf(399, { marks }).shortfalls).toEqual([]);
     expect(setOf(400, { marks }).shortfalls).toEqual([`sometimes "${common}": never in 400 seeds`]);
     expect(setOf(4000, { marks }).shortfalls).toHaveLength(2);
+  });
+
+  it("blames new seeds for a missed state only when chance can't explain it", () => {
+    const marks = SOMETIMES.filter((mark) => mark !== "repair mode was left");
+    expect(setOf(3999, { marks }, new RunSet("usual", "new")).shortfalls).toEqual([]);
+    expect(setOf(4000, { marks }, new RunSet("usual", "new")).shortfalls).toHaveLength(1);
+  });
+
+  it("has reached all only with every rare state, and with enough seeds to judge its counts", () => {
+    const sets = [
+      setOf(100, {}),
+      setOf(99, {}),
+      setOf(100, { marks: SOMETIMES.slice(1) }),
+      setOf(100, { diskDeaths: 0 }),
+    ];
+    expect(sets.map((set) => set.hasReachedAll)).toEqual([true, false, false, false]);
   });
 
   it("requires nothing of a small set", () => {

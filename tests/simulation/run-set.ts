@@ -1,12 +1,17 @@
 import { DRAWN_FAULTS } from "./draw-schedule";
 import { WITNESS_FAULTS } from "./draw-witness-faults";
 import { rareFaults } from "./fault-guard";
-import { seedsFor, SOMETIMES, SOMETIMES_WITH_WITNESS, type Mark } from "./marks";
+import { seedsFor, SOME, SOMETIMES, SOMETIMES_WITH_WITNESS, type Mark } from "./marks";
 import type { FaultCounts } from "./nemesis";
 import type { SimulationReport } from "./simulation-report";
 
 /** A smaller set may miss something by chance. */
 const GUARDED_SEEDS_MIN = 100;
+/**
+ * A set of new seeds must be this many times as large before it is judged. Fixed seeds that reach a state do so in every run. But a state
+ * that one set of new seeds in five misses would make the run flaky, and at ten times the size only one set in ten million misses it.
+ */
+const NEW_SEEDS_FACTOR = 10;
 
 type Counted = {
   [Name in keyof SimulationReport]: SimulationReport[Name] extends number ? Name : never;
@@ -66,7 +71,10 @@ export class RunSet {
   #searched = 0;
   #virtualMs = 0;
 
-  constructor(private readonly kind: keyof typeof DEMANDS = "usual") {}
+  constructor(
+    private readonly kind: keyof typeof DEMANDS = "usual",
+    private readonly origin: "fixed" | "new" = "fixed",
+  ) {}
 
   add(report: SimulationReport): void {
     this.#seeds += 1;
@@ -91,10 +99,20 @@ export class RunSet {
     return { searched: this.#searched, ...Object.fromEntries(this.#sums), ...this.#prefixedMarks() };
   }
 
+  /** Whether the set has done all that a set of {@link SOME} seeds must do. */
+  get hasReachedAll(): boolean {
+    return this.#seeds >= GUARDED_SEEDS_MIN && this.#shortfallsAt(SOME).length === 0;
+  }
+
   /** Describes each event that was too rare in these seeds. Empty for a small set. */
   get shortfalls(): readonly string[] {
+    return this.#shortfallsAt(this.#seeds / (this.origin === "new" ? NEW_SEEDS_FACTOR : 1));
+  }
+
+  /** @param size The size of the set whose demands apply. */
+  #shortfallsAt(size: number): readonly string[] {
     const seeds = this.#seeds;
-    if (seeds < GUARDED_SEEDS_MIN) return [];
+    if (size < GUARDED_SEEDS_MIN) return [];
     const { counts, marks, faults } = DEMANDS[this.kind];
     const found = counts
       .filter((name) => this.#sums.get(name)! <= seeds * GUARDS[name])
@@ -104,7 +122,7 @@ export class RunSet {
       );
     if (this.#searched <= seeds * SEARCHED_MIN)
       found.push(`searched: only ${this.#searched} of ${seeds} histories`);
-    const missed = marks.filter((mark) => seeds >= seedsFor(mark) && (this.#marked.get(mark) ?? 0) === 0);
+    const missed = marks.filter((mark) => size >= seedsFor(mark) && (this.#marked.get(mark) ?? 0) === 0);
     const rare = rareFaults(this.#faults, faults).map((fault) => `fault ${fault}`);
     return [...found, ...rare, ...missed.map((mark) => `sometimes "${mark}": never in ${seeds} seeds`)];
   }

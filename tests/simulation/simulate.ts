@@ -1,18 +1,21 @@
 import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
+import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
-import { Command, InvalidArgumentError } from "commander";
+import { Command, Option } from "commander";
+import { SOME } from "./marks";
 import { replayCommand } from "./run-seed";
 import { RunSet } from "./run-set";
 import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
+import { positive, SeedRange, withSeedFlags, type SeedFlags } from "./seed-range";
 import type { SeedResult } from "./seed-worker";
 
-// npm run simulate -- --seeds N --first S --jobs J: runs seeds outside of jest, each job in its own thread. The exit
+// npm run simulate: runs seeds outside of jest, each job in its own thread. The exit
 // code is 1 if a seed broke a guarantee, or if the set did not reach all required states.
 
-interface SimulateOptions {
-  readonly seeds: number;
-  readonly first: number;
+interface SimulateOptions extends SeedFlags {
+  readonly witness?: true;
+  readonly rareStates?: true;
   readonly jobs: number;
 }
 
@@ -21,46 +24,52 @@ const PROGRESS_MS = 5000;
 const WORKER = join(__dirname, basename(__filename).replace("simulate", "seed-worker"));
 
 function optionsOf(argv: readonly string[]): SimulateOptions {
-  return new Command("simulate")
+  const rareStates = new Option(
+    "--rare-states",
+    "check the simulation itself: play the lowest seeds until all rare states were reached",
+  );
+  return withSeedFlags(new Command("simulate"))
     .description("Plays simulated clusters, one per seed, and checks every promise.")
-    .option("--seeds <count>", "how many seeds", positive, 400)
-    .option(
-      "--first <seed>",
-      `the first of them; those above ${LAST_SEED_WITHOUT_WITNESS} have a witness`,
-      positive,
-      1,
+    .addOption(
+      new Option(
+        "--witness",
+        `play seeds with a witness: those above ${LAST_SEED_WITHOUT_WITNESS}`,
+      ).conflicts("first"),
     )
+    .addOption(rareStates.conflicts(["minutes", "first"]).implies({ seeds: SOME }))
     .option("--jobs <count>", "threads that play them", positive, Math.min(2, availableParallelism()))
     .parse([...argv], { from: "user" })
     .opts<SimulateOptions>();
 }
 
-/** Runs the seeds in `jobs` threads. Calls `onResult` with each result. */
-async function play(options: SimulateOptions, onResult: (result: SeedResult) => void): Promise<void> {
-  let next = options.first;
-  const end = options.first + options.seeds;
-  const job = (): Promise<void> =>
-    new Promise((resolve, reject) => {
-      const worker = new Worker(WORKER);
-      const goOn = (): void => {
-        if (next < end) worker.postMessage(next++);
-        else void worker.terminate();
-      };
-      worker.on("message", (result: SeedResult) => {
-        onResult(result);
-        goOn();
-      });
-      worker.on("error", reject);
-      worker.on("exit", () => resolve());
-      goOn();
+/** Plays seeds in a thread until `take` has none. An uncaught error ends the thread, and counts as a failure of its seed. */
+function play(take: () => number | undefined, onResult: (result: SeedResult) => void): Promise<void> {
+  let seed = take();
+  return new Promise((resolve) => {
+    if (seed === undefined) return resolve();
+    const worker = new Worker(WORKER);
+    worker.on("message", (result: SeedResult) => {
+      onResult(result);
+      const next = take();
+      if (next === undefined) void worker.terminate();
+      else worker.postMessage((seed = next));
     });
-  await Promise.all(Array.from({ length: Math.min(options.jobs, options.seeds) }, job));
+    worker.on("error", (error) => onResult({ seed: seed!, failure: `Seed ${seed}: ${inspect(error)}` }));
+    worker.on("exit", () => resolve());
+    worker.postMessage(seed);
+  });
 }
 
 async function main(argv: readonly string[]): Promise<number> {
   const options = optionsOf(argv);
-  const { seeds, first } = options;
-  const set = new RunSet(first > LAST_SEED_WITHOUT_WITNESS ? "witness" : "usual");
+  const range = new SeedRange(options, options.witness ? LAST_SEED_WITHOUT_WITNESS : 0);
+  const { first } = range;
+  const set = new RunSet(
+    first > LAST_SEED_WITHOUT_WITNESS ? "witness" : "usual",
+    options.seeds === undefined ? "new" : "fixed",
+  );
+  /** The progress names them, so that a seed which never ends can be repeated too. */
+  const playing = new Set<number>();
   const failed: number[] = [];
   const startedAt = performance.now();
   const pace = (): string => {
@@ -70,16 +79,26 @@ async function main(argv: readonly string[]): Promise<number> {
     const ratio = (virtualSeconds / ((user + system) / 1e6)).toFixed(0);
     const done = set.seeds + failed.length;
     return (
-      `${done} of ${seeds} seeds, ${failed.length} failed, ${(done / seconds).toFixed(2)} seeds/s, ` +
+      `${done} seeds, ${failed.length} failed, ${(done / seconds).toFixed(2)} seeds/s, ` +
       `${virtualSeconds.toFixed(0)} virtual seconds, ${ratio} of them per CPU second`
     );
   };
-  const progress = setInterval(() => console.error(pace()), PROGRESS_MS);
-  await play(options, (result) => {
+  const progress = setInterval(
+    () => console.error(`${pace()}; playing ${[...playing].join(", ")}`),
+    PROGRESS_MS,
+  );
+  const take = (): number | undefined => {
+    const seed = options.rareStates && set.hasReachedAll ? undefined : range.take();
+    if (seed !== undefined) playing.add(seed);
+    return seed;
+  };
+  const onResult = (result: SeedResult): void => {
+    playing.delete(result.seed);
     if ("report" in result) return set.add(result.report);
     failed.push(result.seed);
     console.error(result.failure);
-  });
+  };
+  await Promise.all(Array.from({ length: options.jobs }, () => play(take, onResult)));
   clearInterval(progress);
   for (const [name, sum] of Object.entries(set.sums)) console.log(`${String(sum).padStart(9)}  ${name}`);
   console.log(`${pace()}; from seed ${first} on`);
@@ -88,12 +107,6 @@ async function main(argv: readonly string[]): Promise<number> {
   for (const seed of failed) console.log(`failed: ${replayCommand(seed)}`);
   if (failed.length === 0) console.log("every promise was kept");
   return failed.length + shortfalls.length === 0 ? 0 : 1;
-}
-
-function positive(text: string): number {
-  const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 1) throw new InvalidArgumentError("It must be 1 or more.");
-  return value;
 }
 
 void main(process.argv.slice(2)).then((code) => {

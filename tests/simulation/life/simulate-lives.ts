@@ -1,26 +1,44 @@
-// Runs seeds of the members' lives: `FIRST COUNT [sites|witness|both]`. A single seed prints all that happens.
+// npm run simulate:lives: runs seeds of the lifecycle simulation. The exit code is 1 if a seed broke a rule.
 import { inspect } from "node:util";
-import { TOPOLOGIES } from "./chronicle";
+import { Command, Option } from "commander";
+import { SeedRange, withSeedFlags, type SeedFlags } from "../seed-range";
+import { TOPOLOGIES, type Topology } from "./chronicle";
 import { runLife } from "./run-life";
 
+/** Of each kind of failure. */
 const SHOWN_SEEDS = 5;
 
-async function main(first: number, count: number, named = "plain"): Promise<void> {
-  const topology = TOPOLOGIES.find((one) => one === named);
-  if (topology === undefined) throw new TypeError(`The topology must be one of: ${TOPOLOGIES.join(", ")}`);
-  const trace = (line: string, details?: object): void =>
-    console.log(line, details ? inspect(details, { depth: 5, breakLength: Infinity, compact: true }) : "");
-  const failures = new Map<string, number[]>();
-  for (let seed = first; seed < first + count; seed += 1)
-    await runLife(seed, count === 1 ? trace : undefined, topology).catch((error: Error) => {
-      if (count === 1) console.log(error.stack);
-      const kind = error.message.replace(/\d+/g, "N").slice(0, 60);
-      failures.set(kind, [...(failures.get(kind) ?? []), seed]);
-    });
-  for (const [kind, seeds] of failures)
-    console.log(`${seeds.length} failed: ${kind} (seeds ${seeds.slice(0, SHOWN_SEEDS).join(", ")})`);
-  console.log(`${count - [...failures.values()].flat().length} of ${count} seeds passed`);
-  process.exitCode = failures.size === 0 ? 0 : 1;
+function trace(line: string, details?: object): void {
+  console.log(line, details ? inspect(details, { depth: 5, breakLength: Infinity, compact: true }) : "");
 }
 
-void main(Number(process.argv[2] ?? 1), Number(process.argv[3] ?? 1), process.argv[4]);
+async function main(): Promise<void> {
+  const options = withSeedFlags(new Command("simulate:lives"))
+    .description(
+      "Plays the accidents of an operator, one cluster per seed. A single seed prints all that happens.",
+    )
+    .addOption(new Option("--topology <name>", "by default they take turns").choices(TOPOLOGIES))
+    .parse()
+    .opts<SeedFlags & { readonly topology?: Topology }>();
+  const isSingle = options.seeds === 1;
+  const range = new SeedRange(options);
+  const failures = new Map<string, number>();
+  let played = 0;
+  console.log(`from seed ${range.first} on`);
+  for (let seed = range.take(); seed !== undefined; seed = range.take()) {
+    const topology = options.topology ?? TOPOLOGIES[seed % TOPOLOGIES.length]!;
+    played += 1;
+    await runLife(seed, isSingle ? trace : undefined, topology).catch((error: Error) => {
+      const kind = error.message.replace(/\d+/g, "N").slice(0, 60);
+      failures.set(kind, (failures.get(kind) ?? 0) + 1);
+      if (failures.get(kind)! > SHOWN_SEEDS) return;
+      console.log(isSingle ? error.stack : error.message);
+      console.log(`failed: npm run simulate:lives -- --first ${seed} --seeds 1 --topology ${topology}`);
+    });
+  }
+  const failed = [...failures.values()].reduce((sum, count) => sum + count, 0);
+  console.log(`${played - failed} of ${played} seeds passed`);
+  process.exitCode = failed === 0 ? 0 : 1;
+}
+
+void main();
