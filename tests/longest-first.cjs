@@ -8,6 +8,7 @@ const { nameOf, passedSpecs } = require("./step-record.cjs");
  */
 const LONGEST = [
   "tests/simulation/cluster.spec.ts",
+  "tests/drill/",
   "tests/chaos/witness.spec.ts",
   "tests/upgrade/commit-10c51d1d.spec.ts",
   "tests/copies/",

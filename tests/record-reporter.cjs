@@ -8,13 +8,25 @@ const COLUMNS_MAX = 200;
 /** Records the outcome and the time of each spec, and each failure in a few lines. `.ci/run` prints those last, because a long log is often cut. */
 module.exports = class RecordReporter {
   #beganAt = new Map();
+  #noted = new Set();
 
   onTestFileStart({ path }) {
     this.#beganAt.set(path, performance.now());
   }
 
+  /** `.ci/run --since` may stop a spec before its end. A test that has failed until then must still count. */
+  onTestCaseResult({ path }, { status, fullName, failureMessages }) {
+    if (status === "failed") this.#note(path, fullName, failureMessages[0] ?? "");
+  }
+
+  #note(path, name, message) {
+    const title = `${nameOf(path)}: ${name}`;
+    if (!this.#noted.has(title)) recordFailure(`${title}\n${shortened(message)}`);
+    this.#noted.add(title);
+  }
+
   onTestFileResult({ path }, { testResults, testExecError }) {
-    const note = (name, message) => recordFailure(`${nameOf(path)}: ${name}\n${shortened(message)}`);
+    const note = (name, message) => this.#note(path, name, message);
     if (testExecError) note("the file", testExecError.stack ?? testExecError.message);
     for (const { status, fullName, failureMessages } of testResults)
       if (status === "failed") note(fullName, failureMessages[0] ?? "");

@@ -23,6 +23,7 @@ const TIERS = {
     "tests/structure/",
     "tests/docs/links.spec.ts",
     "tests/mutants/all-mutants.spec.ts",
+    "tests/nearest/",
     "tests/simulation/cluster.spec.ts",
     "tests/e2e/essentials.spec.ts",
   ],
@@ -42,21 +43,25 @@ const TIERS = {
   processors: ["tests/release/processors.spec.ts"],
 };
 
-/** The specs of the tiers `integration` and `system` that `.ci/run` runs. Only `.ci/run --all` runs the others. */
+/** The specs of the tiers `integration` and `system` that `.ci/run` runs. */
 const GATE = [
   "tests/compatibility/",
   ...CORE_END_TO_END,
   "tests/chaos/first-round.spec.ts",
+  "tests/drill/short.spec.ts",
   "tests/faults-shim/power-loss.spec.ts",
   "tests/fuzz/doors.spec.ts",
   "tests/released/",
-  ...["released-data", "earlier-records", "earlier-client", "last-release"].map(
+  ...["released-data", "released-topologies", "earlier-records", "earlier-client", "last-release"].map(
     (name) => `tests/upgrade/${name}.spec.ts`,
   ),
 ];
 
 /** This comparison with etcd takes minutes. The gate has a shorter one. */
 const NOT_IN_GATE = ["tests/compatibility/membership/long-walk.spec.ts"];
+
+/** These suites first build the release or the images. They have a part of their own in `.ci/run --all`, so that only one part does that. */
+const PACKAGING = ["tests/release/", "tests/containers/"];
 
 /** These specs stand beside quick ones, but are slow. They belong to `system`, so that `npm test` and the gate stay short. */
 const NOT_QUICK = [
@@ -69,6 +74,8 @@ const NOT_QUICK = [
   "services/kv-gateway/src/api/watch/large-revision.spec.ts",
   "services/kv-gateway/src/fair-shares.spec.ts",
   "services/quorate/src/admin/export/key-pages.spec.ts",
+  "tests/nearest/run-nearest.spec.ts",
+  "tests/structure/ci-parts.spec.ts",
   "tests/structure/ci-steps.spec.ts",
 ];
 
@@ -79,8 +86,8 @@ const tierOf = (path) =>
 /**
  * Whether a run includes a spec.
  *
- * @param tier "all" stands for quick, integration and system together. Without a tier, each of their specs can be selected. "gate" and
- *   "after-gate" divide integration and system between the stages of CI.
+ * @param tier "all" stands for quick, integration and system together. Without a tier, each of their specs can be selected. "gate",
+ *   "packaging" and "after-gate" divide integration and system between the stages of CI.
  * @param path Relative to the workspace.
  */
 exports.runs = (tier, path) => {
@@ -88,5 +95,6 @@ exports.runs = (tier, path) => {
   if (tier === own) return true;
   if (["kubernetes", "memory", "processors"].includes(own)) return false;
   if (tier === undefined || tier === "all") return true;
+  if (isIn(PACKAGING, path)) return tier === "packaging";
   return own !== "quick" && tier === (isIn(GATE, path) && !isIn(NOT_IN_GATE, path) ? "gate" : "after-gate");
 };

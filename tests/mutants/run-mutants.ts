@@ -15,6 +15,8 @@ const usage = `Plants bugs, one after another, and shows which check catches eac
   --jobs N          mutants under way at once (the number of processors)
   --markdown FILE   write the table as Markdown too
   --caught FILE     leave out the mutants that this file names, and add each one that is caught
+  --failures FILE   add a line to this file for each mutant that is not caught
+  --shard K/N       take only every Nth mutant, beginning with the Kth
   --list            show what there is, and end
 
 Ends with 1 if a mutant survives, if the simulation does not catch one that it must, or if one does not fit the source any more.`;
@@ -34,6 +36,7 @@ interface Options {
   readonly specsOnly: boolean;
   readonly markdown: string | undefined;
   readonly caughtFile: string | undefined;
+  readonly failuresFile: string | undefined;
 }
 
 async function main(): Promise<void> {
@@ -45,18 +48,27 @@ async function main(): Promise<void> {
       specs: { type: "boolean", default: false },
       markdown: { type: "string" },
       caught: { type: "string" },
+      failures: { type: "string" },
+      shard: { type: "string", default: "1/1" },
       list: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
   });
   if (values.help) return console.log(usage);
-  if (values.list) return MUTANTS.forEach(({ name, breaks }) => console.log(`${name}: ${breaks}`));
+  const chosen = shardOf(mutantsOf(names), values.shard);
+  if (values.list) return chosen.forEach(({ name, breaks }) => console.log(`${name}: ${breaks}`));
   const [seeds, jobs] = [Number(values.seeds), Number(values.jobs)];
   if (!(seeds >= 1) || !(jobs >= 1)) throw new TypeError("--seeds and --jobs are numbers from 1 on");
-  const { specs: specsOnly, markdown, caught: caughtFile } = values;
+  const { specs: specsOnly, markdown, caught: caughtFile, failures: failuresFile } = values;
   const earlier = caughtFile && existsSync(caughtFile) ? readFileSync(caughtFile, "utf8").split("\n") : [];
-  const left = mutantsOf(names).filter(({ name }) => !earlier.includes(name));
-  await runAll(left, { seeds, jobs, specsOnly, markdown, caughtFile });
+  const left = chosen.filter(({ name }) => !earlier.includes(name));
+  await runAll(left, { seeds, jobs, specsOnly, markdown, caughtFile, failuresFile });
+}
+
+function shardOf(mutants: readonly Mutant[], shard: string): readonly Mutant[] {
+  const [, place = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.map(Number) ?? [];
+  if (place < 1 || place > count) throw new TypeError("--shard is K/N, with K from 1 to N");
+  return mutants.filter((_, at) => at % count === place - 1);
 }
 
 function mutantsOf(names: readonly string[]): readonly Mutant[] {
@@ -69,7 +81,7 @@ function mutantsOf(names: readonly string[]): readonly Mutant[] {
 }
 
 async function runAll(mutants: readonly Mutant[], options: Options): Promise<void> {
-  const { jobs, markdown, caughtFile } = options;
+  const { jobs, markdown, caughtFile, failuresFile } = options;
   const results: Result[] = [];
   const waiting = [...mutants];
   const work = async (): Promise<void> => {
@@ -77,6 +89,7 @@ async function runAll(mutants: readonly Mutant[], options: Options): Promise<voi
       const result = await run(mutant, options);
       results.push(result);
       console.log(lineOf(result));
+      if (failuresFile && !isCaught(result)) appendFileSync(failuresFile, `${lineOf(result)}\n`);
       if (caughtFile && isCaught(result) && !result.escaped) appendFileSync(caughtFile, `${mutant.name}\n`);
     }
   };

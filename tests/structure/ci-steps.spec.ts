@@ -29,7 +29,7 @@ const WAIT = { withinMs: 30_000 };
   /** The command `work NAME` notes that it ran, and fails if the file `NAME.log` exists. `hang` leaves a detached process. */
   function declareSteps(...steps: string[]) {
     const lines = [
-      `set -euo pipefail; cd '${folder.path}'; source '${repositoryRoot}/.ci/steps.sh'; begin_run "$@"`,
+      `set -euo pipefail; cd '${folder.path}'; source '${repositoryRoot}/.ci/steps.sh'; PARTS=(gate); read_arguments "$@"; begin_run`,
       'work() { echo "$1" >>ran.log; [[ ! -e $1.log ]]; }',
       "hang() { setsid -f bash -c 'echo $$ >pid.log; exec sleep 600' &>/dev/null; sleep 600; }",
     ];

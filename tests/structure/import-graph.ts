@@ -81,7 +81,8 @@ function pathTo(previous: ReadonlyMap<string, string>, start: string, end: strin
   return path;
 }
 
-function reachable(graph: ImportGraph, start: string): Set<string> {
+/** Returns the files that `start` imports, also through other files. */
+export function reachable(graph: ImportGraph, start: string): Set<string> {
   return new Set(reachableInOrder(graph, start, new Map()));
 }
 

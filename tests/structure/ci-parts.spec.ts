@@ -1,0 +1,131 @@
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+
+import { run, succeed } from "../harness/child-process";
+import { nodeExecutable, repositoryRoot } from "../harness/repository";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { MUTANTS } from "../mutants/all-mutants";
+
+const STUBBED = [
+  ...["node", "npm", "jest", "prettier", "oxlint", "eslint"].map((name) => `node_modules/.bin/${name}`),
+  ...[".ci/install", ".ci/smoke-test", "tests/kubernetes/run.sh"],
+];
+const STUB = `#!/bin/sh
+echo "$(basename "$0") $QUORATE_TIER $*" >>calls.log
+case "$*" in
+  *run-nearest*left) echo far.spec.ts >"$4" ;;
+  *simulate-lives*) [ ! -e fail.log ] || { echo "failed: seed 7"; exit 1; } ;;
+esac`;
+const PREPARATION = ["install", "npm"];
+
+// Goal: the stages of `.ci/run` leave nothing out. Method: the real script, in a repository whose programs only note their calls.
+(process.platform === "linux" ? describe : describe.skip)("the stages of CI", () => {
+  let folder: TemporaryFolder;
+  const path = (name: string): string => join(folder.path, name);
+
+  beforeEach(async () => {
+    folder = await temporaryFolder("ci");
+    cpSync(join(repositoryRoot, ".ci"), path(".ci"), { recursive: true });
+    for (const program of STUBBED.map(path)) {
+      mkdirSync(dirname(program), { recursive: true });
+      writeFileSync(program, STUB, { mode: 0o755 });
+    }
+    // With the lowest priority, the stubs would wait for the specs beside this one.
+    writeFileSync(path("node_modules/.bin/setsid"), '#!/bin/sh\nshift 8\nexec node "$@"', { mode: 0o755 });
+    writeFileSync(path(".gitignore"), "*.log\n");
+    for (const words of ["init", "commit --allow-empty --no-gpg-sign -m first"])
+      await succeed("git", [
+        "-C",
+        folder.path,
+        "-c",
+        "user.name=test",
+        "-c",
+        "user.email=test@example.com",
+        ...words.split(" "),
+      ]);
+  });
+
+  afterEach(() => folder[Symbol.asyncDispose]());
+
+  /** Each of the `calls` has the program, its tier, and its arguments. */
+  async function call(...flags: string[]) {
+    writeFileSync(path("calls.log"), "");
+    const environment = { PATH: `${path("node_modules/.bin")}:${process.env.PATH}`, QUORATE_TIER: "" };
+    const finished = await run(path(".ci/run"), flags, { timeoutMs: 50_000, environment });
+    const calls = readFileSync(path("calls.log"), "utf8")
+      .split("\n")
+      .slice(0, -1)
+      .map((line) => line.split(" "));
+    return { ...finished, calls, programs: calls.map(([program]) => program).sort() };
+  }
+
+  async function linesOf(script: string, args: readonly string[], tier = ""): Promise<string[]> {
+    const environment = { QUORATE_TIER: tier, QUORATE_STEP: "" };
+    return (await succeed(nodeExecutable, [join(repositoryRoot, script), ...args], environment))
+      .trim()
+      .split("\n");
+  }
+
+  it("run each spec and each mutant in exactly one part, and each part without the others", async () => {
+    const parts = /Parts: (.*)/.exec((await call("--help")).stderr)![1]!.split(" ");
+    const [specs, mutants]: [string[], string[]] = [[], []];
+    const listSpecs = async (tier: string, args: readonly string[]): Promise<void> => {
+      const listed = await linesOf("node_modules/jest/bin/jest.js", ["--listTests", ...args], tier);
+      specs.push(...listed.map((spec) => relative(repositoryRoot, spec)));
+    };
+    for (const part of parts) {
+      rmSync(path(".git/ci"), { recursive: true, force: true });
+      const { exitCode, calls, programs } = await call("--all", part);
+      expect([part, exitCode, programs]).toEqual([part, 0, expect.arrayContaining(PREPARATION)]);
+      for (const [program, tier = "", first = "", ...args] of calls)
+        if (program === "jest") await listSpecs(tier, [first, ...args]);
+        else if (first === "test") await listSpecs("quick", ["--config", "tests/jest.config.cjs"]);
+        else if (first.endsWith("run-mutants.js"))
+          mutants.push(...(await linesOf(first, ["--list", ...args])));
+    }
+    const files = [
+      "ls-files",
+      "--cached",
+      "--others",
+      "--exclude-standard",
+      "*.spec.ts",
+      ":!tests/kubernetes",
+      ":!docs",
+    ];
+    const all = await succeed("git", ["-C", repositoryRoot, ...files]);
+    expect(specs.sort()).toEqual(all.trim().split("\n").sort());
+    expect(mutants.map((line) => line.split(":")[0]).sort()).toEqual(MUTANTS.map(({ name }) => name).sort());
+  }, 600_000);
+
+  it("run all parts with --all, and end with the way to repeat a failed seed", async () => {
+    writeFileSync(path("fail.log"), "");
+    const { exitCode, stdout } = await call("--all");
+    expect([exitCode, stdout]).toEqual([1, expect.stringContaining("FAILED\nfailed: seed 7\n")]);
+    expect((await call("--all", "gate", "drill", "memory")).programs).toEqual(PREPARATION);
+  });
+
+  it("run the gate once with --since, and the nearest checks in each call, and say what didn't fit", async () => {
+    const first = await call("--since", "HEAD");
+    const second = await call("--since", "HEAD");
+    expect(first.programs).toEqual([...(await call()).programs, "node"].sort());
+    expect(second).toMatchObject({ exitCode: 0, programs: [...PREPARATION, "node"].sort() });
+    expect(second.stdout).toMatch(
+      /left to .ci\/run --all\nfar.spec.ts\n.* 1 of the nearest checks did not fit/s,
+    );
+  });
+
+  it("only build and print with --list", async () => {
+    const { calls } = await call("--since", "HEAD", "--list");
+    expect(calls.map((words) => words.join(" "))).toEqual([
+      "npm  run -s build",
+      expect.stringMatching(/run-nearest.js \w{40}$/),
+    ]);
+  });
+
+  it.each(["--all specs", "--since", "--since no-commit", "--since HEAD --all"])(
+    "refuse %s",
+    async (flags) => {
+      expect(await call(...flags.split(" "))).toMatchObject({ exitCode: 2, calls: [] });
+    },
+  );
+});
