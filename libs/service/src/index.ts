@@ -100,6 +100,7 @@ export { registerMemberMetrics } from "./metrics/member-metrics";
 export { registerProcessMetrics } from "./metrics/process-metrics";
 export { runStateless, STATELESS_EXIT, type ProcessEnvironment, type RunningService } from "./run-stateless";
 export { logRequestBug, onStopSignals, onUnexpectedError } from "./process-events";
+export { contained, onTelemetryFailure, telemetryFailed, type TelemetryPart } from "./telemetry/contain";
 export { startTracing, type Tracing } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";
 export {

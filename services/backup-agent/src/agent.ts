@@ -7,7 +7,7 @@ import {
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
-import { processFacts, type Logger, type MetricRegistry, type Tracer } from "@quorate/service";
+import { contained, processFacts, type Logger, type MetricRegistry, type Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
@@ -221,7 +221,7 @@ export class BackupAgent {
     try {
       const { revision, members } = await this.#source.survey();
       this.#marks.add(this.dependencies.wall.wallNow(), revision);
-      this.#report(members);
+      contained("metrics", () => this.#report(members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
     } finally {

@@ -2,7 +2,7 @@ import type { Worker } from "node:worker_threads";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { newTokenProvider, type TokenProvider } from "@quorate/tokens";
-import { ClientMemory, type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
+import { contained, ClientMemory, type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
@@ -384,7 +384,8 @@ function newWatchApi(
     },
     claim: (user, count, done) =>
       watchers.claim(user, count, (detail) => {
-        if (detail !== undefined) refusals.add({ code: "quota-exceeded", detail });
+        if (detail !== undefined)
+          contained("metrics", () => refusals.add({ code: "quota-exceeded", detail }));
         done(detail);
       }),
   };

@@ -2,6 +2,7 @@ import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, everyBeat
 import { WorkTurns } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
 import {
+  contained,
   type ClientMemory,
   type MemoryPressure,
   NO_PRESSURE,
@@ -191,10 +192,14 @@ export class Fanout {
       fanout: this.#mailbox,
       nearMember: dependencies.nearMember,
       note: () =>
-        dependencies.describe && {
-          sender: options.source.toString(16),
-          json: dependencies.describe(this.streamCount, this.#actor.watchersByService()),
-        },
+        contained(
+          "metrics",
+          () =>
+            dependencies.describe && {
+              sender: options.source.toString(16),
+              json: dependencies.describe(this.streamCount, this.#actor.watchersByService()),
+            },
+        ),
     });
     this.#history = new HistoryReader(options.historyChunkBytes, {
       transport: feedTransport,

@@ -1,4 +1,5 @@
 import { Histogram, invariant } from "@quorate/base";
+import { contained } from "../telemetry/contain";
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -70,16 +71,16 @@ export class MetricRegistry {
     });
   }
 
-  /** Returns all metrics in Prometheus's text format, version 0.0.4. */
+  /** Returns all metrics in Prometheus's text format, version 0.0.4. A metric that throws is left out. */
   text(): string {
     let text = "";
     for (const [name, { type, help, members }] of this.#families) {
-      const lines = members.flatMap((member) => [...member(name)]);
+      const lines = members.flatMap((member) => contained("metrics", () => [...member(name)]) ?? []);
       if (lines.length > 0) {
         text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n${lines.join("\n")}\n`;
       }
     }
-    return this.#others.reduce((whole, other) => whole + other(), text);
+    return this.#others.reduce((whole, other) => whole + (contained("metrics", other) ?? ""), text);
   }
 
   #add(type: MetricType, name: string, help: string, member: (name: string) => Iterable<string>): void {

@@ -3,6 +3,7 @@ import { inspect } from "node:util";
 import { backgroundClock, hexId, printable, asError } from "@quorate/base";
 import pino from "pino";
 import pretty from "pino-pretty";
+import { onTelemetryFailure } from "./contain";
 import { LogOutput } from "./log-output";
 import { RepeatedLines } from "./repeated-lines";
 import { QUORATE_BUILD } from "./version";
@@ -218,9 +219,13 @@ export const SILENT_LOGGER: Logger = createLogger(
   { write: () => undefined },
 );
 
-/** Like {@link createLogger}, for a whole process. Its first line says which build runs. */
+/** Like {@link createLogger}, for a whole process. Its first line says which build runs. It also gets the contained exceptions. */
 export function startLog(options: LoggerOptions): Logger {
   const logger = createLogger(options);
   logger.info(`Quorate ${QUORATE_BUILD} starts`);
+  // A warning, because the rate of warnings is limited even if each has other facts.
+  onTelemetryFailure((part, error) =>
+    logger.warn(`${part} has met a bug, and the process goes on`, { error }),
+  );
   return logger;
 }

@@ -9,6 +9,7 @@ import {
   type SpanContext,
   type Tracer as ApiTracer,
 } from "@opentelemetry/api";
+import { contained, telemetryFailed } from "./contain";
 import type { Sampler } from "./sampling";
 import { formatTraceContext, traceIdsOf, type TraceContext } from "./trace-context";
 import type { Span, SpanAttributes, SpanOptions, Tracer } from "./tracer";
@@ -30,8 +31,12 @@ export class SdkTracer implements Tracer {
     attributes?: () => SpanAttributes,
     options?: SpanOptions,
   ): Span | undefined {
-    if (!this.#sampler(incoming)) return undefined;
-    return this.#start(name, incoming, attributes, options);
+    try {
+      if (!this.#sampler(incoming)) return undefined;
+      return this.#start(name, incoming, attributes, options);
+    } catch (error) {
+      return telemetryFailed("tracing", error);
+    }
   }
 
   startSpan(
@@ -41,7 +46,7 @@ export class SdkTracer implements Tracer {
     options?: SpanOptions,
   ): Span | undefined {
     if (parent === undefined || traceIdsOf(parent)?.sampled !== true) return undefined;
-    return this.#start(name, parent, attributes, options);
+    return contained("tracing", () => this.#start(name, parent, attributes, options));
   }
 
   #start(
@@ -77,22 +82,26 @@ class SdkSpan implements Span {
   }
 
   setAttribute(name: string, value: string | number | boolean): void {
-    this.#span.setAttribute(name, value);
+    contained("tracing", () => this.#span.setAttribute(name, value));
   }
 
   fail(error: unknown): void {
-    const exception = error instanceof Error ? error : String(error);
-    this.#span.recordException(exception);
-    this.#span.setStatus({
-      code: SpanStatusCode.ERROR,
-      message: exception instanceof Error ? exception.message : exception,
-    });
+    try {
+      const exception = error instanceof Error ? error : String(error);
+      this.#span.recordException(exception);
+      this.#span.setStatus({
+        code: SpanStatusCode.ERROR,
+        message: exception instanceof Error ? exception.message : exception,
+      });
+    } catch (error) {
+      telemetryFailed("tracing", error);
+    }
   }
 
   end(): void {
     if (this.#ended) return; // the SDK would log a warning
     this.#ended = true;
-    this.#span.end();
+    contained("tracing", () => this.#span.end());
   }
 }
 

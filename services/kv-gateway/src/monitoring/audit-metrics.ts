@@ -15,7 +15,7 @@ export function registerAuditMetrics(
   registry.observe(
     "counter",
     "quorate_gateway_audit_entries_lost_total",
-    "Entries that the audit log has lost, because the disk did not take them.",
+    "Entries that the audit log has lost, usually because the disk did not take them.",
     () => log.counters.lost,
   );
   registry.observe(

@@ -3,7 +3,7 @@ import type { Worker } from "node:worker_threads";
 import type { Server } from "node:net";
 import { resolve } from "node:path";
 import { hexId, utf8, type Clock, messageOf } from "@quorate/base";
-import type { Logger, MetricRegistry } from "@quorate/service";
+import { telemetryFailed, type Logger, type MetricRegistry } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { Gateway } from "../gateway";
@@ -126,7 +126,7 @@ export class GatewayAudit {
   async close(): Promise<void> {
     this.#expiries?.close();
     this.#server?.close();
-    await this.#log.close();
+    await this.#log.close().catch((error: unknown) => telemetryFailed("auditing", error));
     this.lock.close();
   }
 }

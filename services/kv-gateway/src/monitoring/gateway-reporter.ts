@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
 import type { Note } from "@quorate/wire";
+import { contained } from "@quorate/service";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
 import type { Certificates } from "./certificates";
@@ -37,9 +38,10 @@ export class GatewayReporter {
     >,
     private readonly clock: Clock,
   ) {
-    this.#timer = everyBeat(clock, EVERY_MS, () => this.#report());
+    const report = (): void => contained("metrics", () => this.#report());
+    this.#timer = everyBeat(clock, EVERY_MS, report);
     options.offerNote?.(() => this.#note());
-    this.#report();
+    report();
   }
 
   close(): void {

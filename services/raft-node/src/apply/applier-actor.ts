@@ -3,6 +3,7 @@ import type { Entry, LogIndex, MemberId } from "@quorate/raft";
 import type { ApplyResult, CommandOutcome, CommittedEntry, StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
 import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
+import { contained } from "@quorate/service";
 import { answerFailed } from "../answers/answer-failure";
 import type { ApplyCrashes } from "./apply-crashes";
 import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
@@ -218,7 +219,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     // The answers go first because clients wait for them. Encoding the events for the feed may take a while.
     if (answers.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", answers });
     else if (answers.length > 0) told.push({ kind: "answers", answers });
-    const traces = revisionTraces(messages, result.outcomes, before.revision);
+    const traces = contained("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
     pushAll(told, this.#feed.batch(before, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
     const { leases, effectHashes } = result;

@@ -32,6 +32,7 @@ import {
   type StateColumn,
 } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
+import { contained } from "@quorate/service";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
 import type { ApplyCrashes } from "./apply-crashes";
@@ -236,7 +237,7 @@ export class EntryApplier {
     this.#batch.write({ sync: isMarked });
     const writtenAt = clock.now();
     meters.committed(writtenAt - appliedAt);
-    meters.applied(entries, result, state.stateMachine, writtenAt - startedAt);
+    contained("metrics", () => meters.applied(entries, result, state.stateMachine, writtenAt - startedAt));
     this.#tellVoided(entries);
     applied(batch);
   }

@@ -1,4 +1,10 @@
-import { parseTraceContext, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import {
+  telemetryFailed,
+  parseTraceContext,
+  type Span,
+  type TraceContext,
+  type Tracer,
+} from "@quorate/service";
 import type { EntryId, Message } from "@quorate/raft";
 import type { Headers } from "@quorate/transport";
 
@@ -35,29 +41,39 @@ export class EntryTraces {
   }
 
   headersFor(messages: readonly Message[]): Headers | undefined {
-    const traced = messages
-      .flatMap((message) => (message.kind === "append" ? message.entries : []))
-      .flatMap(({ index, term }) => {
-        const proposed = this.#proposed.get(index);
-        return proposed?.term === term ? [`${index}=${proposed.context}`] : [];
-      });
-    return traced.length === 0 ? undefined : { [TRACES_HEADER]: traced.slice(0, HEADER_ENTRIES_MAX).join() };
+    try {
+      const traced = messages
+        .flatMap((message) => (message.kind === "append" ? message.entries : []))
+        .flatMap(({ index, term }) => {
+          const proposed = this.#proposed.get(index);
+          return proposed?.term === term ? [`${index}=${proposed.context}`] : [];
+        });
+      return traced.length === 0
+        ? undefined
+        : { [TRACES_HEADER]: traced.slice(0, HEADER_ENTRIES_MAX).join() };
+    } catch (error) {
+      return telemetryFailed("tracing", error);
+    }
   }
 
   /** A message of another member has arrived. An entry that is sent again gets no second span. */
   received(headers: Headers | undefined): void {
-    for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {
-      const [indexText, context] = pair.split("=");
-      const index = Number(indexText);
-      if (!(index > this.#applied) || this.#followed.has(index) || this.#followed.size >= ENTRIES_MAX)
-        continue;
-      const whole = this.tracer.startSpan(
-        "raft-node follow",
-        parseTraceContext(context),
-        () => ({ "raft.index": index, "raft.member": this.memberName }),
-        { kind: "consumer" },
-      );
-      if (whole !== undefined) this.#followed.set(index, { whole });
+    try {
+      for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {
+        const [indexText, context] = pair.split("=");
+        const index = Number(indexText);
+        if (!(index > this.#applied) || this.#followed.has(index) || this.#followed.size >= ENTRIES_MAX)
+          continue;
+        const whole = this.tracer.startSpan(
+          "raft-node follow",
+          parseTraceContext(context),
+          () => ({ "raft.index": index, "raft.member": this.memberName }),
+          { kind: "consumer" },
+        );
+        if (whole !== undefined) this.#followed.set(index, { whole });
+      }
+    } catch (error) {
+      telemetryFailed("tracing", error);
     }
   }
 

@@ -3,7 +3,7 @@ import { BATCH_COST, BatchLimit } from "@quorate/fair";
 import type { NoteContents } from "@quorate/inspection";
 import { tryDecode, wireId, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
-import type { Tracer } from "@quorate/service";
+import { contained, type Tracer } from "@quorate/service";
 import { SINCE } from "@quorate/state-machine";
 import {
   lastingPayload,
@@ -213,7 +213,11 @@ export class NodeServer {
 
   #answer(question: NodeQuestion): QuestionAnswer {
     const { metrics, timeline, expiredLeases } = this.dependencies;
-    const notes = (): AgedNote[] => [this.#ownNote(), ...this.notes.all(), ...this.fanoutNotes.all()];
+    const notes = (): AgedNote[] => [
+      ...(contained("metrics", () => [this.#ownNote()]) ?? []),
+      ...this.notes.all(),
+      ...this.fanoutNotes.all(),
+    ];
     switch (question.kind) {
       case "status":
         return {};

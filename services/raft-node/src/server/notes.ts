@@ -1,5 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { AgedNote, Note } from "@quorate/wire";
+import { contained } from "@quorate/service";
 
 /** Senders repeat their notes at least every ten seconds. */
 const KEEP_MS = 25_000;
@@ -36,7 +37,8 @@ export class Notes {
   all(): AgedNote[] {
     if (this.onDemand !== undefined && this.clock.now() - this.#demandedAt >= FRESH_MS) {
       this.#demandedAt = this.clock.now();
-      this.put(this.onDemand());
+      const note = contained("metrics", this.onDemand);
+      if (note !== undefined) this.put(note);
     }
     const now = this.clock.now();
     return [...this.#bySender.values()]

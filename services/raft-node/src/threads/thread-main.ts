@@ -1,6 +1,6 @@
 import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
-import { keepHeap, type HeapKeeper, type ThreadName } from "@quorate/service";
+import { onTelemetryFailure, keepHeap, type HeapKeeper, type ThreadName } from "@quorate/service";
 import { countEngineCalls, noticeLookups } from "@quorate/storage-rocksdb";
 import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
@@ -40,6 +40,8 @@ export async function runThread<Data, Message, Report>(
   process.once("uncaughtException", (error) => {
     throw asError(error);
   });
+  // Only the main thread has a log.
+  onTelemetryFailure((part, error) => port.postMessage({ kind: "telemetry-failed", part, error }));
   const sender = new LaneSender(lanes.reports, codecs.reports);
   let opened: ThreadActor<Message>;
   try {

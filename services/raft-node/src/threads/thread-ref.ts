@@ -1,5 +1,6 @@
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import type { ActorRef } from "@quorate/base";
+import { telemetryFailed, type TelemetryPart } from "@quorate/service";
 import { type LaneCodec, type LaneEnd, LaneReceiver, LaneSender, openLane } from "./lane";
 import { ThreadPulse } from "./thread-watch";
 
@@ -24,6 +25,7 @@ export interface ThreadData<Data> {
 type LifecycleReport<Started> =
   | ({ readonly kind: "started" } & Started)
   | { readonly kind: "start-failed"; readonly code: string; readonly message: string }
+  | { readonly kind: "telemetry-failed"; readonly part: TelemetryPart; readonly error: Error }
   | { readonly kind: "closed" };
 
 /** A thread could not open its database. `code` is that of the storage error. */
@@ -79,6 +81,7 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
       if (posted.kind === "started") started.resolve(posted);
       else if (posted.kind === "start-failed")
         started.reject(new ThreadStartError(posted.code, posted.message));
+      else if (posted.kind === "telemetry-failed") telemetryFailed(posted.part, posted.error);
       else {
         receiver.close();
         closed.resolve();

@@ -1,6 +1,7 @@
 import { Deque } from "@quorate/base";
 import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
+import { contained } from "@quorate/service";
 
 /** They take about 1.5 MB. A watcher that is further behind gets its events without traces. */
 export const TRACES_MAX = 10_000;
@@ -24,7 +25,10 @@ export class RecentTraces {
 
   /** Returns only the traces of these events, since a subscriber may not be allowed to know of other writes. */
   of(items: readonly WatchItem[]): RevisionTraces | undefined {
-    if (this.#newest === 0) return undefined;
+    return this.#newest === 0 ? undefined : contained("tracing", () => this.#find(items));
+  }
+
+  #find(items: readonly WatchItem[]): RevisionTraces | undefined {
     let traces: Map<number, string> | undefined;
     for (const item of items) {
       if (item.kind !== "events") continue;

@@ -3,6 +3,7 @@ import { copyOf, EMPTY_BYTES, pushAll, type Clock, type Timer, onBeat } from "@q
 import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
 import { decodeMessage, quorate, saturatingNumber, tryDecode } from "@quorate/protocol";
 import { quotaDefinitionOf } from "@quorate/wire";
+import { contained } from "@quorate/service";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaGuard } from "../../middleware/limits/quota-guard";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";
@@ -59,7 +60,7 @@ export class QuotaSampler {
       if (this.#isClosed) return;
       const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
       if (page === undefined) return this.#pause(pages);
-      pushAll(gauges, this.#gaugesOf(page.quotas));
+      pushAll(gauges, contained("metrics", () => this.#gaugesOf(page.quotas)) ?? []);
       if (page.next.length > 0) return this.#read(copyOf(page.next), gauges, pages + 1);
       const sorted = fullestFirst(gauges);
       this.fullest = sorted.slice(0, NAMES_MAX);

@@ -62,6 +62,8 @@ export interface AuditEntry extends AuditedRequest {
   readonly outcome: AuditOutcome;
   /** Why the request failed: the code of `FailureCode`. */
   readonly error?: string;
+  /** True if a bug kept the request from being described. Keys, details and revision are missing. */
+  readonly incomplete?: true;
   /** The id of the W3C trace. */
   readonly trace?: string;
 }

@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8, VirtualTime } from "@quorate/base";
+import { onTelemetryFailure } from "@quorate/service";
 import type { AuditEntry } from "./audit-entry";
 import { BACKLOG_BYTES_MAX } from "./audit-file";
 import { AuditLog } from "./audit-log";
@@ -19,7 +20,10 @@ describe("AuditLog", () => {
     folder = mkdtempSync(join(tmpdir(), "quorate-audit-"));
     path = join(folder, "audit.log");
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => {
+    onTelemetryFailure(undefined);
+    rmSync(folder, { recursive: true });
+  });
 
   function open(publish?: (line: string) => void): AuditLog {
     const logger = { info: () => undefined, error: () => undefined };
@@ -34,6 +38,23 @@ describe("AuditLog", () => {
 
   const lines = (): string[] => readFileSync(path, "utf8").split("\n").slice(0, -1);
   const entries = (): AuditEntry[] => lines().map((line) => JSON.parse(line) as AuditEntry);
+
+  it("writes entries that it can't publish, and counts one that it can't encode as lost", async () => {
+    onTelemetryFailure(jest.fn());
+    const log = open(() => {
+      throw new Error("bug");
+    });
+    log.record({ operation: "Put", outcome: "ok" });
+    log.record({ operation: "Txn", outcome: "ok", revision: 1n as never });
+    await log.close();
+    expect(entries().map(({ n, operation }) => `${n} ${operation}`)).toEqual([
+      "1 AuditStart",
+      "2 Put",
+      "4 EntriesLost",
+      "5 AuditStop",
+    ]);
+    expect(log.counters.lost).toBe(1);
+  });
 
   it("tells when the gateway starts and stops, and numbers the entries", async () => {
     const published: string[] = [];

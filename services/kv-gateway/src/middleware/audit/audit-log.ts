@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import { contained, telemetryFailed, type Logger } from "@quorate/service";
 import type { AuditedKey, AuditEntry, OwnOperation } from "./audit-entry";
 import { AuditFile, type AuditFileOptions } from "./audit-file";
 import { slicesBySize } from "./slices";
@@ -51,7 +51,18 @@ export class AuditLog {
     return this.#file.isBehind;
   }
 
+  /** An entry that meets a bug here counts as lost. */
   record(entry: NewEntry): void {
+    try {
+      this.#appendInParts(entry);
+    } catch (error) {
+      this.counters.lost += 1;
+      telemetryFailed("auditing", error);
+      this.#recordOwn("EntriesLost", { entries: "1" });
+    }
+  }
+
+  #appendInParts(entry: NewEntry): void {
     const { keys } = entry;
     if (keys === undefined || keys.length < ALWAYS_FITTING_KEYS) return this.#append(entry);
     let part = 1;
@@ -74,7 +85,7 @@ export class AuditLog {
   }
 
   #recordOwn(operation: OwnOperation, details?: Readonly<Record<string, string>>): void {
-    this.#append({ operation, ...(details && { details }), outcome: "ok" });
+    contained("auditing", () => this.#append({ operation, ...(details && { details }), outcome: "ok" }));
   }
 
   #append(entry: Omit<AuditEntry, "time" | "gateway" | "n">): void {
@@ -82,7 +93,7 @@ export class AuditLog {
     this.counters.entries += 1;
     const time = new Date(this.wallClock()).toISOString();
     const line = JSON.stringify({ time, gateway: this.options.gateway, n: this.#number, ...entry });
-    this.publish?.(line);
+    contained("auditing", () => this.publish?.(line));
     if (this.#file.append(line)) return;
     if (this.#lost === 0)
       this.logger.error(

@@ -28,9 +28,14 @@ export class AuditSearches {
 
   run(query: AuditQuery, done: (answer: AuditSearchAnswer) => void): void {
     if (this.#waiting.length >= WAITING_MAX) return done("too many searches wait");
+    try {
+      this.#worker ??= this.#start();
+      this.#worker.postMessage({ path: this.path, query } satisfies AuditSearchTask);
+    } catch (error) {
+      // The system may refuse another thread, and a query may be nested too deeply to be copied.
+      return done(messageOf(error));
+    }
     this.#waiting.push(done);
-    this.#worker ??= this.#start();
-    this.#worker.postMessage({ path: this.path, query } satisfies AuditSearchTask);
   }
 
   close(): void {

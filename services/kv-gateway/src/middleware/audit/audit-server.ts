@@ -1,6 +1,7 @@
 import { textOf, utf8 } from "@quorate/base";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
+import { contained } from "@quorate/service";
 import type { AuditQuery } from "./audit-query";
 import type { AuditSearches } from "./audit-searches";
 import { slicesBySize } from "./slices";
@@ -43,7 +44,9 @@ export class AuditServer {
     /** Returns the ids of all known members, in hexadecimal. */
     private readonly members: () => readonly string[],
   ) {
-    this.#subscription = transport.subscribe(subjects.auditSearch, (message) => this.#search(message));
+    this.#subscription = transport.subscribe(subjects.auditSearch, (message) =>
+      contained("auditing", () => this.#search(message)),
+    );
   }
 
   close(): void {
@@ -55,7 +58,7 @@ export class AuditServer {
     if (reply === undefined) return;
     const { id: from, gateway, homeMember: member } = this.options;
     const send = (message: AuditMessage): void =>
-      void this.transport.publish(reply, utf8(JSON.stringify(message)));
+      void contained("auditing", () => this.transport.publish(reply, utf8(JSON.stringify(message))));
     const query = queryOf(payload);
     if (query === undefined) return send({ kind: "failed", from, reason: "the question can't be read" });
     send({ kind: "searching", from, gateway, member, members: this.members() });

@@ -59,8 +59,13 @@ export interface DescribedOperation {
   readonly hasHeader?: boolean;
   /** True: the parts of the request have entries of their own. It gets one itself only if it fails before them. */
   readonly inParts?: true;
-  /** Set for a stream whose requests have entries of their own, as if it were {@link inParts}. */
-  readonly streams?: "requests";
+  /**
+   * Other streams get their entry when they end.
+   *
+   * - `requests`: the requests of the stream have entries of their own, as if it were {@link inParts}
+   * - `endlessly`: the stream goes on until its caller leaves, so it has succeeded with its first answer
+   */
+  readonly streams?: "requests" | "endlessly";
 }
 
 /** Longest name of a user, role or member in an entry, in characters. */
@@ -201,6 +206,7 @@ const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
 
   // The keys of locks and elections are in the entries of the transactions that the gateway runs for them.
   "v3electionpb.Election/Proclaim": named(v3electionpb.ProclaimRequest, leaderDetails),
+  "v3electionpb.Election/Observe": { streams: "endlessly" },
   "v3electionpb.Election/Resign": named(v3electionpb.ResignRequest, leaderDetails),
 };
 

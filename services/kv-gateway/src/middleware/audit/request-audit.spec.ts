@@ -10,6 +10,7 @@ import {
   batchOperation,
   OPERATIONS,
 } from "@quorate/protocol";
+import { onTelemetryFailure } from "@quorate/service";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { definite, unknownOutcome } from "../../call/request-failure";
 import { ENDED, type StreamSink } from "../../call/stream-method";
@@ -287,6 +288,61 @@ describe("the audit of requests", () => {
       ["a", "ok"],
       ["b", "denied"],
     ]);
+  });
+
+  it.each([
+    ["stopped", ["ok"]],
+    ["permission-denied", ["ok", "denied"]],
+  ] as const)("records an election's observer that is served and then %s as %j", (code, outcomes) => {
+    const bench = new Bench();
+    bench.audit.stream("v3electionpb.Election/Observe", (_context, sink) => {
+      for (let answers = 0; answers < 2; answers += 1) sink.send(new Uint8Array(0));
+      sink.end(definite(code));
+      return ENDED;
+    })({ timeoutMs: 1, requireLeader: false }, { send: jest.fn(), end: jest.fn() } as unknown as StreamSink);
+    expect(bench.entries.map(({ outcome }) => outcome)).toEqual(outcomes);
+  });
+});
+
+describe("a bug in the audit of a request", () => {
+  const failed = jest.fn();
+  const bug = (): never => {
+    throw new Error("bug");
+  };
+  beforeEach(() => onTelemetryFailure(failed.mockClear()));
+  afterEach(() => {
+    onTelemetryFailure(undefined);
+    jest.restoreAllMocks();
+  });
+
+  it.each(["Put", "DeleteRange"])("leaves the answer of a %s as it is, and marks its entry", (operation) => {
+    const bench = new Bench();
+    const unreadable = ok(Uint8Array.of(0x0a, 0x7f));
+    expect(bench.call(`etcdserverpb.KV/${operation}`, PUT, unreadable, { certifiedName: "ann" })).toBe(
+      unreadable,
+    );
+    expect(bench.entries).toEqual([{ user: "ann", operation, incomplete: true, outcome: "ok" }]);
+    expect(failed).toHaveBeenCalledTimes(1);
+  });
+
+  it("lets no request pass while the log is behind", () => {
+    const bench = Object.assign(new Bench({}, true), { isBehind: true });
+    jest.spyOn(AuditFilter.prototype, "wantsOperation").mockImplementation(bug);
+    expect(bench.call("etcdserverpb.KV/Put", PUT, PUT_OK)).toMatchObject({
+      failure: { code: "audit-log-behind" },
+    });
+  });
+
+  it("is told apart from one in the handler or in answering, which is not caught", () => {
+    const call = (method: ApiMethod, done: () => void): unknown =>
+      new Bench().audit.method("etcdserverpb.KV/Put", method)(
+        PUT,
+        { timeoutMs: 1, requireLeader: false },
+        done,
+      );
+    expect(() => call(bug, jest.fn())).toThrow("bug");
+    expect(() => call((_request, _context, done) => void done(PUT_OK), bug)).toThrow("bug");
+    expect(failed).not.toHaveBeenCalled();
   });
 });
 

@@ -1,11 +1,11 @@
-import { traceIdsOf } from "@quorate/service";
+import { contained, telemetryFailed, traceIdsOf } from "@quorate/service";
 import type { KeyRange } from "@quorate/mvcc";
 import { DecodeError, headerRevisionOf, type AuditKind } from "@quorate/protocol";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { ENDED, type StreamCall, type StreamMethod, type StreamSink } from "../../call/stream-method";
 import type { CallOutcome } from "../../call/routed-call";
-import type { AuditedRequest, AuditOutcome } from "./audit-entry";
+import type { AuditedRequest, AuditEntry, AuditOutcome } from "./audit-entry";
 import type { AuditFilter } from "./audit-filter";
 import type { AuditLog } from "./audit-log";
 import { auditedKey, DESCRIBED_OPERATIONS, type DescribedOperation } from "./described-operations";
@@ -60,7 +60,10 @@ export class RequestAudit {
       const call = new AuditedCall(streamed, context, this.dependencies);
       let first: Uint8Array | undefined;
       const audited: StreamSink = {
-        send: (answer, followingBytes) => sink.send(answer, followingBytes),
+        send: (answer, followingBytes) => {
+          if (operation.streams === "endlessly") call.served(first ?? NO_REQUEST);
+          return sink.send(answer, followingBytes);
+        },
         sendShared: (shared) => sink.sendShared(shared),
         pause: () => sink.pause(),
         resume: () => sink.resume(),
@@ -95,8 +98,11 @@ export class RequestAudit {
 
   #mustRefuse(operation: NamedOperation, request: Uint8Array): boolean {
     if (!this.isRefusing) return false;
-    const kind = kindOf(operation, request);
-    return kind !== undefined && this.dependencies.filter.wantsOperation(operation.name, kind);
+    const needsEntry = contained("auditing", () => {
+      const kind = kindOf(operation, request);
+      return kind !== undefined && this.dependencies.filter.wantsOperation(operation.name, kind);
+    });
+    return needsEntry ?? true;
   }
 }
 
@@ -131,6 +137,7 @@ class AuditedCall implements CallObserver {
   #user: string | undefined;
   #trace: string | undefined;
   #hasParts = false;
+  #isServed = false;
   #isOver = false;
 
   constructor(
@@ -171,6 +178,13 @@ class AuditedCall implements CallObserver {
     this.#finish(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
+  /** An endless stream sends an answer. After the first one, only the loss of its permission gets a further entry. */
+  served(request: Uint8Array): void {
+    if (this.#isOver || this.#isServed) return;
+    this.#finish(request, { outcome: "ok" });
+    this.#isServed = true;
+  }
+
   ended(request: Uint8Array, failure: RequestFailure | undefined): void {
     if (this.#isOver || (this.operation.inParts === true && (failure === undefined || this.#hasParts)))
       return;
@@ -187,35 +201,52 @@ class AuditedCall implements CallObserver {
 
   /** @param isComplete False: only the header of the answer has come. */
   #finish(request: Uint8Array, result: Result, answer?: Uint8Array, isComplete = true): void {
-    const { operation } = this;
-    const kind = kindOf(operation, request);
-    // Nobody can say what a request is about that can't be decoded. It had no effect.
-    if (kind === undefined) return;
+    if (this.#isServed && result.outcome !== "denied") return;
+    const { kind, describe } = this.operation;
     this.#record(
-      () => operation.describe?.(request, isComplete ? answer : undefined) ?? {},
-      kind,
+      () => describe?.(request, isComplete ? answer : undefined) ?? {},
+      typeof kind === "string" ? kind : () => kind(request),
       result,
       answer,
     );
   }
 
   #record(
-    describe: () => AuditedRequest | undefined,
-    kind: AuditKind,
-    { outcome, error }: Result,
+    describe: () => AuditedRequest,
+    kind: AuditKind | (() => AuditKind),
+    result: Result,
     answer?: Uint8Array,
   ): void {
     const { operation, user } = this;
-    const { filter, log } = this.dependencies;
-    const { client, traceparent } = this.context;
+    const { filter } = this.dependencies;
     const whole = this.#whole;
     if (whole !== undefined) whole.#hasParts = true;
-    if (!filter.wants(operation.name, kind, outcome, user)) return;
-    const request = decoded(describe);
-    if (request === undefined || !filter.wantsKeys(request.keys)) return;
+    try {
+      if (!filter.wants(operation.name, typeof kind === "string" ? kind : kind(), result.outcome, user))
+        return;
+      const request = describe();
+      if (!filter.wantsKeys(request.keys)) return;
+      const revision = answer !== undefined && operation.hasHeader === true ? headerRevisionOf(answer) : 0;
+      this.#write(request, revision, result);
+    } catch (error) {
+      // Nobody can say what a request is about that can't be decoded. It had no effect.
+      if (error instanceof DecodeError && result.outcome !== "ok") return;
+      telemetryFailed("auditing", error);
+      // Whether the filter wants it may be unknown. An entry too many does less harm than a missing one.
+      contained("auditing", () => this.#write({ incomplete: true }, 0, result));
+    }
+  }
+
+  #write(
+    request: AuditedRequest | Pick<AuditEntry, "incomplete">,
+    revision: number,
+    { outcome, error }: Result,
+  ): void {
+    const { operation, user } = this;
+    const { client, traceparent } = this.context;
+    const whole = this.#whole;
     const trace = this.#trace ?? (traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId);
-    const revision = answer !== undefined && operation.hasHeader === true ? headerRevisionOf(answer) : 0;
-    log.record({
+    this.dependencies.log.record({
       ...(user !== undefined && { user }),
       ...client,
       operation: operation.name,

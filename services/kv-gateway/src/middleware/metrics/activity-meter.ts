@@ -20,6 +20,7 @@ import {
 } from "@quorate/inspection";
 import { hostOf } from "@quorate/protocol";
 import { memberWaitsOf } from "@quorate/wire";
+import { telemetryFailed } from "@quorate/service";
 import type { CallContext } from "../../call/api-method";
 import type { RequestFailure } from "../../call/request-failure";
 import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-call";
@@ -85,6 +86,14 @@ export class ActivityMeter implements CallListener {
   }
 
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void {
+    try {
+      this.#count(call, outcome);
+    } catch (error) {
+      telemetryFailed("metrics", error);
+    }
+  }
+
+  #count(call: RoutedCall, outcome: CallOutcome | undefined): void {
     const { address, service, startedAt } = call;
     if (address === undefined) return; // the gateway's own call, such as a health check
     const now = this.clock.now();
@@ -131,10 +140,14 @@ export class ActivityMeter implements CallListener {
 
   /** Counts a request that a limit has refused before it became a call. */
   refused(context: CallContext, failure: RequestFailure): void {
-    this.refusals.add(failure);
-    const { address = NO_NAME, service } = context.client ?? {};
-    const names = { client: connectionText(address, service), user: userOf(context), prefix: NO_NAME };
-    this.slowed.add(this.#secondAt(this.clock.now()).at, names, 0, REFUSALS[failure.code]);
+    try {
+      this.refusals.add(failure);
+      const { address = NO_NAME, service } = context.client ?? {};
+      const names = { client: connectionText(address, service), user: userOf(context), prefix: NO_NAME };
+      this.slowed.add(this.#secondAt(this.clock.now()).at, names, 0, REFUSALS[failure.code]);
+    } catch (error) {
+      telemetryFailed("metrics", error);
+    }
   }
 
   /** Returns the seconds that have ended. */

@@ -1,4 +1,5 @@
 import {
+  telemetryFailed,
   type Labels,
   LATENCY_SECONDS,
   type Counter,
@@ -133,10 +134,14 @@ export class CallMeter {
   }
 
   end(startedAt: Instant, code: number): void {
-    const seconds = (this.dependencies.clock.now() - startedAt) / 1000;
-    this.#seconds.observe(seconds);
-    (this.#durations ??= this.dependencies.durations?.())?.observe(seconds, code === GrpcCode.OK);
-    this.#handledAs(code).value += 1;
+    try {
+      const seconds = (this.dependencies.clock.now() - startedAt) / 1000;
+      this.#seconds.observe(seconds);
+      (this.#durations ??= this.dependencies.durations?.())?.observe(seconds, code === GrpcCode.OK);
+      this.#handledAs(code).value += 1;
+    } catch (error) {
+      telemetryFailed("metrics", error);
+    }
   }
 
   /** Registers the counter of a code when it is first needed. */
