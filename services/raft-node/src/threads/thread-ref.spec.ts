@@ -1,12 +1,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { onTelemetryFailure } from "@quorate/service";
 import { buildSync } from "esbuild";
 import type { LaneCodec } from "./lane";
 import { ThreadRef } from "./thread-ref";
 
-/** A thread that reports each number, and fails at a negative one. Odd numbers are cloned. */
+/** A thread that reports each number, and fails at a negative one. Its metrics fail at a fraction. Odd numbers are cloned. */
 const ECHO = `
+import { contained } from "@quorate/service";
 import { runThread } from "./thread-main";
 const codec = {
   write: (n, record) => n % 2 === 0 && (record.number(n), true),
@@ -15,7 +17,7 @@ const codec = {
   unpack: (value) => value,
 };
 runThread({ messages: codec, reports: codec }, async (_, reports) => ({
-  actor: { receive(n) { if (n < 0) throw new Error("negative"); reports.tell(n); } },
+  actor: { receive(n) { if (n < 0) throw new Error("negative"); contained("metrics", () => BigInt(n)); reports.tell(n); } },
   started: {},
   close: async () => {},
 }));`;
@@ -71,6 +73,18 @@ describe("ThreadRef", () => {
     await done.promise;
     await thread.close();
     expect(reported.findIndex((n, at) => n !== at)).toBe(-1);
+  });
+
+  it("passes on an exception in a thread's metrics, and the thread goes on", async () => {
+    const [reported, failed, heard] = [jest.fn(), jest.fn(), jest.fn()];
+    onTelemetryFailure(heard);
+    const thread = start(reported, failed);
+    thread.tell(0.5);
+    await thread.close();
+    onTelemetryFailure(undefined);
+    expect(heard.mock.calls).toMatchObject([["metrics", { name: "RangeError" }]]);
+    expect(reported.mock.calls).toEqual([[0.5]]);
+    expect(failed).not.toHaveBeenCalled();
   });
 
   it("passes on the last reports of a thread before its error", async () => {
