@@ -1,4 +1,4 @@
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { run, type Finished } from "../harness/child-process";
@@ -143,6 +143,35 @@ describe("a cluster of three with damaged disks", () => {
     figures.push(`healed in ${Math.round(performance.now() - from)} ms: all three at different places`);
     await load.untilAcknowledged(50, recoveryMaxMs);
   }, 120_000);
+
+  it.each<[string, (path: string) => void, string]>([
+    ["deletes", (path) => rmSync(path, { force: true }), "It was restored"],
+    ["empties", (path) => writeFileSync(path, ""), "saved from memory"],
+  ])(
+    "loses nothing when a cleanup job %s *.log under all running members",
+    async (_how, job, says) => {
+      const saidBefore = new Map(cluster.members.map((name) => [name, logOf(name).length]));
+      const said = (name: string): string => logOf(name).slice(saidBefore.get(name));
+      for (const database of ["raft", "state"]) {
+        for (const name of cluster.members) {
+          const directory = join(dirOf(name), database);
+          for (const file of readdirSync(directory)) if (file.endsWith(".log")) job(join(directory, file));
+        }
+        const warning = new RegExp(`Exclude the data directory.*/${database}.*${says}`);
+        await eventually(`warnings about ${database}`, { withinMs: recoveryMaxMs }, () =>
+          cluster.members.every((name) => warning.test(said(name))),
+        );
+      }
+      await load.untilAcknowledged(50, recoveryMaxMs);
+      for (const name of cluster.members) await cluster.tell("kill", name);
+      for (const name of cluster.members) await cluster.tell("start", name);
+      await load.untilAcknowledged(50, recoveryMaxMs);
+      for (const name of cluster.members) await caughtUp(name);
+
+      for (const name of cluster.members) expect(said(name)).not.toMatch(/repair mode|ending:/);
+    },
+    120_000,
+  );
 
   it("stops when all three members have lost the end of their logs", async () => {
     await load.stop();

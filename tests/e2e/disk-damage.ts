@@ -65,6 +65,8 @@ const inAnchor =
   };
 
 const wal = /^\d+\.log$/;
+/** A member restores a deleted write-ahead log from its hard link. */
+const walAndLink = /^\d+\.(log|keep)$/;
 const tables = /\.sst$/;
 
 export const damage = {
@@ -73,7 +75,7 @@ export const damage = {
   logWalErased: inFiles("raft", wal, erase),
   logWalCut: inFiles("raft", wal, cutTo(0.5)),
   logWalTorn: inFiles("raft", wal, shortenBy(100)),
-  logWalRemoved: inFiles("raft", wal, remove),
+  logWalRemoved: inFiles("raft", walAndLink, remove),
   logTablesFlip: inFiles("raft", tables, flipEverywhere),
   logTablesRemoved: inFiles("raft", tables, remove),
   logManifest: inFiles("raft", /^MANIFEST/, scramble),
@@ -83,7 +85,7 @@ export const damage = {
   logEmptied: inFiles("raft", /./, remove),
   logGone: (memberDir: string) => rmSync(join(memberDir, "raft"), { recursive: true }),
   stateWalFlip: inFiles("state", wal, flip(0.5)),
-  stateWalRemoved: inFiles("state", wal, remove),
+  stateWalRemoved: inFiles("state", walAndLink, remove),
   anchorSlot: inFiles(".", /^anchor$/, inAnchor("newest")),
   anchorBothSlots: inFiles(".", /^anchor$/, inAnchor("both")),
   anchorRemoved: inFiles(".", /^anchor$/, remove),

@@ -9,7 +9,7 @@ export interface Manifest {
   readonly lastSequence: number;
 }
 
-const TAG = {
+export const TAG = {
   comparator: 1,
   log: 2,
   nextFile: 3,
@@ -20,7 +20,7 @@ const TAG = {
   databaseId: 8193,
 } as const;
 /** An edit has these fields before all others. */
-const FIRST_TAGS: readonly number[] = Object.values(TAG);
+export const FIRST_TAGS: readonly number[] = Object.values(TAG);
 
 /** @returns `undefined` if the file is damaged. */
 export function manifestOf(file: Buffer): Manifest | undefined {

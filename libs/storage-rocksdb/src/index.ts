@@ -8,4 +8,5 @@ export { SharedStoreReader, type KeyValueReads } from "./shared-store-reader";
 export { checkWal, type WalDamage } from "./wal-check";
 export { RocksLogStorage, type RocksLogStorageOptions } from "./rocks-log-storage";
 export { countEngineCalls } from "./engine";
+export { watchDatabaseFiles } from "./native-database";
 export { noticeLookups } from "./read-bytes";

@@ -1,4 +1,4 @@
-import { compareBytes, invariant } from "@quorate/base";
+import { compareBytes, invariant, messageOf } from "@quorate/base";
 import {
   type KeyValueIterator,
   type KeyValueScanOptions,
@@ -10,6 +10,7 @@ import type * as binding from "@nxtedition/rocksdb/binding";
 import { makeDirectory } from "@quorate/files";
 import type { DatabaseShare } from "./database-share";
 import { engine } from "./engine";
+import { FileGuard } from "./file-guard";
 import { openErrorOf, readErrorOf, writeErrorOf } from "./native-errors";
 import { NativeIterator } from "./native-iterator";
 import { repairOverlaidCopy } from "./overlaid-copy";
@@ -32,6 +33,20 @@ export interface NativeDatabaseOptions {
  */
 const openDatabases = new Set<NativeDatabase>();
 
+const FILE_CHECK_MS = 1000;
+let warn: (text: string) => void = () => undefined;
+
+/**
+ * Checks the files of this thread's databases regularly. Without it, only writes, opening and closing check them. A loss that can't be
+ * repaired is an uncaught `StorageWriteError`, which ends the thread.
+ *
+ * @param listener Is told when another program has changed a file.
+ */
+export function watchDatabaseFiles(listener: (text: string) => void): void {
+  warn = listener;
+  setInterval(() => openDatabases.forEach((database) => database.checkFiles()), FILE_CHECK_MS).unref();
+}
+
 /** For the column `default`, which RocksDB requires and nothing here uses, and for the database itself. */
 const UNUSED_COLUMN: binding.ColumnOptions = {
   cacheSize: 64 * 1024,
@@ -44,6 +59,15 @@ const UNUSED_COLUMN: binding.ColumnOptions = {
 const CACHED_SCAN_ROWS_MAX = 1_000;
 /** Memory limit for one chunk of a scan. The last row may exceed it. */
 const CHUNK_BYTES_MAX = 512 * 1024;
+
+/** Any key will do, because each batch of padding restores its row. */
+const PADDING_KEY = Uint8Array.of(0);
+/** A column's memtable budget is divided into this many pieces of padding. */
+const PIECES_PER_BUDGET = 64;
+/** RocksDB flushes a column when two memtables are full. Each takes a quarter of the budget, and a little more. */
+const PIECES_PER_FLUSH = 40;
+/** RocksDB makes no memtable smaller than 64 KiB. */
+const PIECE_BYTES_MIN = 4096;
 
 /** Changes that are already in native memory and are applied by `write`. */
 export type NativeBatch = binding.BatchHandle;
@@ -68,6 +92,8 @@ export class NativeDatabase {
   #writeFailure: unknown;
   #closed: Promise<void> | undefined;
   #share: DatabaseShare | undefined;
+  /** Only the thread that opened the database has one, and may write. */
+  #guard: FileGuard | undefined;
 
   private constructor(
     directory: string,
@@ -86,8 +112,10 @@ export class NativeDatabase {
   static async open(options: NativeDatabaseOptions): Promise<NativeDatabase> {
     const { directory, createIfMissing, parallelism, share } = options;
     engine(); // its error is not about this directory
+    let opened: NativeDatabase | undefined;
     try {
       if (createIfMissing) await makeDirectory(directory);
+      FileGuard.beforeOpen(directory, warn);
       if (repairOverlaidCopy(directory) === "foreign")
         throw Object.assign(new Error("files of another database were copied over it"), {
           code: "LEVEL_CORRUPTION",
@@ -103,14 +131,20 @@ export class NativeDatabase {
             walCompression: false, // it costs more time than it saves, and `checkWal` couldn't read the records
             columns: { default: UNUSED_COLUMN, ...options.columns },
           },
-          (error, opened) => (error ? reject(error) : resolve(opened)),
+          (error, handles) => (error ? reject(error) : resolve(handles)),
         );
       });
-      const opened = new NativeDatabase(directory, database, columns);
+      opened = new NativeDatabase(directory, database, columns);
+      opened.#guard = new FileGuard(directory, {
+        oldestNeeded: () => Number(engine().db_get_property(database, "rocksdb.min-log-number-to-keep")),
+        startFlush: opened.#startFlush.bind(opened, options.columns),
+        warn,
+      });
       opened.#share = share;
       share?.open(engine().db_get_handle(database));
       return opened;
     } catch (error) {
+      await opened?.close();
       throw openErrorOf(directory, error);
     }
   }
@@ -228,7 +262,7 @@ export class NativeDatabase {
   write(batch: NativeBatch, sync: boolean): void {
     this.#assertWritable();
     try {
-      engine().batch_write(this.#database, batch, { sync });
+      this.#guard!.around(() => engine().batch_write(this.#database, batch, { sync }));
     } catch (error) {
       this.#writeFailure = error;
       throw writeErrorOf(this.directory, error);
@@ -249,10 +283,38 @@ export class NativeDatabase {
     this.#assertWritable();
     if (compareBytes(from, to) >= 0) return;
     try {
-      engine().db_clear(this.#database, { column: handle, gte: from, lt: to });
+      this.#guard!.around(() => engine().db_clear(this.#database, { column: handle, gte: from, lt: to }));
     } catch (error) {
       this.#writeFailure = error;
       throw writeErrorOf(this.directory, error);
+    }
+  }
+
+  /** @throws {StorageWriteError} A file is lost for good. Every later write throws it too. */
+  checkFiles(): void {
+    if (!this.#open || this.#writeFailure !== undefined) return;
+    try {
+      this.#guard?.check();
+    } catch (error) {
+      this.#writeFailure = error;
+      throw writeErrorOf(this.directory, error);
+    }
+  }
+
+  /** The binding has no call for a flush, so this fills the memtables with padding. No reader sees it, and the flush drops it. */
+  #startFlush(columns: NativeDatabaseOptions["columns"]): void {
+    for (const [column, { memtableMemoryBudget }] of Object.entries(columns)) {
+      const padding = new Uint8Array(
+        Math.max(PIECE_BYTES_MIN, Math.ceil(memtableMemoryBudget / PIECES_PER_BUDGET)),
+      );
+      const [value] = this.getMany(column, [PADDING_KEY]);
+      for (let piece = 0; piece < PIECES_PER_FLUSH; piece += 1) {
+        const batch = this.batch();
+        this.put(batch, column, PADDING_KEY, padding);
+        if (value === undefined) this.del(batch, column, PADDING_KEY);
+        else this.put(batch, column, PADDING_KEY, value);
+        this.write(batch, false);
+      }
     }
   }
 
@@ -267,6 +329,11 @@ export class NativeDatabase {
   }
 
   async #close(): Promise<void> {
+    try {
+      this.checkFiles(); // closing drops the memtables
+    } catch (error) {
+      warn(messageOf(error));
+    }
     this.#open = false;
     this.#share?.close();
     // The binding would close them on another thread while the garbage collector may free them on this one.
@@ -281,6 +348,7 @@ export class NativeDatabase {
       throw writeErrorOf(this.directory, error);
     } finally {
       openDatabases.delete(this);
+      await this.#guard?.settled();
     }
   }
 

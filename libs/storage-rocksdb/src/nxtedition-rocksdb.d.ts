@@ -76,6 +76,7 @@ declare module "@nxtedition/rocksdb/binding" {
     options: Readonly<Record<string, never>>,
     done: () => void,
   ): Readonly<Record<string, ColumnHandle>>;
+  export function db_get_property(database: DatabaseHandle, name: "rocksdb.min-log-number-to-keep"): string;
   export function db_close(database: DatabaseHandle, done: (error: Error | null) => void): void;
   /** `null`: not read, because a limit was reached. */
   export function db_get_many_sync(

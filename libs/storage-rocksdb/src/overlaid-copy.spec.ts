@@ -1,6 +1,6 @@
 import { textOf, utf8 } from "@quorate/base";
 import { StorageCorruptionError } from "@quorate/storage";
-import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NativeDatabase } from "./native-database";
@@ -90,6 +90,26 @@ describe("a database over which an earlier copy was copied", () => {
     for (const log of filesOf(copy, /\.log$/)) truncateSync(log, statSync(log).size - missingBytes);
     await copyBack();
     expect(await keys()).toBe(expected);
+  });
+
+  it("doesn't get a log back that an earlier repair has set aside", async () => {
+    fillMemtable();
+    put("d");
+    await copyBack();
+    expect(repairOverlaidCopy(directory)).toBe("copy");
+    expect(await keys()).toBe("ab");
+  });
+
+  it("is not confused with a log that logrotate has replaced by an empty file", async () => {
+    fillMemtable();
+    cpSync(directory, copy, { recursive: true });
+    put("d");
+    await copyBack();
+    const oldest = filesOf(directory, /\.log$/)[0]!;
+    rmSync(oldest);
+    writeFileSync(oldest, "");
+    expect(repairOverlaidCopy(directory)).toBeUndefined();
+    expect(await keys()).toBe("abcd");
   });
 
   it("is refused if it was replaced by another database in between", async () => {

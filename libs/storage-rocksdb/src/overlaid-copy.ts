@@ -15,12 +15,13 @@ import { join } from "node:path";
 import { hasErrorCode, maxOf } from "@quorate/base";
 import { replaceFile, syncDirectory } from "@quorate/files";
 import { manifestOf, sequencesOf } from "./engine-records";
+import { removeSpareOf, restorableWals } from "./wal-guard";
 
 /** Which of the two versions the database has after the repair. */
 type KeptVersion = "newer" | "copy";
 
 /**
- * Changes nothing in a database that only RocksDB has written, even if another process has it open. Deletes no file.
+ * Changes nothing in a database that only RocksDB has written, even if another process has it open. Deletes no data.
  *
  * @returns `undefined` if there was nothing to repair. "foreign": the files are of two databases, so any of them may be overwritten.
  */
@@ -65,6 +66,8 @@ function setLogsAfterGapAside(
   names: readonly string[],
   current: string,
 ): "copy" | undefined {
+  // A deleted log leaves a gap too. Opening restores it, and then comes here again.
+  if (restorableWals(directory).length > 0) return undefined;
   const logs = numbered(names, LOG);
   const manifest = logs.length > 1 ? manifestOf(readFileSync(join(directory, current))) : undefined;
   if (manifest === undefined || numberOf(logs.at(-1)!) < manifest.nextFile) return undefined;
@@ -73,8 +76,10 @@ function setLogsAfterGapAside(
     const batches = sequencesOf(readFileSync(join(directory, name)));
     if (batches === undefined) return undefined; // RocksDB itself stops at a damaged record
     if (at > 0 && numberOf(name) >= manifest.nextFile && batches.first > expected) {
-      for (const later of logs.slice(at))
+      for (const later of logs.slice(at)) {
+        removeSpareOf(join(directory, later));
         renameSync(join(directory, later), join(directory, `after-gap-${later}`));
+      }
       syncDirectory(directory);
       return "copy";
     }

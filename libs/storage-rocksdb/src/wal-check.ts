@@ -21,8 +21,8 @@ export interface WalDamage {
 //   block    32 KiB; a record never crosses its end, and at most 6 zeros fill it up
 //   record   crc32c, masked (4), over type and payload; length of the payload (2); type (1); payload
 //   recyclable record: types 5 to 8 and 11, the number of the log file (4) between type and payload
-const BLOCK_BYTES = 32 * 1024;
-const HEADER_BYTES = 7;
+export const BLOCK_BYTES = 32 * 1024;
+export const HEADER_BYTES = 7;
 const RECYCLABLE_HEADER_BYTES = 11;
 const RECYCLABLE_TYPES: readonly number[] = [5, 6, 7, 8, 11];
 /** The highest record type. Types 1 to 8 hold batches or parts of them, the others hold settings of the log. */
@@ -49,7 +49,7 @@ export function checkWal(directory: string): readonly WalDamage[] {
 }
 
 /** The types of a whole record, and of the parts of one that spans blocks. */
-const PART = { whole: 1, first: 2, middle: 3, last: 4 } as const;
+export const PART = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 
 /**
  * Returns the payloads in a write-ahead log or a manifest, which have the same format. Like RocksDB, it ignores a torn record at the end.
@@ -101,7 +101,7 @@ function scan(bytes: Uint8Array, found?: (at: number, length: number) => void): 
 }
 
 /** The length of the sound record at `at`; `undefined` if there is none. */
-function recordAt(bytes: Uint8Array, at: number, end: number): number | undefined {
+export function recordAt(bytes: Uint8Array, at: number, end: number): number | undefined {
   if (at + HEADER_BYTES > end) return undefined;
   const type = bytes[at + 6]!;
   if (type === 0 || type > TYPE_MAX) return undefined;

@@ -44,6 +44,18 @@ describe("AnchorFile", () => {
     expect(statSync(path).mode & 0o777).toBe(0o600);
   });
 
+  it("writes its file again after it was deleted", () => {
+    const path = newPath();
+    using anchor = SlottedAnchor.open(new AnchorFile(path));
+    anchor.write(record);
+    rmSync(path);
+
+    anchor.write({ ...record, incarnation: 2 });
+
+    using reopened = SlottedAnchor.open(new AnchorFile(path));
+    expect(reopened.found).toMatchObject({ incarnation: 2 });
+  });
+
   it("counts a truncated newest slot as damaged, and uses the other one", () => {
     const path = newPath();
     {

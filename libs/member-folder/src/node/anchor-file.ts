@@ -1,5 +1,15 @@
 /* eslint-disable quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts */
-import { closeSync, fdatasyncSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fdatasyncSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  readSync,
+  writeSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
@@ -28,6 +38,7 @@ export class AnchorFile implements AnchorMedium {
       if (this.#descriptor === undefined) return this.#create(offset, bytes);
       writeAll(this.#descriptor, bytes, offset);
       fdatasyncSync(this.#descriptor);
+      this.#restoreIfDeleted(this.#descriptor);
     } catch (error) {
       throw new StorageWriteError(
         `A write to the anchor in ${this.place} failed. The contents of the disk are unknown until a restart. ` +
@@ -40,6 +51,15 @@ export class AnchorFile implements AnchorMedium {
   [Symbol.dispose](): void {
     if (this.#descriptor !== undefined) closeSync(this.#descriptor);
     this.#descriptor = undefined;
+  }
+
+  /** A member doesn't start without its anchor, so one that a cleanup job has deleted is written again. */
+  #restoreIfDeleted(descriptor: number): void {
+    if (existsSync(this.place)) return;
+    const slots = new Uint8Array(fstatSync(descriptor).size);
+    readSync(descriptor, slots, 0, slots.length, 0);
+    this.#create(0, slots);
+    closeSync(descriptor);
   }
 
   /** The name of a new file is durable only after a sync of its directory. */

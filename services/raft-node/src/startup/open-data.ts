@@ -106,10 +106,13 @@ export async function openData(
   };
 }
 
+const CLEANUP_REMEDY =
+  "Exclude the data directory from cleanup jobs and logrotate: its *.log files hold the newest writes.";
+
 function openLog(
   options: NodeOptions,
   begun: PromiseWithResolvers<void>,
-  { threadFolder, report, failed, meters }: OpenDataDependencies,
+  { threadFolder, logger, report, failed, meters }: OpenDataDependencies,
 ): LogWriterThread {
   const create = options.initialClusterState === "existing" ? undefined : foundation(options);
   return startLogWriter(
@@ -118,6 +121,7 @@ function openLog(
     { create, meters },
     {
       begun: begun.resolve,
+      filesChanged: (text) => logger.warn(text, { remedy: CLEANUP_REMEDY }),
       report,
       failed: (error) => {
         begun.reject(error);
@@ -178,6 +182,7 @@ function openState(
         report(message);
       },
       failed: (error) => failed("applier", error),
+      filesChanged: (text) => logger.warn(text, { remedy: CLEANUP_REMEDY }),
     },
   );
   stack.defer(() => applier.close());

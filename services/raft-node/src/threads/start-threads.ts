@@ -79,6 +79,7 @@ export function startLogWriter(
     readonly begun: () => void;
     readonly report: (report: LogWriterReport) => void;
     readonly failed: (error: Error) => void;
+    readonly filesChanged: (text: string) => void;
   },
 ): LogWriterThread {
   const { clusterId, memberId, dataDir } = options;
@@ -97,7 +98,7 @@ export function startLogWriter(
     expected: { clusterId, memberId },
     meters: meters.memory,
   };
-  const { begun, report, failed } = handlers;
+  const { begun, report, failed, filesChanged } = handlers;
   return new ThreadRef(
     {
       name: "log-writer",
@@ -109,6 +110,7 @@ export function startLogWriter(
       codecs: LOG_WRITER_CODECS,
       report: (posted) => (posted.kind === "begun" ? begun() : report(posted)),
       failed,
+      filesChanged,
     },
   );
 }
@@ -125,6 +127,7 @@ export function startApplier(
   handlers: {
     readonly report: (report: ApplierReport) => void;
     readonly failed: (error: Error) => void;
+    readonly filesChanged: (text: string) => void;
   },
 ): ApplierThread {
   const { clusterId, memberId, dataDir } = options;
@@ -160,7 +163,7 @@ export function startApplier(
       windowChunks: SNAPSHOT_WINDOW_CHUNKS,
     },
   };
-  const { report, failed } = handlers;
+  const { report, failed, filesChanged } = handlers;
   const applier: ApplierThread = new ThreadRef(
     { name: "applier", entry: join(folder, "applier-thread.js"), data, resourceLimits: heapOf(budget, 1) },
     {
@@ -171,6 +174,7 @@ export function startApplier(
         report(posted);
       },
       failed,
+      filesChanged,
     },
   );
   return applier;

@@ -1,7 +1,7 @@
 import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
 import { onTelemetryFailure, keepHeap, type HeapKeeper, type ThreadName } from "@quorate/service";
-import { countEngineCalls, noticeLookups } from "@quorate/storage-rocksdb";
+import { countEngineCalls, noticeLookups, watchDatabaseFiles } from "@quorate/storage-rocksdb";
 import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
 import { ThreadPulse } from "./thread-watch";
@@ -36,6 +36,7 @@ export async function runThread<Data, Message, Report>(
   const keeper = keepHeap(threadName as ThreadName);
   noticeLookups(() => keeper?.look());
   countEngineCalls(new ThreadPulse(pulse).beat());
+  watchDatabaseFiles((text) => port.postMessage({ kind: "files-changed", text }));
   // The owner gets a copy of the error, in which the errors that it wraps have lost their codes.
   process.once("uncaughtException", (error) => {
     throw asError(error);

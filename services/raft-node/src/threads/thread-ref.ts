@@ -26,6 +26,7 @@ type LifecycleReport<Started> =
   | ({ readonly kind: "started" } & Started)
   | { readonly kind: "start-failed"; readonly code: string; readonly message: string }
   | { readonly kind: "telemetry-failed"; readonly part: TelemetryPart; readonly error: Error }
+  | { readonly kind: "files-changed"; readonly text: string }
   | { readonly kind: "closed" };
 
 /** A thread could not open its database. `code` is that of the storage error. */
@@ -45,6 +46,8 @@ export interface ThreadHandlers<Message, Report> {
   readonly report: (report: Report) => void;
   /** The thread died. Messages to it may be lost. */
   readonly failed: (error: Error) => void;
+  /** Another program has changed files of the thread's database. */
+  readonly filesChanged?: (text: string) => void;
   /** The thread runs no more, for whatever reason. */
   readonly ended?: () => void;
 }
@@ -82,6 +85,7 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
       else if (posted.kind === "start-failed")
         started.reject(new ThreadStartError(posted.code, posted.message));
       else if (posted.kind === "telemetry-failed") telemetryFailed(posted.part, posted.error);
+      else if (posted.kind === "files-changed") handlers.filesChanged?.(posted.text);
       else {
         receiver.close();
         closed.resolve();

@@ -1,0 +1,215 @@
+/* eslint-disable quorate/no-blocking-calls -- a service opens its databases in worker threads */
+// RocksDB names its write-ahead logs (WALs) `NUMBER.log`, so jobs that clean up or rotate text logs find them. RocksDB doesn't notice:
+// it writes on through its descriptor, and silently opens without those rows the next time.
+//
+// So each WAL gets a spare name, a hard link, from which its real name is restored. That also works after a crash. A link doesn't help
+// against truncation. Then the rows are only in the memtables, and the database has to flush them.
+//
+// Renaming the WALs would hide them from such jobs. But after a crash, an earlier release would open the database without them.
+import { closeSync, linkSync, openSync, readdirSync, readSync, rmSync, statSync } from "node:fs";
+import { unlink } from "node:fs/promises";
+import { join } from "node:path";
+import { hasErrorCode } from "@quorate/base";
+import { syncDirectory } from "@quorate/files";
+import { HEADER_BYTES } from "./wal-check";
+
+const LOG_SUFFIX = ".log";
+export const SPARE_SUFFIX = ".keep";
+/** The size of a file that doesn't exist. */
+const MISSING = -1;
+
+interface WalNames {
+  readonly number: number;
+  readonly log: string;
+  readonly spare: string;
+}
+
+interface Wal extends WalNames {
+  /** Its size after RocksDB's last write to it. */
+  bytes: number;
+  isLost: boolean;
+}
+
+export interface WalGuardDependencies {
+  /** The number of the oldest WAL that has unflushed rows. RocksDB raises it before it deletes a WAL. */
+  readonly oldestNeeded: () => number;
+  readonly restored: (path: string) => void;
+}
+
+/** The WALs of a closed database that were deleted, or replaced by empty files. */
+export function restorableWals(directory: string): readonly WalNames[] {
+  return walsIn(directory, SPARE_SUFFIX).filter(({ log, spare }) => sizeOf(log) <= 0 && sizeOf(spare) > 0);
+}
+
+/** Must precede the deliberate removal of a WAL, which would otherwise come back. */
+export function removeSpareOf(log: string): void {
+  rmSync(log.slice(0, -LOG_SUFFIX.length) + SPARE_SUFFIX, { force: true });
+}
+
+export function restoreWals(directory: string, restored: (path: string) => void): void {
+  if (sizeOf(directory) === MISSING) return;
+  const newestLog = walsIn(directory, LOG_SUFFIX).at(-1)?.number ?? 0;
+  for (const wal of restorableWals(directory)) {
+    restore(directory, wal);
+    // RocksDB may have deleted an older WAL itself. It then skips that file, and deletes it again.
+    if (wal.number >= newestLog) restored(wal.log);
+  }
+}
+
+/** Keeps the WALs of an open database in place, and tells when the content of one is lost. */
+export class WalGuard {
+  /** Oldest first. RocksDB writes to the last one. */
+  readonly #wals: Wal[] = [];
+  /** The WALs below this number can't be relied on. It is infinite from a loss until RocksDB begins another WAL. */
+  #soundFrom = 0;
+  #removals: Promise<unknown> = Promise.resolve();
+
+  /** The database must have been opened just now. Opening flushes all earlier WALs, and begins a new one. */
+  constructor(
+    private readonly directory: string,
+    private readonly dependencies: WalGuardDependencies,
+  ) {
+    for (const { spare } of walsIn(directory, SPARE_SUFFIX)) rmSync(spare, { force: true });
+    this.#followNewWal(0);
+  }
+
+  /** True while a restart would lose rows, because they are neither in a table nor in a sound WAL. */
+  get needsFlush(): boolean {
+    return this.#soundFrom > 0 && this.dependencies.oldestNeeded() < this.#soundFrom;
+  }
+
+  get soundFrom(): number {
+    return this.#soundFrom;
+  }
+
+  /** RocksDB writes at its own offset, so the write would give a truncated WAL its size back. */
+  beforeWrite(): void {
+    const wal = this.#wals.at(-1);
+    if (wal?.isLost === false && this.#restoredSize(wal) !== wal.bytes) this.#lose(wal);
+  }
+
+  /** Each write makes the newest WAL grow, or begins a new one. So this also notices a WAL that was deleted before it had a link. */
+  afterWrite(): void {
+    const wal = this.#wals.at(-1);
+    if (wal?.isLost === false) {
+      const bytes = this.#restoredSize(wal);
+      if (bytes > wal.bytes) {
+        wal.bytes = bytes;
+        return;
+      }
+      if (bytes < wal.bytes) this.#lose(wal);
+    }
+    this.#followNewWal(1);
+    this.#removeFlushed();
+  }
+
+  /** Checks all WALs that have unflushed rows. */
+  check(): void {
+    this.#removeFlushed();
+    for (const wal of this.#wals) {
+      if (wal.isLost) continue;
+      if (this.#restoredSize(wal) !== wal.bytes || beginsWithHole(wal.log)) this.#lose(wal);
+      else if (sizeOf(wal.spare) === MISSING) addSpare(wal);
+    }
+  }
+
+  /** Resolves once the guard changes nothing in the directory any more. */
+  async settled(): Promise<void> {
+    await this.#removals;
+  }
+
+  #followNewWal(bytesMin: number): void {
+    const found = walsIn(this.directory, LOG_SUFFIX).at(-1);
+    if (found === undefined || found.number <= (this.#wals.at(-1)?.number ?? 0)) {
+      this.#soundFrom = Infinity;
+      return;
+    }
+    addSpare(found);
+    const wal: Wal = { ...found, bytes: bytesMin, isLost: false };
+    this.#wals.push(wal);
+    wal.bytes = this.#restoredSize(wal);
+    if (wal.bytes < bytesMin) this.#lose(wal);
+    else if (this.#soundFrom === Infinity) this.#soundFrom = wal.number;
+  }
+
+  /** Returns the size of a WAL. If only its spare name has the whole content, the real name is restored first. */
+  #restoredSize(wal: Wal): number {
+    const bytes = sizeOf(wal.log);
+    if (bytes >= wal.bytes || !this.#isNeeded(wal)) return bytes;
+    const spareBytes = sizeOf(wal.spare);
+    if (spareBytes < wal.bytes) return bytes;
+    try {
+      restore(this.directory, wal);
+    } catch (error) {
+      if (hasErrorCode(error, ["EEXIST", "ENOENT"])) return bytes; // the other program is still at work
+      throw error;
+    }
+    this.dependencies.restored(wal.log);
+    return spareBytes;
+  }
+
+  #lose(wal: Wal): void {
+    wal.isLost = true;
+    if (this.#isNeeded(wal)) this.#soundFrom = Infinity;
+  }
+
+  /** Must be asked after the look at the file. Otherwise RocksDB could delete the WAL in between, which would be a false alarm. */
+  #isNeeded(wal: Wal): boolean {
+    return wal.number >= this.dependencies.oldestNeeded();
+  }
+
+  #removeFlushed(): void {
+    while (this.#wals.length > 1 && !this.#isNeeded(this.#wals[0]!)) {
+      // Freeing a large file takes milliseconds, so it runs in the background. If it fails, the next start removes the file.
+      const removal = unlink(this.#wals.shift()!.spare).catch(() => undefined);
+      this.#removals = this.#removals.then(() => removal);
+    }
+  }
+}
+
+/** The WALs that have a name with this suffix, oldest first. */
+function walsIn(directory: string, suffix: string): WalNames[] {
+  return readdirSync(directory)
+    .filter((name) => name.endsWith(suffix))
+    .map((name) => name.slice(0, -suffix.length))
+    .filter((digits) => /^\d+$/.test(digits))
+    .map((digits) => ({
+      number: Number(digits),
+      log: join(directory, digits + LOG_SUFFIX),
+      spare: join(directory, digits + SPARE_SUFFIX),
+    }))
+    .sort((a, b) => a.number - b.number);
+}
+
+function addSpare({ log, spare }: WalNames): void {
+  try {
+    linkSync(log, spare);
+  } catch {
+    // Some file systems have no hard links. There a deleted WAL counts as lost, and a flush saves its rows.
+  }
+}
+
+function restore(directory: string, { log, spare }: WalNames): void {
+  rmSync(log, { force: true });
+  linkSync(spare, log);
+  syncDirectory(directory);
+}
+
+function sizeOf(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? MISSING;
+}
+
+/** A WAL that was emptied between `beforeWrite` and the write has the right size, but zeros in place of its first record. */
+function beginsWithHole(path: string): boolean {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, "r");
+    const header = new Uint8Array(HEADER_BYTES);
+    return readSync(descriptor, header) === HEADER_BYTES && header.every((byte) => byte === 0);
+  } catch (error) {
+    if (hasErrorCode(error, ["ENOENT"])) return false; // the next check restores it
+    throw error;
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}
