@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, Histogram, VirtualTime } from "@quorate/base";
 import { MetricRegistry, onTelemetryFailure } from "@quorate/service";
 import { definite } from "../../call/request-failure";
-import type { CallOutcome, RoutedCall } from "../../call/routed-call";
+import { RoutedCall, type CallOutcome } from "../../call/routed-call";
 import { ActivityMeter } from "./activity-meter";
 import { CallMeters, metered } from "./call-meters";
 
@@ -34,7 +34,8 @@ describe("a bug in a meter", () => {
 
   it("doesn't reach the code that ends or refuses a call", () => {
     const activity = new ActivityMeter({ prefixDepth: 1 }, Object.assign(new VirtualTime(), { now: bug }));
-    activity.ended({ address: "127.0.0.1:1" } as RoutedCall, OK);
+    const fields = { bytes: EMPTY_BYTES, startedAt: 0, deadline: 1, address: "127.0.0.1:1", done: jest.fn() };
+    activity.ended(new RoutedCall({ kind: "put", ...fields }), OK);
     activity.refused(CONTEXT, definite("too-many-requests"));
     expect(failed).toHaveBeenCalledTimes(2);
   });
