@@ -76,7 +76,8 @@ function noteFolder(record: string, folder: string): string {
 function newId(record: string, path: string): string {
   const { ino } = statSync(path);
   const id = `${ino}-0`;
-  symlinkSync(id, join(record, "live", `${ino}`));
+  // A file with a hard link comes here twice.
+  if (idOf(record, path) === undefined) symlinkSync(id, join(record, "live", `${ino}`));
   return id;
 }
 
