@@ -81,6 +81,11 @@ export const authMethods = {
     pb.AuthUserGrantRoleRequest,
     pb.AuthUserGrantRoleResponse,
   ),
+  changePassword: unary(
+    "/etcdserverpb.Auth/UserChangePassword",
+    pb.AuthUserChangePasswordRequest,
+    pb.AuthUserChangePasswordResponse,
+  ),
   enable: unary("/etcdserverpb.Auth/AuthEnable", pb.AuthEnableRequest, pb.AuthEnableResponse),
 } as const;
 

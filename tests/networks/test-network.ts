@@ -3,8 +3,9 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { createServer, type AddressInfo, type Server } from "node:net";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { CapturedOutput, killAndWait, run, type Finished } from "../harness/child-process";
+import { CapturedOutput, killAndWait, run, succeed, type Finished } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { SMALL_BALLAST } from "../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -193,10 +194,13 @@ export class TestNetwork implements AsyncDisposable {
 
   /** Drops 1 to 100 percent of the packets in one direction between two sites, until {@link heal}. */
   async lose(from: string, to: string, percent: number): Promise<void> {
-    await this.bridge.shell(
-      `nft 'add table bridge faults; add chain bridge faults loss { type filter hook forward priority 0; }
-            add rule bridge faults loss iifname to-${from} oifname to-${to} numgen random mod 100 <= ${percent - 1} drop'`,
-    );
+    await this.#drop(`iifname to-${from} oifname to-${to} numgen random mod 100 <= ${percent - 1}`);
+  }
+
+  /** Drops all packets between two groups of hosts at the same switch, until {@link heal}. */
+  async separate(some: readonly string[], others: readonly string[]): Promise<void> {
+    const [one, other] = [some, others].map((names) => `{ ${names.join()} }`);
+    await this.#drop(`iifname ${one} oifname ${other}`, `iifname ${other} oifname ${one}`);
   }
 
   /** Drops all packets between a site and the others that are named, until {@link heal}. */
@@ -230,6 +234,18 @@ export class TestNetwork implements AsyncDisposable {
     return host;
   }
 
+  /** Connects this process to the central switch. It must run in a new network namespace. */
+  async addThisProcess(address: string): Promise<void> {
+    if (Object.keys(networkInterfaces()).length > 0) throw new Error("This process has a network already");
+    await this.bridge.shell(
+      `ip link add name tester type veth peer name eth0 netns ${process.pid}; ip link set dev tester master switch up`,
+    );
+    await succeed("sh", [
+      "-ec",
+      `ip link set lo up; ip link set eth0 up; ip address add ${address} dev eth0`,
+    ]);
+  }
+
   /** Replaces the names that all hosts know. */
   async setNames(addresses: Readonly<Record<string, string>>): Promise<void> {
     const lines = Object.entries({ localhost: "127.0.0.1", ...addresses }).map(
@@ -250,6 +266,13 @@ export class TestNetwork implements AsyncDisposable {
   /** Counts from the call of {@link limit}. */
   bytesSentTo(host: Host): Promise<number> {
     return this.#bytesSentBy(host.name);
+  }
+
+  async #drop(...matches: readonly string[]): Promise<void> {
+    const rules = matches.map((match) => `add rule bridge faults loss ${match} drop`);
+    await this.bridge.shell(
+      `nft 'add table bridge faults; add chain bridge faults loss { type filter hook forward priority 0; }; ${rules.join("; ")}'`,
+    );
   }
 
   async #bytesSentBy(device: string): Promise<number> {

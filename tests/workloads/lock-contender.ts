@@ -37,30 +37,29 @@ export class LockContender {
       try {
         await using lock = await this.client.mutex(this.names.lock, { ttlSeconds: 3 }).lock();
         this.tokens.push(lock.fencingToken);
-        await this.#count(lock);
+        for (let step = 0; step < 3 && lock.isHeld; step += 1)
+          await countOnce(this.client, lock, this.names.value);
       } catch (error) {
         // An increment with an unknown outcome is not repeated. After the unlock its guard refuses it.
         if (!isOutage(error)) throw error;
       }
     }
   }
+}
 
-  async #count(lock: HeldLock): Promise<void> {
-    const { value } = this.names;
-    for (let step = 0; step < 3 && lock.isHeld; step += 1) {
-      const now = (await this.client.get(value))?.json() as Count | undefined;
-      const next: Count = { count: (now?.count ?? 0) + 1, token: lock.fencingToken };
-      const counting = this.client
-        .txn()
-        .if(lock.guard)
-        .then(operation.put(value, JSON.stringify(next)));
-      await counting.commit({ timeoutMs: 3000 });
-    }
-  }
+/** Adds one to the count at `key`, unless the lock was lost. */
+export async function countOnce(client: QuorateClient, lock: HeldLock, key: string): Promise<void> {
+  const now = (await client.get(key))?.json() as Count | undefined;
+  const next: Count = { count: (now?.count ?? 0) + 1, token: lock.fencingToken };
+  await client
+    .txn()
+    .if(lock.guard)
+    .then(operation.put(key, JSON.stringify(next)))
+    .commit({ timeoutMs: 3000 });
 }
 
 /** Whether all errors mean that the cluster does not answer. Unlocking may fail after the increment did. */
-function isOutage(error: unknown): boolean {
+export function isOutage(error: unknown): boolean {
   if (error instanceof SuppressedError) return isOutage(error.error) && isOutage(error.suppressed);
   return error instanceof QuorateError || error instanceof ClaimLostError;
 }

@@ -1,0 +1,75 @@
+import { QuorateClient } from "@quorate/client";
+
+import { clientPaths } from "../../harness/certificate-folder";
+import { eventually } from "../../harness/eventually";
+import type { Installation } from "../installation/installation";
+import { EtcdInstance } from "./etcd-instance";
+import { Instance } from "./instance";
+import { KEYS } from "./keys";
+import { Ledger } from "./ledger";
+import { Progress, type Part } from "./progress";
+
+/** The time in which every part of the application must work again, after a fault or the operator's last step. */
+export const WORKS_WITHIN_MS = 30_000;
+export const USER = "app";
+
+const INSTANCES = ["a", "b", "c"];
+const FIRST_PASSWORD = "first";
+/** The first success may be that of a call which was answered before the fault. */
+const SUCCESSES = 2;
+
+/** The application that runs through all events. It knows all addresses, and is never restarted. */
+export class Application {
+  readonly progress = new Progress();
+  readonly ledger = new Ledger();
+  readonly instances: Instance[] = [];
+  readonly etcd: EtcdInstance;
+  /** Each login asks for it, as it would ask a secrets manager. */
+  password = Promise.resolve(FIRST_PASSWORD);
+
+  private constructor(installation: Installation) {
+    const addresses = installation.names.map((name) => installation.addressOf(name));
+    this.etcd = new EtcdInstance(
+      addresses,
+      installation.profile.certificateOf(USER),
+      this.progress,
+      this.ledger,
+    );
+  }
+
+  /** Gives the application its user and role, and starts it. */
+  static async start(installation: Installation): Promise<Application> {
+    const { profile, cluster, natsUrls, voters } = installation;
+    for (const line of [
+      `role add ${USER}`,
+      `role grant-permission ${USER} readwrite ${KEYS.all} --prefix`,
+      `role grant-permission ${USER} readwrite quorate/users/${USER}/ --prefix`,
+      `user add ${USER}:${FIRST_PASSWORD}`,
+      `user grant-role ${USER} ${USER}`,
+    ])
+      await installation.command(voters[0]!, ...line.split(" "));
+    const application = new Application(installation);
+    for (const name of INSTANCES) {
+      const client = await QuorateClient.connect({
+        ...{ servers: natsUrls, cluster, name: USER, credentialsFile: profile.secretOf("client") },
+        tls: clientPaths(profile.certificateOf(USER)),
+        credentials: async () => ({ user: USER, password: await application.password }),
+      });
+      application.instances.push(new Instance(name, client, application.progress, application.ledger));
+    }
+    return application;
+  }
+
+  /** Waits until each part has succeeded again. @returns A finding for each part that has not done so in time. */
+  async stalledParts(): Promise<string[]> {
+    const from = performance.now();
+    const stalled = (): Part[] =>
+      this.progress.parts.filter(({ successes }) => (successes.at(-SUCCESSES) ?? 0) < from);
+    await eventually(
+      "the application to work",
+      { withinMs: WORKS_WITHIN_MS },
+      () => stalled().length === 0,
+    ).catch(() => undefined);
+    return stalled().map(({ name, lastError }) => `stalled: ${name} (${lastError || "no error"})`);
+  }
+}

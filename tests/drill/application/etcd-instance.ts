@@ -1,0 +1,131 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { SupervisedProcess } from "@quorate/programs";
+
+import { WriteLoad, type WritingClient } from "../../e2e/write-load";
+import { clientFlags, clientTls } from "../../harness/certificate-folder";
+import { EtcdClient } from "../../harness/etcd-client";
+import { KEYS } from "./keys";
+import type { Ledger } from "./ledger";
+import type { Part, Progress } from "./progress";
+
+const PUT_MS = 2000;
+/** In addition to the pause of a calm `WriteLoad`. Six members share two cores. */
+const PUT_PAUSE_MS = 150;
+const RESUME_AFTER_MS = 500;
+/** Go's client needs 16 s to leave a frozen server, and renews a lease after a third of its TTL. */
+const SESSION_TTL_SECONDS = 30;
+
+interface WatchLine {
+  readonly CompactRevision: number;
+  readonly Events: readonly { readonly kv: { readonly mod_revision: number } }[] | null;
+}
+
+/**
+ * The part of the application that speaks etcd's API: puts, a watch that requires a leader, and a session. etcdctl holds the last two,
+ * so that etcd's own Go client decides when to reconnect and when to give up. It exits where a Go program would see a closed channel,
+ * and is then started again where that program would call again.
+ */
+export class EtcdInstance {
+  readonly puts: WriteLoad;
+  /** The revisions of the watch's events. */
+  readonly watched = new Set<number>();
+  /** The watch owes no events up to this revision, because it was told that they are compacted. */
+  compactedUpTo = 0;
+  /** The key of the lock that the session holds. */
+  sessionKey: string | undefined;
+  sessionsLost = 0;
+  readonly violations: string[] = [];
+  #clients: readonly EtcdClient[] = [];
+  #watchedUpTo = 0;
+  #sessions = 0;
+  readonly #streams: readonly SupervisedProcess[];
+
+  constructor(
+    private readonly addresses: readonly string[],
+    private readonly certificate: string,
+    progress: Progress,
+    ledger: Ledger,
+  ) {
+    const watch = progress.add("watch of etcd");
+    this.#streams = [
+      this.#etcdctl(
+        () => ["watch", KEYS.puts, "--prefix", `--rev=${this.#watchedUpTo + 1}`, "--write-out=json"],
+        (line) => this.#readWatch(line, watch),
+      ),
+      this.#etcdctl(
+        () => ["lock", `--ttl=${SESSION_TTL_SECONDS}`, `${KEYS.sessions}${(this.#sessions += 1)}`],
+        (line) => {
+          if (line.startsWith(KEYS.sessions)) this.sessionKey = line;
+          if (line.includes("session expired")) this.sessionsLost += 1;
+        },
+      ),
+    ];
+    this.#connect();
+    const writer = this.#writer(progress.add("puts of etcd"), ledger);
+    this.puts = new WriteLoad({ prefix: KEYS.puts, writers: 1, pace: "calm" }, writer);
+  }
+
+  /** etcd's clients read their CA file only once, so a program needs new clients for a new CA. */
+  async reloadCertificate(): Promise<void> {
+    await Promise.all(this.#streams.map((stream) => stream.kill("SIGTERM")));
+    for (const client of this.#clients) client.close();
+    this.#connect();
+  }
+
+  #connect(): void {
+    const tls = clientTls(this.certificate);
+    this.#clients = this.addresses.map((address) => new EtcdClient({ address, tls, deadlineMs: PUT_MS }));
+    for (const stream of this.#streams) stream.start();
+  }
+
+  /** Goes to the next address after each failure. */
+  #writer(part: Part, ledger: Ledger): WritingClient {
+    let failures = 0;
+    const client = (): EtcdClient => this.#clients[failures % this.#clients.length]!;
+    return {
+      range: (request) => client().range(request),
+      put: async (request) => {
+        await pause(PUT_PAUSE_MS);
+        const [key, calledAt] = [Buffer.from(request.key!).toString(), performance.now()];
+        try {
+          const answer = await client().put(request);
+          ledger.add({
+            key,
+            calledAt,
+            returnedAt: performance.now(),
+            revision: Number(answer.header!.revision),
+          });
+          part.succeed();
+          return answer;
+        } catch (error) {
+          failures += 1;
+          part.fail(error);
+          throw error;
+        }
+      },
+    };
+  }
+
+  #etcdctl(words: () => readonly string[], output: (line: string) => void): SupervisedProcess {
+    return new SupervisedProcess({
+      launch: () => ({
+        command: ["etcdctl", ...clientFlags(this.addresses, this.certificate), ...words()],
+        env: { PATH: process.env["PATH"], ETCDCTL_API: "3" },
+        output,
+      }),
+      exited: () => RESUME_AFTER_MS,
+    });
+  }
+
+  #readWatch(line: string, part: Part): void {
+    if (!line.startsWith('{"Header"')) return part.fail(line);
+    const { CompactRevision, Events } = JSON.parse(line) as WatchLine;
+    if (CompactRevision > 0) this.#watchedUpTo = this.compactedUpTo = CompactRevision;
+    for (const { kv } of Events ?? []) {
+      if (kv.mod_revision <= this.#watchedUpTo)
+        this.violations.push(`watch: revision ${kv.mod_revision} came after ${this.#watchedUpTo}`);
+      this.watched.add((this.#watchedUpTo = kv.mod_revision));
+      part.succeed();
+    }
+  }
+}

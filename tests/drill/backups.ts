@@ -1,0 +1,73 @@
+import { rmSync } from "node:fs";
+import { BackupRepository, openBlobStore, type Manifest } from "@quorate/backup";
+
+import { clientTls } from "../harness/certificate-folder";
+import { succeed } from "../harness/child-process";
+import { EtcdClient } from "../harness/etcd-client";
+import { eventually } from "../harness/eventually";
+import { KeptProcess } from "../harness/kept-process";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+import { checkEqual, readContents } from "./contents";
+import type { Installation } from "./installation/installation";
+import { QUORATE } from "./installation/profile";
+
+const WAIT = { withinMs: 60_000, everyMs: 500 };
+/** The restored member listens on this process's loopback interface, which no machine of the cluster reaches. */
+const RESTORED_ADDRESS = "127.0.0.1:2379";
+
+/** The last line of `quorate backup list`. */
+export async function newestBackup({ profile, cluster }: Installation): Promise<Manifest> {
+  await using store = await openBlobStore(profile.path("backups"));
+  const { manifests } = await new BackupRepository({ cluster, key: undefined }, { store }).list();
+  if (manifests.length === 0) throw new Error("There is no backup");
+  return manifests.at(-1)!;
+}
+
+export async function untilBackedUp(installation: Installation, revision: number): Promise<void> {
+  await eventually(
+    `a backup of revision ${revision}`,
+    WAIT,
+    async () => (await newestBackup(installation)).revision >= revision,
+  );
+}
+
+/** Checks that the agents back up the revision `wanted`, and that a member which is restored from the newest backup has the cluster's keys. */
+export async function checkNewestBackup(
+  installation: Installation,
+  live: EtcdClient,
+  wanted: number,
+): Promise<void> {
+  const { profile, cluster, machines } = installation;
+  await untilBackedUp(installation, wanted);
+
+  await using stack = new AsyncDisposableStack();
+  const disk = stack.adopt(profile.path("restored"), (path) =>
+    rmSync(path, { recursive: true, force: true }),
+  );
+  const source = [`--from=${profile.path("backups")}`, `--cluster-of=${cluster}`];
+  const output = await succeed(nodeExecutable, [
+    serviceMain("quorate"),
+    "restore",
+    ...source,
+    `--data-dir=${disk}`,
+  ]);
+  const revision = Number(/^Restored revision (\d+)/m.exec(output)![1]);
+  if (revision < wanted) throw new Error(`restore took revision ${revision}, but the cluster had ${wanted}`);
+  const held = await readContents(live, revision);
+
+  const urls = ["listen", "advertise"].map((kind) => `--${kind}-client-urls=https://${RESTORED_ADDRESS}`);
+  const command = [
+    ...QUORATE,
+    "member",
+    `--data-dir=${disk}`,
+    ...urls,
+    ...profile.serverTlsFlags(machines[0]!),
+  ];
+  stack.adopt(new KeptProcess({ command, logPath: `${disk}.log` }), (member) => member.kill()).start();
+  const tls = clientTls(profile.certificateOf("client"));
+  const client = stack.adopt(new EtcdClient({ address: RESTORED_ADDRESS, tls }), (open) => open.close());
+  const restored = await eventually("the restored member to serve", WAIT, () =>
+    readContents(client, revision),
+  );
+  checkEqual("the newest backup", restored, held);
+}

@@ -1,0 +1,48 @@
+import { binaryString } from "@quorate/base";
+
+import type { EtcdClient } from "../harness/etcd-client";
+import { KEYS } from "./application/keys";
+
+export interface Stored {
+  readonly value: string;
+  readonly modRevision: number;
+  readonly version: number;
+}
+
+export type Contents = ReadonlyMap<string, Stored>;
+
+/** Reads the application's keys. @param revision Default: the newest. */
+export async function readContents(client: EtcdClient, revision = 0): Promise<Contents> {
+  const { kvs } = await client.range({
+    key: Buffer.from(KEYS.all),
+    rangeEnd: Buffer.from(`${KEYS.all}~`),
+    revision,
+  });
+  return new Map(
+    kvs.map(({ key, value, modRevision, version }) => [
+      binaryString(key!),
+      {
+        value: Buffer.from(value ?? []).toString(),
+        modRevision: Number(modRevision),
+        version: Number(version),
+      },
+    ]),
+  );
+}
+
+export function entriesBelow(contents: Contents, prefix: string): [string, Stored][] {
+  return [...contents].filter(([key]) => key.startsWith(prefix));
+}
+
+/** @throws {Error} The copy differs from the store. */
+export function checkEqual(name: string, copy: Contents, store: Contents): void {
+  const textOf = (stored?: Stored): string => `${stored?.modRevision} ${stored?.version} ${stored?.value}`;
+  const keys = [...new Set([...copy.keys(), ...store.keys()])];
+  const differing = keys.filter((key) => textOf(copy.get(key)) !== textOf(store.get(key)));
+  checkNone(`keys differ between ${name} and the store`, differing);
+}
+
+/** @throws {Error} The list isn't empty. */
+export function checkNone(what: string, found: readonly string[]): void {
+  if (found.length > 0) throw new Error(`${found.length} ${what}, such as ${found.slice(0, 3).join(", ")}`);
+}

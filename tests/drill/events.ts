@@ -1,0 +1,219 @@
+import { randomUUID } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
+import { randomChance, randomPick } from "@quorate/base";
+
+import { authMethods } from "../harness/etcd-client";
+import { eventually } from "../harness/eventually";
+import { repositoryRoot } from "../harness/repository";
+import { untilLeaderMissed } from "../harness/two-sites";
+import { USER, WORKS_WITHIN_MS } from "./application/application";
+import { newestBackup } from "./backups";
+import { keptRevisionIn, namesOf } from "./installation/installation";
+import type { Machine } from "./installation/unit";
+import { check, type Scenario } from "./scenario";
+import type { EventName } from "./table";
+
+/** The manual tells the operator to wait so long after each step of replacing a CA. */
+const CERTIFICATE_STEP_MS = 2000;
+/** A disaster waits for so many puts that the survivors don't get. Otherwise it might lose nothing, and prove nothing. */
+const DOOMED_PUTS = 5;
+
+/** Each event begins with a healthy cluster, and ends when the operator has done what the product advises. */
+export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<void>>> = {
+  crash: (scenario) => loseOneMachine(scenario, "crash"),
+
+  "wiped-disk": (scenario) => loseOneMachine(scenario, "destroy"),
+
+  async pause(scenario) {
+    const victim = await chooseVictim(scenario);
+    const units = scenario.installation.unitsOn([victim]);
+    for (const unit of units) unit.pause();
+    await serveWithout(scenario, victim);
+    for (const unit of units) unit.signal("SIGCONT");
+  },
+
+  async partition(scenario) {
+    const victim = await chooseVictim(scenario);
+    const { operator, voters } = scenario.installation;
+    await cutOff(scenario, [victim]);
+    // With a witness either side may win, and both are unready until one has.
+    const loser = await operator.until("one side of the partition to be unready", async () => {
+      const areReady = await Promise.all(voters.map(({ name }) => operator.isReady(name)));
+      const unready = voters.filter((_, at) => !areReady[at]);
+      return unready.length === 1 && (voters.length === 2 || unready[0] === victim) && unready[0];
+    });
+    await serveWithout(scenario, loser);
+    await scenario.network.heal();
+  },
+
+  "rolling-restart": ({ installation }) => installation.restartInTurn(),
+
+  async upgrade({ installation }) {
+    installation.build = repositoryRoot;
+    await installation.restartInTurn(installation.units.filter(({ service }) => service !== "nats-server"));
+  },
+
+  async "stop-all"({ installation }) {
+    await installation.shutDown(installation.machines);
+    installation.boot(installation.machines);
+  },
+
+  async "rotate-certificates"({ installation, application }) {
+    for (const [command, ...flags] of [["renew-ca"], ["renew"], ["renew-ca", "--finish"]]) {
+      await installation.profile.certificates.certs(command!, ...flags);
+      installation.reloadCertificates();
+      await application.etcd.reloadCertificate();
+      await pause(CERTIFICATE_STEP_MS);
+    }
+    // Open connections never look at the new files. This makes every process open new ones.
+    await installation.restartInTurn(installation.brokers);
+  },
+
+  async "rotate-passwords"({ installation, application }) {
+    const at = installation.voters[0]!;
+    const change = async (name: string): Promise<string> => {
+      const password = randomUUID();
+      await installation.operator.client(at.name).call(authMethods.changePassword, { name, password });
+      return password;
+    };
+    await change("root");
+    await (application.password = change(USER));
+    await installation.command(at, "auth", "replace-token-key");
+  },
+
+  "rotate-nats-secrets": ({ installation }) => installation.rotateSecrets(),
+
+  async "quorum-loss"(scenario) {
+    const { installation, application } = scenario;
+    const survivor = await chooseVictim(scenario);
+    await installation.crash([survivor]);
+    await untilDoomedPuts(scenario);
+    await installation.destroy(installation.voters.filter((machine) => machine !== survivor));
+    const goneAt = performance.now();
+    installation.boot([survivor]);
+    await checkOutageIsReported(scenario, survivor);
+    if (installation.standbys.length === 0)
+      return application.ledger.announce({ goneAt, keptRevision: await installation.recover(survivor) });
+    // With a standby site, the manual advises to stop the rest of the main site, and to fail over.
+    await installation.shutDown([survivor]);
+    await failOver(scenario);
+  },
+
+  async restore({ installation, application }) {
+    await installation.destroy(installation.machines);
+    const goneAt = performance.now();
+    const { id, revision } = await newestBackup(installation);
+    await installation.restore(id);
+    application.ledger.announce({ goneAt, keptRevision: revision });
+  },
+
+  async switch(scenario) {
+    await switchSite(scenario);
+    await checkApplicationWorks(scenario);
+    await switchSite(scenario);
+  },
+
+  failover: loseMainSite,
+
+  async failback(scenario) {
+    const { installation } = scenario;
+    if (installation.votingSite === "west") {
+      await installation.shutDown(installation.voters);
+      await failOver(scenario);
+    }
+    await switchSite(scenario);
+  },
+};
+
+async function chooseVictim({ installation, prng }: Scenario): Promise<Machine> {
+  const isLeader = prng === undefined || randomChance(prng, 0.5);
+  const victim = isLeader ? await installation.leader() : randomPick(prng, installation.voters);
+  process.stdout.write(`${new Date().toISOString()} The fault hits ${victim.name}.\n`);
+  return victim;
+}
+
+async function loseOneMachine(scenario: Scenario, how: "crash" | "destroy"): Promise<void> {
+  const victim = await chooseVictim(scenario);
+  await scenario.installation[how]([victim]);
+  await serveWithout(scenario, victim);
+  scenario.installation.boot([victim]);
+}
+
+/** Separates machines from the others. The application, the backups and the witness stay within reach of both sides. */
+function cutOff({ network, installation }: Scenario, machines: readonly Machine[]): Promise<void> {
+  const others = installation.machines.filter((machine) => !machines.includes(machine));
+  return network.separate(namesOf(machines), namesOf(others));
+}
+
+async function checkApplicationWorks({ application, findings }: Scenario): Promise<void> {
+  findings.push(...(await application.stalledParts()).map((finding) => `${finding} during the event`));
+}
+
+/** Checks that the application works while a voter is missing, and that the others are ready, but admit that they are degraded. */
+async function serveWithout(scenario: Scenario, missing: Machine): Promise<void> {
+  const { operator, voters } = scenario.installation;
+  const others = namesOf(voters.filter((machine) => machine !== missing));
+  await checkApplicationWorks(scenario);
+  await check(scenario, "health", async () => {
+    for (const name of others) await operator.until(`${name} to be ready`, () => operator.isReady(name));
+    await operator.untilDoctor(
+      others[0]!,
+      `miss ${missing.name}`,
+      ({ reserve, problems }) => reserve === 0 && problems.includes(missing.name),
+    );
+  });
+}
+
+async function checkOutageIsReported(scenario: Scenario, { name }: Machine): Promise<void> {
+  const { operator } = scenario.installation;
+  await check(scenario, "health", async () => {
+    await operator.untilDoctor(
+      name,
+      "fail, and advise a recovery",
+      ({ exitCode, problems }) => exitCode === 1 && /`quorate (?:recover|site failover)/.test(problems),
+    );
+    if (await operator.isReady(name)) throw new Error(`${name} is ready without a quorum`);
+  });
+}
+
+function untilDoomedPuts({ application }: Scenario): Promise<unknown> {
+  const { acknowledged } = application.etcd.puts;
+  const target = acknowledged.length + DOOMED_PUTS;
+  return eventually("more puts", { withinMs: WORKS_WITHIN_MS }, () => acknowledged.length >= target);
+}
+
+async function loseMainSite(scenario: Scenario): Promise<void> {
+  const { installation, network } = scenario;
+  await cutOff(scenario, installation.voters);
+  await untilDoomedPuts(scenario);
+  await installation.crash(installation.voters);
+  await network.heal();
+  await checkOutageIsReported(scenario, installation.standbys[0]!);
+  await failOver(scenario);
+}
+
+/** Makes the standbys the cluster while the main site is down, and then starts that site again. */
+async function failOver(scenario: Scenario): Promise<void> {
+  const { installation, application } = scenario;
+  const [at, goneAt] = [installation.standbys[0]!, performance.now()];
+  await untilLeaderMissed(installation.operator, at.name);
+  const output = await installation.command(at, "site", "failover", "--yes");
+  application.ledger.announce({ goneAt, keptRevision: keptRevisionIn(output) });
+  installation.votingSite = at.site;
+  await checkApplicationWorks(scenario);
+  installation.boot(installation.standbys);
+}
+
+async function switchSite({ installation }: Scenario): Promise<void> {
+  const at = installation.standbys[0]!;
+  await installation.untilHealthy();
+  // The manual advises this rehearsal.
+  await installation.command(at, "site", "failover", "--dry-run");
+  await installation.operator.until(
+    `site ${at.site} to keep up`,
+    () => installation.command(at, "site", "switch", at.site, "--dry-run"),
+    1000,
+  );
+  await installation.command(at, "site", "switch", at.site);
+  installation.votingSite = at.site;
+}

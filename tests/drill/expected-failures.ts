@@ -1,0 +1,43 @@
+import { TOPOLOGIES, type Cell, type EventName, type Topology } from "./table";
+
+/** A known fault of the product, and the findings that it explains. Any other finding in the same cell still fails the drill. */
+export interface ExpectedFailure {
+  readonly fault: string;
+  readonly topologies: readonly Topology[];
+  readonly events: readonly EventName[];
+  readonly findings: RegExp;
+  /** Why the cell may also pass. Without it, a cell that passes fails the drill, so that the entry gets removed. */
+  readonly dependsOn?: string;
+}
+
+export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
+  {
+    fault: "The client library stays at a broker that is cut off from the quorum.",
+    topologies: TOPOLOGIES,
+    events: ["partition"],
+    findings: /^stalled: \w+ of [abc] .* during the event$/,
+    dependsOn: "the brokers that the instances have chosen",
+  },
+];
+
+/** Returns the findings that no entry explains, and the entries whose fault has not shown. */
+export function surprisesIn(cell: Cell, list = EXPECTED_FAILURES): string[] {
+  const expected = entriesFor(cell, list);
+  const mended = expected.filter((entry) => entry.dependsOn === undefined && !hasShown(entry, cell));
+  return [
+    ...cell.findings.filter((finding) => !expected.some(({ findings }) => findings.test(finding))),
+    ...mended.map(({ fault }) => `An expected failure did not occur. Remove it if it is mended: ${fault}`),
+  ];
+}
+
+export function knownFaultsIn(cell: Cell): string[] {
+  return entriesFor(cell, EXPECTED_FAILURES).flatMap((entry) => (hasShown(entry, cell) ? entry.fault : []));
+}
+
+function entriesFor({ topology, event }: Cell, list: readonly ExpectedFailure[]): ExpectedFailure[] {
+  return list.filter(({ topologies, events }) => topologies.includes(topology) && events.includes(event));
+}
+
+function hasShown(entry: ExpectedFailure, { findings }: Cell): boolean {
+  return findings.some((finding) => entry.findings.test(finding));
+}

@@ -1,0 +1,114 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { clientPaths } from "../../harness/certificate-folder";
+import { repositoryRoot } from "../../harness/repository";
+import { NATS_SERVER } from "../../harness/team-brokers";
+import { follow } from "../../lifecycle/advice";
+import { Installation } from "./installation";
+import { MEMORY_LIMIT, NODE_FLAGS, type SecretKind } from "./profile";
+import { HEALTH_PORTS, type Machine, type Service } from "./unit";
+
+/** A raft-node, a gateway, a fan-out and one of the user's own brokers on each machine, as in docs/tasks/services-apart.md. */
+export class Services extends Installation {
+  protected readonly secretKinds = ["client", "node", "gateway", "fanout", "backup"] as const;
+  /** Counts the clusters that have run on these machines. Each needs new ids. */
+  #generation = 1;
+  readonly #memberIds = new Map(this.machines.map((machine, at) => [machine, `1a${at + 1}`]));
+  #initialState = "new";
+
+  /** "Without quorate recover" in docs/tasks/recovery.md */
+  async recover(survivor: Machine): Promise<number> {
+    const { header } = await this.operator.client(survivor.name).status();
+    await this.shutDown([survivor]);
+    await this.#rename();
+    this.unitsOn([survivor], "raft-node")[0]!.start("--force-new-cluster");
+    this.boot([survivor]);
+    this.#initialState = "join";
+    for (const machine of this.machines.filter((one) => one !== survivor)) {
+      const add = `quorate member add ${machine.name} --learner --peer-urls=https://${machine.ip}:2380`;
+      const id = /QUORATE_MEMBER_ID="?(\w+)/.exec(await follow(this.operator, survivor.name, add))![1]!;
+      this.#memberIds.set(machine, id);
+      this.boot([machine]);
+      await follow(this.operator, survivor.name, `quorate member promote ${id}`);
+    }
+    return Number(header!.revision);
+  }
+
+  /** "Restore a cluster" in docs/tasks/backup-and-restore.md */
+  async restore(backup: string): Promise<void> {
+    const source = [
+      `--from=${this.profile.path("backups")}`,
+      `--cluster-of=${this.cluster}`,
+      `--backup=${backup}`,
+    ];
+    await this.#rename();
+    this.#initialState = "existing";
+    for (const [at, machine] of this.machines.entries())
+      this.#memberIds.set(machine, `${this.#generation}a${at + 1}`);
+    for (const machine of this.machines)
+      await this.commandOn(
+        machine,
+        ...["restore", "--layout=raft-node", ...source, "--bump-revision=1000000000", "--mark-compacted"],
+        ...[`--name=${machine.name}`, `--cluster=${this.cluster}`, ...this.#identityFlags(machine)],
+      );
+    this.boot(this.machines);
+  }
+
+  protected services(): readonly Service[] {
+    return ["nats-server", "raft-node", "watch-fanout", "kv-gateway"];
+  }
+
+  protected commandOf(service: Service, machine: Machine): readonly string[] {
+    if (service === "nats-server") return [NATS_SERVER, "--config", this.#writeBrokerConfig(machine)];
+    const { trustedCaFile, certFile, keyFile } = clientPaths(this.profile.certificateOf("services"));
+    const as = (kind: SecretKind): string[] => [
+      ...[...this.programOf(service, machine), `--nats-url=${this.natsUrls.join()}`],
+      ...[`--broker-credentials=${this.profile.secretOf(kind)}`, `--broker-trusted-ca-file=${trustedCaFile}`],
+      ...[`--broker-cert-file=${certFile}`, `--broker-key-file=${keyFile}`],
+    ];
+    const clientUrl = `https://${this.addressOf(machine.name)}`;
+    if (service === "backup-agent") return [...as("backup"), ...this.profile.agentFlags];
+    if (service === "watch-fanout") return [...as("fanout"), MEMORY_LIMIT];
+    if (service === "kv-gateway")
+      return [
+        ...[...as("gateway"), MEMORY_LIMIT, ...this.profile.gatewayFlags(machine)],
+        ...[`--listen-client-url=${clientUrl}`, `--home-member=${this.#memberIds.get(machine)}`],
+      ];
+    return [
+      ...[...as("node"), MEMORY_LIMIT, ...NODE_FLAGS, ...this.#identityFlags(machine)],
+      ...[`--client-urls=${clientUrl}`, `--initial-cluster-state=${this.#initialState}`],
+    ];
+  }
+
+  #identityFlags(machine: Machine): string[] {
+    return [
+      ...[`--data-dir=${machine.disk}`, `--member-id=${this.#memberIds.get(machine)}`],
+      `--cluster-id=c${this.#generation}`,
+      `--initial-cluster=${[...this.#memberIds].map(([{ name }, id]) => `${name}=${id}`).join()}`,
+    ];
+  }
+
+  async #rename(): Promise<void> {
+    this.cluster = `prod-${(this.#generation += 1)}`;
+    await this.profile.allowSecrets(this.cluster, this.secretKinds, [this.secretGeneration]);
+  }
+
+  /** Adds addresses, mTLS and users to the configuration that Quorate ships. @returns The path of the file. */
+  #writeBrokerConfig({ name, ip }: Machine): string {
+    const file = (of: string): string => JSON.stringify(this.profile.certificates.ofMember(name, of));
+    const tls = (own: string, ca: string): string =>
+      `tls { cert_file: ${file(`${own}.crt`)}, key_file: ${file(`${own}.key`)}, ca_file: ${file(ca)}, verify: true, timeout: 5 }`;
+    const routes = this.machines.map((other) => `"nats://${other.ip}:6222"`).join();
+    const lines = [
+      readFileSync(join(repositoryRoot, "infra/nats/broker.conf"), "utf8"),
+      ...[`server_name: ${name}`, `listen: "${ip}:4222"`, `http: "${ip}:${HEALTH_PORTS["nats-server"]}"`],
+      tls("server", "ca.crt"),
+      `cluster { name: team, listen: "${ip}:6222", routes: [${routes}], ${tls("peer", "peer-ca.crt")} }`,
+      'include "permissions.conf"',
+    ];
+    const path = this.profile.path("broker", `${name}.conf`);
+    writeFileSync(path, `${lines.join("\n")}\n`);
+    return path;
+  }
+}

@@ -1,0 +1,113 @@
+import { existsSync, readFileSync } from "node:fs";
+import { freeze } from "@quorate/testing";
+
+import { KeptProcess } from "../../harness/kept-process";
+import { processTree } from "../../harness/process-tree";
+import type { Host } from "../../networks/test-network";
+
+export interface Machine {
+  readonly name: string;
+  readonly ip: string;
+  readonly host: Host;
+  /** The data directory of its member or raft-node. */
+  readonly disk: string;
+  readonly site: "west" | "east";
+}
+
+/** The port of each service's health pages, in the order in which the manual upgrades the services. */
+export const HEALTH_PORTS = {
+  "nats-server": 8222,
+  member: 2381,
+  "raft-node": 2382,
+  "watch-fanout": 2383,
+  "kv-gateway": 2384,
+  "backup-agent": 2385,
+} as const;
+
+export type Service = keyof typeof HEALTH_PORTS;
+
+/** `TimeoutStopSec` of the systemd units. */
+const STOP_MS = 60_000;
+const PROBE_MS = 10_000;
+/** The lines by which a process that goes on tells of a bug. */
+const SURVIVED_BUG = /.*has met a bug.*/g;
+
+/** One service on one machine, as systemd would run it. */
+export class Unit {
+  readonly name: string;
+  readonly #logPath: string;
+  readonly #process: KeptProcess;
+  #logRead = 0;
+
+  /** @param command Asked at each start, since the operator changes settings and installs builds. */
+  constructor(
+    readonly service: Service,
+    readonly machine: Machine,
+    private readonly command: () => readonly string[],
+  ) {
+    this.name = `${service}@${machine.name}`;
+    this.#logPath = `${machine.disk}.${service}.log`;
+    this.#process = new KeptProcess({ command: [], logPath: this.#logPath });
+  }
+
+  get log(): string {
+    return existsSync(this.#logPath) ? readFileSync(this.#logPath, "utf8") : "";
+  }
+
+  /** @param flags For this start only. */
+  start(...flags: readonly string[]): void {
+    this.#process.replan({ command: this.machine.host.inside([...this.command(), ...flags]) });
+    this.#process.start();
+  }
+
+  async stop(): Promise<void> {
+    const signal = this.service === "nats-server" ? "SIGUSR2" : "SIGTERM";
+    if (!(await this.#process.stop({ signal, graceMs: STOP_MS })))
+      throw new Error(`${this.name} did not stop within ${STOP_MS / 1000} s`);
+  }
+
+  async kill(): Promise<void> {
+    // A member's broker would otherwise outlive it for a moment, and say goodbye to its clients.
+    const children = this.pause().slice(1);
+    const ended = this.#process.kill();
+    for (const pid of children.toReversed()) process.kill(pid, "SIGKILL");
+    await ended;
+  }
+
+  /** @returns The ids of the process and its descendants. */
+  pause(): readonly number[] {
+    const pids = this.#pids;
+    for (const pid of pids) freeze(pid);
+    return pids;
+  }
+
+  signal(signal: "SIGCONT" | "SIGHUP"): void {
+    for (const pid of this.#pids.toReversed()) process.kill(pid, signal);
+  }
+
+  /** @throws {Error} The service isn't ready. The message has its reason. */
+  async checkReady(): Promise<true> {
+    const path = this.service === "nats-server" ? "healthz" : "readyz";
+    const answer = await fetch(`http://${this.machine.ip}:${HEALTH_PORTS[this.service]}/${path}`, {
+      signal: AbortSignal.timeout(PROBE_MS),
+    });
+    const text = await answer.text();
+    if (!answer.ok) throw new Error(`${this.name} isn't ready: ${text}`);
+    return true;
+  }
+
+  /** Returns the exits that nobody asked for, and the bugs that were logged, since the last call. */
+  takeCrashes(): string[] {
+    const lines = this.log.slice(this.#logRead);
+    this.#logRead += lines.length;
+    return [
+      ...this.#process.ownExits.splice(0).map((code) => `${this.name} exited with ${code ?? "a signal"}`),
+      ...(lines.match(SURVIVED_BUG) ?? []).map((line) => `${this.name} logged ${line}`),
+    ];
+  }
+
+  get #pids(): readonly number[] {
+    const { pid } = this.#process;
+    return pid === undefined ? [] : processTree(pid);
+  }
+}

@@ -1,0 +1,70 @@
+// The program that `runPlan` starts in namespaces of its own. It cleans up nothing, because its processes and its network end with it.
+import { writeSync } from "node:fs";
+import { seededPrng } from "@quorate/base";
+
+import { buildEarlier, lastCommit } from "../harness/earlier-build";
+import { repositoryRoot } from "../harness/repository";
+import { TestNetwork } from "../networks/test-network";
+import { Application } from "./application/application";
+import { untilBackedUp } from "./backups";
+import { checkNone } from "./contents";
+import { PLAYS } from "./events";
+import { Members } from "./installation/members";
+import { OWN_IP, Profile } from "./installation/profile";
+import { Services } from "./installation/services";
+import type { Machine } from "./installation/unit";
+import type { Scenario } from "./scenario";
+import type { Plan, Topology } from "./table";
+import { judge } from "./verdict";
+
+/** The pipe on which `runPlan` reads the cells. */
+const CELLS_FD = 3;
+const MACHINES: Readonly<Record<Topology, number>> = { members: 3, services: 3, witness: 2, standby: 6 };
+const MACHINES_AT_SITE = 3;
+
+void main(process.argv[2]!, JSON.parse(process.argv[3]!) as Plan);
+
+async function main(folder: string, plan: Plan): Promise<void> {
+  const scenario = await setUp(folder, plan);
+  for (const [at, event] of plan.events.entries()) {
+    if (event === "upgrade" && at > 0) break;
+    process.stdout.write(`${new Date().toISOString()} == ${event}\n`);
+    const { cell, canGoOn } = await judge(scenario, event, PLAYS[event]);
+    writeSync(CELLS_FD, `${JSON.stringify(cell)}\n`);
+    if (!canGoOn) break;
+  }
+  process.exit(0);
+}
+
+async function setUp(folder: string, { topology, events, seed }: Plan): Promise<Scenario> {
+  const profile = new Profile(folder);
+  const network = await TestNetwork.create();
+  await network.addThisProcess(`${OWN_IP}/24`);
+  const machines: Machine[] = [];
+  for (let number = 1; number <= MACHINES[topology]; number += 1) {
+    const [name, ip] = [`m${number}`, `10.9.0.${number}`];
+    const host = await network.addHost(name, `${ip}/24`);
+    machines.push({
+      name,
+      ip,
+      host,
+      disk: profile.path(name),
+      site: number <= MACHINES_AT_SITE ? "west" : "east",
+    });
+  }
+  await profile.setUp(machines);
+  const build =
+    events[0] === "upgrade" ? await buildEarlier(lastCommit, profile.path("release")) : repositoryRoot;
+  const installation = new (topology === "services" ? Services : Members)(topology, machines, profile, build);
+  await installation.found();
+  const application = await Application.start(installation);
+  checkNone("parts of the application have never worked", await application.stalledParts());
+  await untilBackedUp(installation, application.etcd.puts.acknowledged.at(-1)!.revision);
+  return {
+    network,
+    installation,
+    application,
+    prng: seed === undefined ? undefined : seededPrng(seed),
+    findings: [],
+  };
+}

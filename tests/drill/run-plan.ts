@@ -1,0 +1,79 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+
+import { nodeExecutable, repositoryRoot } from "../harness/repository";
+import { temporaryFolder } from "../harness/temporary-folder";
+import { surprisesIn } from "./expected-failures";
+import type { Cell, Plan } from "./table";
+
+/**
+ * Gives a program a network without a route out, and ends all its processes with it or with this process. The shell stays the first
+ * process, because Node would not reap the brokers of killed members.
+ */
+const ISOLATED = [
+  ...["--pdeathsig=KILL", "unshare", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"],
+  ...["bash", "-c", '"$@"; exit', "drill"],
+];
+const PROGRAM = [
+  ...[nodeExecutable, "--import", join(repositoryRoot, "infra/scripts/resolve-sources.mjs")],
+  join(repositoryRoot, "tests/dist/drill/isolated-run.js"),
+];
+/** Every wait in an event has a deadline. This one is for a run that hangs in spite of them. */
+const EVENT_MAX_MS = 10 * 60_000;
+const JOURNAL_SHOWN = 2000;
+
+export interface RunOptions {
+  readonly onCell: (cell: Cell) => void;
+  /** Keeps the logs and data of runs without a surprise, too. It is called with each such directory. */
+  readonly onKept?: ((folder: string) => void) | undefined;
+}
+
+/**
+ * Plays all events of a plan. After an event that leaves the cluster or the application broken, the rest gets new ones.
+ *
+ * @returns What the list of expected failures doesn't explain, and where the logs are.
+ */
+export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]> {
+  if (plan.events.length === 0) return [];
+  const folder = await temporaryFolder("drill");
+  const journalPath = join(folder.path, "journal.log");
+  const journal = openSync(journalPath, "a");
+  const child = spawn("setpriv", [...ISOLATED, ...PROGRAM, folder.path, JSON.stringify(plan)], {
+    stdio: ["ignore", journal, journal, "pipe"],
+    env: {
+      // The user's own QUORATE_*, ETCD* and OTEL_* variables would change the profile.
+      PATH: process.env["PATH"],
+      HOME: process.env["HOME"],
+      TMPDIR: folder.path,
+      NODE_COMPILE_CACHE: join(repositoryRoot, "node_modules/.cache/node-compile"),
+    },
+    timeout: plan.events.length * EVENT_MAX_MS,
+    killSignal: "SIGKILL",
+  });
+  closeSync(journal);
+  const surprises: string[] = [];
+  let played = 0;
+  createInterface({ input: child.stdio[3] as Readable }).on("line", (line) => {
+    const cell = JSON.parse(line) as Cell;
+    played += 1;
+    surprises.push(...surprisesIn(cell).map((text) => `${cell.topology} ${cell.event}: ${text}`));
+    options.onCell(cell);
+  });
+  await once(child, "close");
+  if (child.exitCode !== 0) {
+    const end = readFileSync(journalPath, "utf8").slice(-JOURNAL_SHOWN);
+    surprises.push(
+      `${plan.topology} ${plan.events[played]}: the set-up failed or the application crashed:\n${end}`,
+    );
+    // A set-up that has failed would fail again for each further event.
+    played = played === 0 ? plan.events.length : played + 1;
+  }
+  if (surprises.length > 0) surprises.push(`The logs and data are in ${folder.path}.`);
+  else if (options.onKept === undefined) await folder[Symbol.asyncDispose]();
+  else options.onKept(folder.path);
+  return [...surprises, ...(await runPlan({ ...plan, events: plan.events.slice(played) }, options))];
+}

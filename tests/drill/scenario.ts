@@ -1,0 +1,33 @@
+import type { Prng } from "@quorate/base";
+
+import type { TestNetwork } from "../networks/test-network";
+import type { Application } from "./application/application";
+import type { Installation } from "./installation/installation";
+
+/** What an event and its verdict work with. */
+export interface Scenario {
+  readonly network: TestNetwork;
+  readonly installation: Installation;
+  readonly application: Application;
+  readonly prng: Prng | undefined;
+  /** Those of the present event. */
+  readonly findings: string[];
+}
+
+/** Runs a check, and turns its exception into a finding. @returns Whether it has passed. */
+export async function check(
+  { findings }: Scenario,
+  name: string,
+  work: () => Promise<unknown>,
+): Promise<boolean> {
+  try {
+    await work();
+    return true;
+  } catch (error) {
+    const { message, cause } = error as Error;
+    // `eventually` has the reason only in its cause, which the operator's waits repeat in their message.
+    const reason = cause instanceof Error && !message.includes(cause.message) ? `: ${cause.message}` : "";
+    findings.push(`${name}: ${message}${reason}`.trim().replaceAll("\n", " "));
+    return false;
+  }
+}
