@@ -5,10 +5,10 @@
  * the file would stay there. So `quorate broker-config` keeps a list beside the secrets, which says of each file whether it is admitted or
  * removed. A file that the list doesn't name is admitted, because operators may add secrets by hand, and earlier releases wrote no list.
  */
-/* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or once after the operator has changed the files */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or after the operator has changed the files */
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { messageOf } from "@quorate/base";
+import { hasErrorCode, messageOf } from "@quorate/base";
 import { eventPrefixBytes } from "@quorate/protocol";
 import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
 import type { BrokerLogin } from "./broker-users";
@@ -53,9 +53,14 @@ export function listApplications(
  * Returns the broker's users for the applications whose secrets are in `folder`. There are none if all were removed.
  *
  * @param unlisted Gets each secret that gives access although the last run of `quorate broker-config` did not name it.
+ * @param options `mayBeEmpty`: missing secrets are no error.
  * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the secrets are missing.
  */
-export function applicationLogins(folder: string, unlisted?: (path: string) => void): readonly BrokerLogin[] {
+export function applicationLogins(
+  folder: string,
+  unlisted?: (path: string) => void,
+  options: { readonly mayBeEmpty?: boolean } = {},
+): readonly BrokerLogin[] {
   const text = textOfList(folder);
   if (text?.includes(LIST_END) === false)
     throw new BrokerAccessError(
@@ -65,7 +70,7 @@ export function applicationLogins(folder: string, unlisted?: (path: string) => v
   const files = filesIn(folder).filter((file) => list.get(file) !== "removed");
   const names = new Set(files.flatMap((file) => SECRET.exec(file)?.[1] ?? []));
   const areAllRemoved = list.size > 0 && ![...list.values()].includes("admitted");
-  if (names.size === 0 && !areAllRemoved)
+  if (names.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
     throw new BrokerAccessError(
       `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
     );
@@ -94,8 +99,9 @@ function listIn(text: string): SecretList {
 function textOfList(folder: string): string | undefined {
   const path = join(folder, LIST);
   try {
-    return existsSync(path) ? readFileSync(path, "utf8") : undefined;
+    return readFileSync(path, "utf8");
   } catch (cause) {
+    if (hasErrorCode(cause, ["ENOENT", "ENOTDIR"])) return undefined;
     throw new BrokerAccessError(`--nats-clients: cannot read ${path}: ${messageOf(cause)}`, { cause });
   }
 }

@@ -1,3 +1,4 @@
+import type * as fs from "node:fs";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +16,10 @@ describe("ApplicationWatch", () => {
     for (const name of ["a", "b"]) writeNewCredentials(path(name));
     watch = new ApplicationWatch(folder, SILENT_LOGGER);
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => {
+    jest.restoreAllMocks();
+    rmSync(folder, { recursive: true });
+  });
 
   /** Returns whom the broker was told to admit, if it was told anything. */
   async function check(): Promise<string | undefined> {
@@ -34,6 +38,26 @@ describe("ApplicationWatch", () => {
     expect([await check(), await check()]).toEqual([undefined, undefined]);
     writeNewCredentials(path("b"));
     expect([await check(), await check()]).toEqual([undefined, "client-a,client-b"]);
+  });
+
+  it("reads again after an I/O error, which it logs once", async () => {
+    const error = jest.spyOn(SILENT_LOGGER, "error");
+    rmSync(path("b"));
+    const read = jest
+      .spyOn(jest.requireActual<typeof fs>("node:fs"), "readdirSync")
+      .mockImplementation(() => {
+        throw new Error("EIO");
+      });
+    const during = [await check(), await check(), await check()];
+    read.mockRestore();
+    expect([...during, await check()]).toEqual([undefined, undefined, undefined, "client-a"]);
+    expect(error).toHaveBeenCalledTimes(1);
+  });
+
+  it("admits nobody once the last secret is deleted, but doesn't start that way", async () => {
+    for (const name of ["a", "b"]) rmSync(path(name));
+    expect([await check(), await check()]).toEqual([undefined, ""]);
+    expect(() => new ApplicationWatch(folder, SILENT_LOGGER)).toThrow("has no secret");
   });
 
   it("tries again if the broker's configuration could not be written", async () => {

@@ -13,9 +13,10 @@ type Admit = (logins: readonly BrokerLogin[]) => Promise<void>;
 /** Follows the directory of `--nats-clients`, so that a removed application or a replaced secret loses its access without a restart. */
 export class ApplicationWatch {
   #logins: readonly BrokerLogin[];
-  /** The stamp of the files at the last check, and when they were last read. */
+  /** The stamp of the files at the last check, at the last successful read, and at the last logged error. */
   #seen: string | undefined;
   #read: string | undefined;
+  #logged: string | undefined;
   /** What the broker has. It differs from `#logins` until its configuration could be written. */
   #admitted: readonly BrokerLogin[];
   readonly #unlisted = new Set<string>();
@@ -25,7 +26,7 @@ export class ApplicationWatch {
     private readonly folder: string,
     private readonly logger: Logger,
   ) {
-    this.#admitted = this.#logins = this.#readLogins();
+    this.#admitted = this.#logins = this.#readLogins({ mayBeEmpty: false });
   }
 
   get logins(): readonly BrokerLogin[] {
@@ -46,9 +47,13 @@ export class ApplicationWatch {
     this.#seen = stamp;
     try {
       if (isSettled && stamp !== this.#read) {
-        this.#read = stamp;
-        this.#logins = this.#readLogins();
+        this.#logins = this.#readLogins({ mayBeEmpty: true });
+        [this.#read, this.#logged] = [stamp, undefined];
       }
+    } catch (error) {
+      this.#logOnce(stamp, error);
+    }
+    try {
       if (isDeepStrictEqual(this.#logins, this.#admitted)) return;
       await admit(this.#logins);
       this.#admitted = this.#logins;
@@ -56,14 +61,20 @@ export class ApplicationWatch {
         admitted: this.#logins.map(({ name }) => name),
       });
     } catch (error) {
-      this.logger.error("cannot apply the change of --nats-clients: the earlier secrets still give access", {
-        error,
-      });
+      this.#logOnce(stamp, error);
     }
   }
 
-  #readLogins(): readonly BrokerLogin[] {
-    return applicationLogins(this.folder, (path) => {
+  #logOnce(stamp: string, error: unknown): void {
+    if (stamp === this.#logged) return;
+    this.#logged = stamp;
+    this.logger.error("cannot apply the change of --nats-clients: the earlier secrets still give access", {
+      error,
+    });
+  }
+
+  #readLogins(options: { readonly mayBeEmpty: boolean }): readonly BrokerLogin[] {
+    const warn = (path: string): void => {
       if (this.#unlisted.has(path)) return;
       this.#unlisted.add(path);
       this.logger.warn(
@@ -73,7 +84,8 @@ export class ApplicationWatch {
             "delete the file, or run quorate broker-config again with all applications that should have access",
         },
       );
-    });
+    };
+    return applicationLogins(this.folder, warn, options);
   }
 }
 
