@@ -7,9 +7,13 @@ export interface Manifest {
   readonly nextFile: number;
   /** The sequence number of the last write before that edit. */
   readonly lastSequence: number;
+  /** RocksDB doesn't replay logs with a lower number. */
+  readonly oldestLog: number;
+  /** The file names of the tables in use. */
+  readonly tables: ReadonlySet<string>;
 }
 
-export const TAG = {
+const TAG = {
   comparator: 1,
   log: 2,
   nextFile: 3,
@@ -20,42 +24,71 @@ export const TAG = {
   databaseId: 8193,
 } as const;
 /** An edit has these fields before all others. */
-export const FIRST_TAGS: readonly number[] = Object.values(TAG);
+const FIRST_TAGS: readonly number[] = Object.values(TAG);
+const [DELETED_TABLE, NEW_TABLE, END_OF_TABLE] = [6, 103, 1];
 
-/** @returns `undefined` if the file is damaged. */
-export function manifestOf(file: Buffer): Manifest | undefined {
-  const edits = recordsOf(file);
-  if (edits === undefined) return undefined;
-  let databaseId: string | undefined;
-  let nextFile = 0;
-  let lastSequence = 0;
-  for (const edit of edits) {
+/** The sum of a manifest's edits so far. */
+export class ManifestReader implements Manifest {
+  databaseId: string | undefined;
+  nextFile = 0;
+  lastSequence = 0;
+  oldestLog = 0;
+  readonly tables = new Set<string>();
+
+  apply(edit: Buffer): void {
     let at = 0;
     const varint = (): number => {
       const byte = edit[at++] ?? 0;
       return byte < 0x80 ? byte : byte - 0x80 + 0x80 * varint();
     };
-    for (let tag = varint(); FIRST_TAGS.includes(tag); tag = varint()) {
-      const value = varint();
-      if (tag === TAG.nextFile) nextFile = Math.max(nextFile, value);
-      if (tag === TAG.lastSequence) lastSequence = Math.max(lastSequence, value);
-      if (tag === TAG.databaseId) databaseId = edit.toString("latin1", at, at + value);
-      if (tag === TAG.databaseId || tag === TAG.comparator) at += value; // the length of a text
+    const bytes = (): Buffer => {
+      const length = varint();
+      at += length;
+      return edit.subarray(at - length, at);
+    };
+    const table = (): string => {
+      varint(); // level
+      return `${String(varint()).padStart(6, "0")}.sst`;
+    };
+    while (at < edit.length) {
+      const tag = varint();
+      if (tag === TAG.databaseId) this.databaseId = bytes().toString("latin1");
+      else if (tag === TAG.comparator) bytes();
+      else if (FIRST_TAGS.includes(tag)) this.#raise(tag, varint());
+      else if (tag === DELETED_TABLE) this.tables.delete(table());
+      else if (tag === NEW_TABLE) {
+        this.tables.add(table());
+        // Its size, its first and last key, and its first and last sequence number.
+        for (const skip of [varint, bytes, bytes, varint, varint]) skip();
+        while (varint() > END_OF_TABLE) bytes();
+      } else return; // all other fields follow the tables
     }
   }
-  return { databaseId, nextFile, lastSequence };
+
+  #raise(tag: number, value: number): void {
+    for (const field of ["nextFile", "lastSequence", "oldestLog"] as const)
+      if (tag === TAG[field]) this[field] = Math.max(this[field], value);
+  }
+}
+
+/** @returns `undefined` if the file is damaged. */
+export function manifestOf(file: Buffer): Manifest | undefined {
+  const manifest = new ManifestReader();
+  for (const edit of recordsOf(file) ?? []) manifest.apply(edit);
+  return manifest.nextFile > 0 ? manifest : undefined;
 }
 
 /** A batch begins with the sequence number of its first write. The number of its writes follows. */
 const SEQUENCE_BYTES = 8;
 
 /**
- * Returns the sequence number of a log's first write, and the one after its last write. Both are 0 for an empty log.
+ * Returns the sequence number of a log's first write, and the one after its last write. Both are 0 for a log without writes.
  *
  * @returns `undefined` if the file is damaged.
  */
 export function sequencesOf(log: Buffer): { readonly first: number; readonly next: number } | undefined {
-  const batches = recordsOf(log);
+  // An open that finds a damaged log writes an empty batch, whose sequence number may go back.
+  const batches = recordsOf(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
   if (batches === undefined) return undefined;
   const [first, last] = [batches[0], batches.at(-1)];
   if (first === undefined || last === undefined) return { first: 0, next: 0 };

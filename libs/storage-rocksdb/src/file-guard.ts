@@ -84,28 +84,44 @@ export class FileGuard {
   /** Saves the rows of lost write-ahead logs. It blocks the thread, so that nothing is acknowledged meanwhile. */
   #rescue(): void {
     if (this.#isRescuing || !this.#wals.needsFlush) return;
-    this.#assertComplete();
+    const deadline = performance.now() + RESCUE_MS_MAX;
+    retryUntil(deadline, () => this.#assertComplete());
     this.#isRescuing = true;
     const what = `another program truncated or deleted a write-ahead log in ${this.directory}`;
     const mark = join(this.directory, RESCUE_FILE);
-    replaceFile(mark, `${what}\n`);
-    const deadline = performance.now() + RESCUE_MS_MAX;
-    const neverWoken = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    retryUntil(deadline, () => replaceFile(mark, `${what}\n`));
     // Only a flush that begins in a sound log is sure to end the need. The other program may also strike again meanwhile.
-    for (let flushFrom = 0; this.#wals.needsFlush; this.#wals.check()) {
+    for (let flushFrom = 0; this.#wals.needsFlush; retryUntil(deadline, () => this.#wals.check())) {
       if (performance.now() > deadline) throw new Error(`${what}, and its data could not be saved in time`);
-      if (flushFrom === this.#wals.soundFrom && flushFrom !== Infinity)
-        Atomics.wait(neverWoken, 0, 0, RESCUE_POLL_MS);
+      if (flushFrom === this.#wals.soundFrom && flushFrom !== Infinity) pause();
       else {
         flushFrom = this.#wals.soundFrom;
         this.database.startFlush();
       }
     }
     rmSync(mark, { force: true });
-    syncDirectory(this.directory);
+    retryUntil(deadline, () => syncDirectory(this.directory));
     this.#isRescuing = false;
     this.database.warn(`${what}. Its data were saved from memory`);
   }
+}
+
+/** Waits out a lack of descriptors or disk space, because giving up loses the rows that are only in memory. */
+function retryUntil(deadline: number, step: () => void): void {
+  for (;;) {
+    try {
+      return step();
+    } catch (error) {
+      if (!hasErrorCode(error, ["EMFILE", "ENFILE", "ENOSPC", "EDQUOT"]) || performance.now() > deadline)
+        throw error;
+      pause();
+    }
+  }
+}
+
+function pause(): void {
+  const neverWoken = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  Atomics.wait(neverWoken, 0, 0, RESCUE_POLL_MS);
 }
 
 function restoredText(path: string): string {

@@ -5,6 +5,7 @@ import { utf8 } from "@quorate/base";
 import { StorageCorruptionError, StorageWriteError } from "@quorate/storage";
 import { watchDatabaseFiles } from "./native-database";
 import { NeededFiles } from "./needed-files";
+import { repairOverlaidCopy } from "./overlaid-copy";
 import { RocksKeyValueStore } from "./rocks-key-value-store";
 
 const realFs = jest.requireActual<typeof fs>("node:fs");
@@ -17,6 +18,9 @@ const empty: Job = (path) => fs.writeFileSync(path, "");
 const rotate: Job = (path) => {
   fs.renameSync(path, `${path}.${process.hrtime.bigint()}`);
   empty(path);
+};
+const failWith = (code: string) => (): never => {
+  throw Object.assign(new Error(code), { code });
 };
 const RENAMING: [string, Job][] = [
   ["deleted", remove],
@@ -168,6 +172,46 @@ describe("a database whose files another program changes", () => {
     }
   });
 
+  it("restores logs after a move to a file system without hard links", async () => {
+    files(LOGS).forEach(remove);
+    jest.spyOn(realFs, "linkSync").mockImplementation(failWith("EPERM"));
+    expect(await rowsIn(crash())).toEqual([rows, rows]);
+  });
+
+  it.each([
+    ["writeFileSync", "ENOSPC"],
+    ["writeFileSync", "ENFILE"],
+    ["readFileSync", "EMFILE"],
+  ] as const)("saves the rows although %s fails with %s for a while", async (call, code) => {
+    files(LOGS).forEach(empty);
+    jest.spyOn(realFs, call).mockImplementationOnce(failWith(code)).mockImplementationOnce(failWith(code));
+    write();
+    expect(await rowsIn(crash())).toEqual([rows, rows]);
+  });
+
+  it("fails the write if the disk stays full until the deadline", () => {
+    files(LOGS).forEach(empty);
+    let now = 0;
+    jest.spyOn(performance, "now").mockImplementation(() => (now += 50_000));
+    jest.spyOn(realFs, "writeFileSync").mockImplementation(failWith("ENOSPC"));
+    expect(write).toThrow("the disk is full");
+  });
+
+  it("needs no repair while it runs, or after repeated crashes between flushes", async () => {
+    for (let round = 0; round < 12; round += 1) {
+      for (let step = 0; step < round; step += 1) {
+        write(3, 50_000);
+        store.clearRange("rare", utf8("x"), utf8("y"));
+        expect(repairOverlaidCopy(directory)).toBeUndefined();
+      }
+      directory = crash();
+      expect(repairOverlaidCopy(directory)).toBeUndefined();
+      await store[Symbol.asyncDispose]();
+      store = await open(directory);
+    }
+    expect(await rowsIn(crash())).toEqual([rows, rows]);
+  }, 60_000);
+
   it("counts as corrupt after a crash during the flush", async () => {
     let copy = "";
     jest.spyOn(realFs, "linkSync").mockImplementationOnce(() => void (copy = crash()));
@@ -211,7 +255,8 @@ describe("a database whose files another program changes", () => {
     expect(new NeededFiles(directory).missing()).toMatch(/\.sst$/);
   }, 60_000);
 
-  it("counts the size of a log once", () => {
+  it("counts the size of a log once, and not at all if it is set aside", () => {
+    fs.writeFileSync(join(directory, "after-gap-000003.log"), new Uint8Array(600_000));
     expect(store.sizeBytes()).toBeLessThan(600_000);
   });
 });

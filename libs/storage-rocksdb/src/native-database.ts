@@ -116,10 +116,9 @@ export class NativeDatabase {
     try {
       if (createIfMissing) await makeDirectory(directory);
       FileGuard.beforeOpen(directory, warn);
-      if (repairOverlaidCopy(directory) === "foreign")
-        throw Object.assign(new Error("files of another database were copied over it"), {
-          code: "LEVEL_CORRUPTION",
-        });
+      const repair = repairOverlaidCopy(directory);
+      if (typeof repair === "object")
+        throw Object.assign(new Error(repair.refusal), { code: "LEVEL_CORRUPTION" });
       const database = engine().db_init(directory);
       const columns = await new Promise<Readonly<Record<string, binding.ColumnHandle>>>((resolve, reject) => {
         engine().db_open(

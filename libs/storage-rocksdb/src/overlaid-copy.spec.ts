@@ -1,6 +1,15 @@
 import { textOf, utf8 } from "@quorate/base";
 import { StorageCorruptionError } from "@quorate/storage";
-import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NativeDatabase } from "./native-database";
@@ -119,6 +128,61 @@ describe("a database over which an earlier copy was copied", () => {
     await restart();
     await copyBack();
     await expect(open()).rejects.toThrow(StorageCorruptionError);
+  });
+
+  it("is refused if the other database has a manifest of the same name, and fewer writes", async () => {
+    await database.close();
+    rmSync(directory, { recursive: true });
+    await open();
+    fillMemtable();
+    put("d");
+    await copyBack();
+    rmSync(join(directory, "MANIFEST-000001"), { force: true }); // RocksDB deletes it a little later
+    expect(filesOf(directory, /^MANIFEST/)).toHaveLength(1);
+    await expect(open()).rejects.toThrow("another database");
+  });
+
+  it.each<[string, RegExp, (path: string) => void]>([
+    ["lacks a table", /\.sst$/, rmSync],
+    ["has an empty manifest", /^MANIFEST/, truncateSync],
+    ["has a damaged manifest", /^MANIFEST/, (path) => writeFileSync(path, "damage", { flag: "r+" })],
+  ])("is refused, and stays as it is, if the newer version %s", async (_how, kind, damage) => {
+    await restart();
+    await copyBack();
+    damage(filesOf(directory, kind).at(-1)!);
+    await expect(open()).rejects.toThrow("empty the whole data directory");
+    expect(readFileSync(join(directory, "CURRENT"))).toEqual(readFileSync(join(copy, "CURRENT")));
+  });
+
+  /** Returns the oldest log. */
+  async function crashWithTwoLogs(): Promise<string> {
+    fillMemtable();
+    cpSync(directory, copy, { recursive: true });
+    put("d");
+    await copyBack();
+    return filesOf(directory, /\.log$/)[0]!;
+  }
+
+  it("doesn't replay the only log if the one before it was deleted with its link", async () => {
+    const oldest = await crashWithTwoLogs();
+    for (const path of [oldest, oldest.replace(/log$/, "keep")]) rmSync(path);
+    expect(repairOverlaidCopy(directory)).toBe("copy");
+    expect(await keys()).toBe("");
+  });
+
+  it("is not confused with an obsolete log whose sequence numbers were used again", async () => {
+    for (let count = 0; count < 10; count += 1) put("a");
+    const log = filesOf(directory, /\.log$/)[0]!;
+    const dropped = readFileSync(log);
+    await copyBack();
+    await open();
+    await restart();
+    fillMemtable();
+    put("d");
+    await database.close();
+    writeFileSync(log, dropped);
+    expect(repairOverlaidCopy(directory)).toBeUndefined();
+    expect(await keys()).toBe("abcd");
   });
 
   it("is not confused with a crash before a flush, which leaves a log that the manifest doesn't know", async () => {

@@ -20,12 +20,25 @@ import { removeSpareOf, restorableWals } from "./wal-guard";
 /** Which of the two versions the database has after the repair. */
 type KeptVersion = "newer" | "copy";
 
+/** Why the database must not be opened. */
+interface Refusal {
+  readonly refusal: string;
+}
+
+const REMEDY = "To go back to a copy, empty the whole data directory before you put the copy there";
+const FOREIGN: Refusal = { refusal: `files of another database were copied over it. ${REMEDY}` };
+const INCOMPLETE: Refusal = {
+  refusal: `an earlier copy was copied over newer data that are incomplete. ${REMEDY}`,
+};
+
+export const SET_ASIDE_PREFIX = "after-gap-";
+
 /**
- * Changes nothing in a database that only RocksDB has written, even if another process has it open. Deletes no data.
+ * Changes nothing in a database that lacks no write and has no foreign file, even if another process has it open. Deletes no data.
  *
- * @returns `undefined` if there was nothing to repair. "foreign": the files are of two databases, so any of them may be overwritten.
+ * @returns `undefined` if there was nothing to repair.
  */
-export function repairOverlaidCopy(directory: string): KeptVersion | "foreign" | undefined {
+export function repairOverlaidCopy(directory: string): KeptVersion | Refusal | undefined {
   try {
     // The names are read first. So each file that is read later knows what a running database had finished by then.
     const names = readdirSync(directory);
@@ -47,38 +60,48 @@ function useNewerManifest(
   directory: string,
   names: readonly string[],
   current: string,
-): "newer" | "foreign" | undefined {
+): "newer" | Refusal | undefined {
   // An open writes its options last. A manifest without later options is from an open that crashed, and may be incomplete.
   const lastOpen = maxOf([0, ...numbered(names, OPTIONS).map(numberOf)]);
   const others = numbered(names, MANIFEST).filter((name) => name !== current && numberOf(name) < lastOpen);
   const newest = others.at(-1);
   if (newest === undefined) return undefined;
-  const ids = [current, ...others].map((name) => manifestOf(readFileSync(join(directory, name)))?.databaseId);
-  if (new Set(ids.filter((id) => id !== undefined)).size > 1) return "foreign";
+  const manifests = [current, ...others].map((name) => manifestOf(readFileSync(join(directory, name))));
+  const ids = manifests.map((manifest) => manifest?.databaseId);
+  if (new Set(ids.filter((id) => id !== undefined)).size > 1) return FOREIGN;
   if (numberOf(newest) < numberOf(current)) return undefined;
+  const tables = manifests.at(-1)?.tables;
+  if (tables === undefined || [...tables].some((table) => !names.includes(table))) return INCOMPLETE;
   replaceFile(join(directory, "CURRENT"), `${newest}\n`);
   return "newer";
 }
 
-/** Only logs that began after the manifest's last edit are set aside, because no table depends on them. */
+/**
+ * Only logs that began after the manifest's last edit are judged. No table depends on them. And RocksDB deletes a log only after an edit,
+ * so in a sound database the log before such a log still exists, and ends exactly where it begins.
+ */
 function setLogsAfterGapAside(
   directory: string,
   names: readonly string[],
   current: string,
-): "copy" | undefined {
+): "copy" | Refusal | undefined {
   // A deleted log leaves a gap too. Opening restores it, and then comes here again.
   if (restorableWals(directory).length > 0) return undefined;
-  const logs = numbered(names, LOG);
-  const manifest = logs.length > 1 ? manifestOf(readFileSync(join(directory, current))) : undefined;
-  if (manifest === undefined || numberOf(logs.at(-1)!) < manifest.nextFile) return undefined;
+  const manifest = manifestOf(readFileSync(join(directory, current)));
+  if (manifest === undefined) return undefined;
+  // An obsolete log may have writes that an open has dropped. Their sequence numbers were then used again.
+  const logs = numbered(names, LOG).filter((name) => numberOf(name) >= manifest.oldestLog);
+  if (logs.every((name) => numberOf(name) < manifest.nextFile)) return undefined;
   let expected = manifest.lastSequence + 1;
   for (const [at, name] of logs.entries()) {
     const batches = sequencesOf(readFileSync(join(directory, name)));
     if (batches === undefined) return undefined; // RocksDB itself stops at a damaged record
-    if (at > 0 && numberOf(name) >= manifest.nextFile && batches.first > expected) {
+    const isJudged = numberOf(name) >= manifest.nextFile && batches.next > 0;
+    if (isJudged && batches.first < expected) return FOREIGN;
+    if (isJudged && batches.first > expected) {
       for (const later of logs.slice(at)) {
         removeSpareOf(join(directory, later));
-        renameSync(join(directory, later), join(directory, `after-gap-${later}`));
+        renameSync(join(directory, later), join(directory, SET_ASIDE_PREFIX + later));
       }
       syncDirectory(directory);
       return "copy";

@@ -6,7 +6,7 @@
 // against truncation. Then the rows are only in the memtables, and the database has to flush them.
 //
 // Renaming the WALs would hide them from such jobs. But after a crash, an earlier release would open the database without them.
-import { closeSync, linkSync, openSync, readdirSync, readSync, rmSync, statSync } from "node:fs";
+import { closeSync, linkSync, openSync, readdirSync, readSync, renameSync, rmSync, statSync } from "node:fs";
 import { unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { hasErrorCode } from "@quorate/base";
@@ -191,7 +191,12 @@ function addSpare({ log, spare }: WalNames): void {
 
 function restore(directory: string, { log, spare }: WalNames): void {
   rmSync(log, { force: true });
-  linkSync(spare, log);
+  try {
+    linkSync(spare, log);
+  } catch (error) {
+    if (hasErrorCode(error, ["EEXIST", "ENOENT"])) throw error;
+    renameSync(spare, log); // the directory may have been copied to a file system without hard links
+  }
   syncDirectory(directory);
 }
 

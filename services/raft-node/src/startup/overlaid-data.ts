@@ -7,6 +7,7 @@ import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
 export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {
   for (const path of [join(dataDir, LOG_DIRECTORY), join(dataDir, "state")]) {
     const kept = repairOverlaidCopy(path);
+    if (typeof kept === "object") logger.warn(`this database cannot be used: ${kept.refusal}`, { path });
     if (kept === "newer")
       logger.warn(
         "an earlier copy was copied over this database. The newer data are whole, and stay in use. To go back to the copy, empty the whole " +
@@ -15,7 +16,8 @@ export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">
       );
     if (kept === "copy")
       logger.warn(
-        "the write-ahead logs have a gap, as when an earlier copy is copied over a database. The logs after the gap are renamed to after-gap-*, and not used",
+        "the write-ahead logs have a gap, as after a power loss, a deleted log, or an earlier copy that was copied over the database. " +
+          "The logs after the gap are renamed to after-gap-*. They are not used, and can be deleted",
         { path },
       );
   }
