@@ -29,7 +29,7 @@ const OPERATIONS: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = {
   propose: ["gateway"],
   read: ["gateway"],
   lease: ["gateway"],
-  status: ["gateway", "admin", "backup"],
+  status: ["gateway", "node", "admin", "backup"],
   maintenance: ["node", "gateway", "backup"],
   membership: ["node", "gateway"],
   feed: ["fanout"],

@@ -137,6 +137,12 @@ describe("brokerUserOptions", () => {
     }
   });
 
+  it("lets a raft-node ask for the leader's status, but start with earlier permissions that deny it", () => {
+    expect(mayPublish(brokerPermissions(CLUSTER, userOf("node")), "q.c.node.b.status")).toBe(true);
+    const { publish, probes } = brokerUserOptions(CLUSTER, userOf("node")).needs;
+    expect([...publish, ...probes].join()).not.toContain(".status");
+  });
+
   it("probes allowed subjects that have no subscribers", () => {
     const permissions = brokerPermissions(CLUSTER, userOf("node"));
     const { probes } = brokerUserOptions(CLUSTER, userOf("node")).needs;

@@ -75,7 +75,8 @@ const NODE_OPERATIONS: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = 
   propose: ["gateway"],
   read: ["gateway"],
   lease: ["gateway"],
-  status: ["gateway", "admin", "backup"],
+  /** The readiness check of a follower asks the leader for its commit index. */
+  status: ["gateway", "node", "admin", "backup"],
   /** Nodes compare their hashes. A backup records the hash of the member that it reads. */
   maintenance: ["gateway", "node", "backup"],
   /** Nodes ask the leader to record their names and URLs. */
@@ -271,12 +272,16 @@ const CHOSEN_BY_CLIENTS = new RegExp(`^(?:${ANONYMOUS_INBOX}|(?:q|quorate)\\.[^.
 export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerUserOptions {
   const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, of);
   const subjects = new Subjects(cluster);
+  const isNode = of.roles.includes("node");
+  // With the permissions of earlier builds, a separate raft-node can't ask for the leader's status. It serves all the same, but isn't ready as a follower.
+  const isOptionalStatus = (subject: string): boolean =>
+    isNode && of.roles.length === 1 && subject === `q.${cluster}.node.*.status`;
   // The permissions of earlier builds lack these subjects. Without the first, tokens end earlier, and each process counts quotas alone.
   const isNeeded = (subject: string): boolean =>
     subject !== subjects.tokenUses &&
     subject !== IMPORTED_REPLIES &&
     !subject.startsWith(`q.${cluster}.ext.`);
-  const isNode = of.roles.includes("node");
+  const needed = publishing.filter((subject) => isNeeded(subject) && !isOptionalStatus(subject));
   return {
     inboxPrefix:
       of.user === undefined
@@ -287,9 +292,9 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
     acceptsReply: (reply, subject) =>
       isReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
     needs: {
-      publish: publishing.filter((subject) => isNeeded(subject) && !CHOSEN_BY_CLIENTS.test(subject)),
+      publish: needed.filter((subject) => !CHOSEN_BY_CLIENTS.test(subject)),
       subscribe: subscribing.map(({ subject }) => subject).filter(isNeeded),
-      probes: probesOf(publishing.filter(isNeeded)),
+      probes: probesOf(needed),
     },
   };
 }
