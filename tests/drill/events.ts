@@ -1,20 +1,16 @@
-import { randomUUID } from "node:crypto";
-import { setTimeout as pause } from "node:timers/promises";
 import { randomChance, randomPick } from "@quorate/base";
 
-import { authMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { repositoryRoot } from "../harness/repository";
 import { untilLeaderMissed } from "../harness/two-sites";
-import { USER, WORKS_WITHIN_MS } from "./application/application";
+import { WORKS_WITHIN_MS } from "./application/application";
 import { newestBackup } from "./backups";
 import { keptRevisionIn, namesOf } from "./installation/installation";
 import type { Machine } from "./installation/unit";
+import { rotateCertificates, rotateNatsSecrets, rotatePasswords } from "./rotations";
 import { check, type Scenario } from "./scenario";
 import type { EventName } from "./table";
 
-/** The manual tells the operator to wait so long after each step of replacing a CA. */
-const CERTIFICATE_STEP_MS = 2000;
 /** A disaster waits for so many puts that the survivors don't get. Otherwise it might lose nothing, and prove nothing. */
 const DOOMED_PUTS = 5;
 
@@ -58,30 +54,9 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     installation.boot(installation.machines);
   },
 
-  async "rotate-certificates"({ installation, application }) {
-    for (const [command, ...flags] of [["renew-ca"], ["renew"], ["renew-ca", "--finish"]]) {
-      await installation.profile.certificates.certs(command!, ...flags);
-      installation.reloadCertificates();
-      await application.etcd.reloadCertificate();
-      await pause(CERTIFICATE_STEP_MS);
-    }
-    // Open connections never look at the new files. This makes every process open new ones.
-    await installation.restartInTurn(installation.brokers);
-  },
-
-  async "rotate-passwords"({ installation, application }) {
-    const at = installation.voters[0]!;
-    const change = async (name: string): Promise<string> => {
-      const password = randomUUID();
-      await installation.operator.client(at.name).call(authMethods.changePassword, { name, password });
-      return password;
-    };
-    await change("root");
-    await (application.password = change(USER));
-    await installation.command(at, "auth", "replace-token-key");
-  },
-
-  "rotate-nats-secrets": ({ installation }) => installation.rotateSecrets(),
+  "rotate-certificates": rotateCertificates,
+  "rotate-passwords": rotatePasswords,
+  "rotate-nats-secrets": rotateNatsSecrets,
 
   async "quorum-loss"(scenario) {
     const { installation, application } = scenario;

@@ -15,6 +15,8 @@ import type { Cell, EventName } from "./table";
 const WAIT = { withinMs: WORKS_WITHIN_MS, everyMs: 500 };
 /** In these events the whole cluster is down, for as long as the operator takes. In all others, a session must survive. */
 const OUTAGES: readonly EventName[] = ["stop-all", "quorum-loss", "restore", "failover", "failback"];
+/** The longest time without any write in all other events. It allows for several elections on a busy machine. */
+const DOWNTIME_MAX_MS = 15_000;
 
 /**
  * Plays an event, and judges it as the application and its operator see it.
@@ -59,8 +61,11 @@ export async function judge(
   const slowest = progress.parts
     .map(({ name, successes }) => ({ part: name, waitedMs: longestGap(successes, from, to) }))
     .reduce((one, other) => (other.waitedMs > one.waitedMs ? other : one));
+  const canGoOn = isPlayed && findings.length === duringEvent;
+  if (downtimeMs > DOWNTIME_MAX_MS && !OUTAGES.includes(event))
+    findings.push(`downtime: no write succeeded for ${Math.round(downtimeMs / 1000)} s`);
   return {
-    canGoOn: isPlayed && findings.length === duringEvent,
+    canGoOn,
     cell: { topology: installation.topology, event, downtimeMs, slowest, lost, findings: findings.splice(0) },
   };
 }
@@ -142,8 +147,8 @@ async function checkInformers({ instances }: Application, store: EtcdClient): Pr
 
 function untilWatched({ etcd }: Application, contents: Contents): Promise<unknown> {
   return eventually("the watch to deliver all puts", WAIT, () => {
-    const owed = entriesBelow(contents, KEYS.puts).filter(
-      ([, { modRevision }]) => modRevision > etcd.compactedUpTo && !etcd.watched.has(modRevision),
+    const owed = entriesBelow(contents, KEYS.puts).filter(([, { modRevision }]) =>
+      etcd.isEventMissing(modRevision),
     );
     checkNone(
       "events are missing",

@@ -1,4 +1,4 @@
-import { QuorateClient } from "@quorate/client";
+import { QuorateClient, type ConnectOptions } from "@quorate/client";
 
 import { clientPaths } from "../../harness/certificate-folder";
 import { eventually } from "../../harness/eventually";
@@ -13,7 +13,7 @@ import { Progress, type Part } from "./progress";
 export const WORKS_WITHIN_MS = 30_000;
 export const USER = "app";
 
-const INSTANCES = ["a", "b", "c"];
+const INSTANCES = ["a", "b"];
 const FIRST_PASSWORD = "first";
 /** The first success may be that of a call which was answered before the fault. */
 const SUCCESSES = 2;
@@ -27,7 +27,7 @@ export class Application {
   /** Each login asks for it, as it would ask a secrets manager. */
   password = Promise.resolve(FIRST_PASSWORD);
 
-  private constructor(installation: Installation) {
+  private constructor(private readonly installation: Installation) {
     const addresses = installation.names.map((name) => installation.addressOf(name));
     this.etcd = new EtcdInstance(
       addresses,
@@ -39,7 +39,6 @@ export class Application {
 
   /** Gives the application its user and role, and starts it. */
   static async start(installation: Installation): Promise<Application> {
-    const { profile, cluster, natsUrls, voters } = installation;
     for (const line of [
       `role add ${USER}`,
       `role grant-permission ${USER} readwrite ${KEYS.all} --prefix`,
@@ -47,17 +46,24 @@ export class Application {
       `user add ${USER}:${FIRST_PASSWORD}`,
       `user grant-role ${USER} ${USER}`,
     ])
-      await installation.command(voters[0]!, ...line.split(" "));
+      await installation.command(installation.voters[0]!, ...line.split(" "));
     const application = new Application(installation);
     for (const name of INSTANCES) {
-      const client = await QuorateClient.connect({
-        ...{ servers: natsUrls, cluster, name: USER, credentialsFile: profile.secretOf("client") },
-        tls: clientPaths(profile.certificateOf(USER)),
-        credentials: async () => ({ user: USER, password: await application.password }),
-      });
+      const client = await application.connect();
       application.instances.push(new Instance(name, client, application.progress, application.ledger));
     }
     return application;
+  }
+
+  /** Opens a client with the application's present credentials, or with some others. */
+  connect(others: Partial<ConnectOptions> = {}): Promise<QuorateClient> {
+    const { profile, cluster, natsUrls } = this.installation;
+    return QuorateClient.connect({
+      ...{ servers: natsUrls, cluster, name: USER, credentialsFile: profile.secretOf("client") },
+      tls: clientPaths(profile.certificateOf(USER)),
+      credentials: async () => ({ user: USER, password: await this.password }),
+      ...others,
+    });
   }
 
   /** Waits until each part has succeeded again. @returns A finding for each part that has not done so in time. */

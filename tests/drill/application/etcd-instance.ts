@@ -27,15 +27,16 @@ interface WatchLine {
  */
 export class EtcdInstance {
   readonly puts: WriteLoad;
-  /** The revisions of the watch's events. */
-  readonly watched = new Set<number>();
-  /** The watch owes no events up to this revision, because it was told that they are compacted. */
-  compactedUpTo = 0;
+
   /** The key of the lock that the session holds. */
   sessionKey: string | undefined;
   sessionsLost = 0;
   readonly violations: string[] = [];
   #clients: readonly EtcdClient[] = [];
+  /** The revisions of the watch's events. */
+  readonly #watched = new Set<number>();
+  /** The revisions that the watch skipped, because it was told that they are compacted. */
+  readonly #compacted: { readonly after: number; readonly upTo: number }[] = [];
   #watchedUpTo = 0;
   #sessions = 0;
   readonly #streams: readonly SupervisedProcess[];
@@ -63,6 +64,13 @@ export class EtcdInstance {
     this.#connect();
     const writer = this.#writer(progress.add("puts of etcd"), ledger);
     this.puts = new WriteLoad({ prefix: KEYS.puts, writers: 1, pace: "calm" }, writer);
+  }
+
+  isEventMissing(revision: number): boolean {
+    return (
+      !this.#watched.has(revision) &&
+      !this.#compacted.some(({ after, upTo }) => revision > after && revision <= upTo)
+    );
   }
 
   /** etcd's clients read their CA file only once, so a program needs new clients for a new CA. */
@@ -120,11 +128,14 @@ export class EtcdInstance {
   #readWatch(line: string, part: Part): void {
     if (!line.startsWith('{"Header"')) return part.fail(line);
     const { CompactRevision, Events } = JSON.parse(line) as WatchLine;
-    if (CompactRevision > 0) this.#watchedUpTo = this.compactedUpTo = CompactRevision;
+    if (CompactRevision > 0) {
+      this.#compacted.push({ after: this.#watchedUpTo, upTo: CompactRevision });
+      this.#watchedUpTo = CompactRevision;
+    }
     for (const { kv } of Events ?? []) {
       if (kv.mod_revision <= this.#watchedUpTo)
         this.violations.push(`watch: revision ${kv.mod_revision} came after ${this.#watchedUpTo}`);
-      this.watched.add((this.#watchedUpTo = kv.mod_revision));
+      this.#watched.add((this.#watchedUpTo = kv.mod_revision));
       part.succeed();
     }
   }

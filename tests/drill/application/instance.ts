@@ -10,7 +10,7 @@ import type { Part, Progress } from "./progress";
 const STEP_EVERY_MS = 700;
 /** Longer than a failover, so that leases outlive it, and shorter than the time that the application gets to work again. */
 const TTL_SECONDS = 15;
-const ACCOUNTS = 3;
+const ACCOUNTS = 5;
 
 /**
  * One instance of a microservice that uses the client library as the manual shows. It repeats calls that fail, and replaces a lost
