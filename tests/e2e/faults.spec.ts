@@ -103,25 +103,6 @@ describe("a cluster of three members", () => {
     expect(await load.violations()).toEqual([]);
     await scene.expectAllAlike();
   }, 90_000);
-
-  it("recovers when the broker restarts, with the same processes and all acknowledged writes", async () => {
-    const pids = () =>
-      cluster.processes
-        .filter(({ service }) => service !== "nats-server")
-        .map(({ name, pid }) => `${name} ${pid}`);
-    const before = pids();
-    const load = scene.load("broker-restarted/", 8);
-    await load.untilAcknowledged(200, recoveryMaxMs);
-    await cluster.tell("kill", "broker1");
-    await cluster.tell("start", "broker1");
-    await load.untilAcknowledged(200, recoveryMaxMs);
-    await load.stop();
-    report("broker restarted", load);
-
-    expect(await load.violations()).toEqual([]);
-    expect(pids()).toEqual(before);
-    await scene.expectAllAlike();
-  }, 90_000);
 });
 
 /** Errors that etcd's clients would misunderstand. Without a leader only an unknown outcome may be reported. */

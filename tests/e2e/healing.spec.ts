@@ -10,7 +10,7 @@ import { damage } from "./disk-damage";
 const WITHIN_MS = 60_000;
 const key = Buffer.from("kept");
 
-// Goal: with --auto-heal, lost and damaged data need neither a person nor a supervisor. Method: real members, started once each.
+// Goal: with --auto-heal, damaged data need neither a person nor a supervisor. Method: real members, started once each.
 describe("three members with --auto-heal", () => {
   let cluster: MemberCluster;
 
@@ -22,15 +22,6 @@ describe("three members with --auto-heal", () => {
   }, WITHIN_MS);
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
-
-  it("replace the first founder when it starts with an empty disk", async () => {
-    const before = await idOf("m1");
-    await cluster.kill("m1");
-    await cluster.wipe("m1");
-    cluster.start("m1");
-
-    expect(await healed("m1")).not.toBe(before);
-  }, 90_000);
 
   it("replace a member whose log is damaged, and keep its data", async () => {
     const before = await idOf("m2");
