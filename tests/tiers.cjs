@@ -24,6 +24,7 @@ const TIERS = {
     "tests/docs/links.spec.ts",
     "tests/mutants/all-mutants.spec.ts",
     "tests/nearest/",
+    "tests/drill/verdict.spec.ts",
     "tests/simulation/cluster.spec.ts",
     "tests/e2e/essentials.spec.ts",
   ],

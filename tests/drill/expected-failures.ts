@@ -42,6 +42,12 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
     events: ["quorum-loss", "restore"],
     findings: LIBRARY_CUT_OFF,
   },
+  {
+    fault: "A gateway doesn't follow its raft-node through a healing, and answers Status with an error.",
+    topologies: ["services"],
+    events: ["wiped-disk"],
+    findings: /^health: .*Status: 14 etcdserver: server stopped/,
+  },
 ];
 
 /** Returns the findings that no entry explains, and the entries whose fault has not shown. */

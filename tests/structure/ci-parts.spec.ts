@@ -1,6 +1,7 @@
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
+import { TOPOLOGIES } from "../drill/table";
 import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
@@ -66,9 +67,9 @@ const PREPARATION = ["install", "npm"];
       .split("\n");
   }
 
-  it("run each spec and each mutant in exactly one part, and each part without the others", async () => {
+  it("run each spec, mutant and topology of the drill in exactly one part, and each part without the others", async () => {
     const parts = /Parts: (.*)/.exec((await call("--help")).stderr)![1]!.split(" ");
-    const [specs, mutants]: [string[], string[]] = [[], []];
+    const [specs, mutants, drilled]: [string[], string[], string[]] = [[], [], []];
     const listSpecs = async (tier: string, args: readonly string[]): Promise<void> => {
       const listed = await linesOf("node_modules/jest/bin/jest.js", ["--listTests", ...args], tier);
       specs.push(...listed.map((spec) => relative(repositoryRoot, spec)));
@@ -80,6 +81,7 @@ const PREPARATION = ["install", "npm"];
       for (const [program, tier = "", first = "", ...args] of calls)
         if (program === "jest") await listSpecs(tier, [first, ...args]);
         else if (first === "test") await listSpecs("quick", ["--config", "tests/jest.config.cjs"]);
+        else if (args.includes("--topology")) drilled.push(...args.slice(args.indexOf("--topology") + 1));
         else if (first.endsWith("run-mutants.js"))
           mutants.push(...(await linesOf(first, ["--list", ...args])));
     }
@@ -94,6 +96,7 @@ const PREPARATION = ["install", "npm"];
     ];
     const all = await succeed("git", ["-C", repositoryRoot, ...files]);
     expect(specs.sort()).toEqual(all.trim().split("\n").sort());
+    expect(drilled).toEqual(TOPOLOGIES);
     expect(mutants.map((line) => line.split(":")[0]).sort()).toEqual(MUTANTS.map(({ name }) => name).sort());
   }, 600_000);
 
@@ -101,7 +104,7 @@ const PREPARATION = ["install", "npm"];
     writeFileSync(path("fail.log"), "");
     const { exitCode, stdout } = await call("--all");
     expect([exitCode, stdout]).toEqual([1, expect.stringContaining("FAILED\nfailed: seed 7\n")]);
-    expect((await call("--all", "gate", "drill", "memory")).programs).toEqual(PREPARATION);
+    expect((await call("--all", "gate", "drill-1", "memory")).programs).toEqual(PREPARATION);
   });
 
   it("run the gate once with --since, and the nearest checks in each call, and say what didn't fit", async () => {

@@ -9,8 +9,11 @@ import { KEYS } from "./keys";
 import { Ledger } from "./ledger";
 import { Progress, type Part } from "./progress";
 
-/** The time in which every part of the application must work again, after a fault or the operator's last step. */
-export const WORKS_WITHIN_MS = 30_000;
+/**
+ * The time in which every part of the application must work again, after a fault or the operator's last step. A user's brokers need 15 s
+ * to give up a frozen one, and a lock whose holder was cut off meanwhile is free only after its TTL.
+ */
+export const WORKS_WITHIN_MS = 40_000;
 export const USER = "app";
 
 const INSTANCES = ["a", "b"];
