@@ -10,7 +10,12 @@ export {
   withApplications,
 } from "./config/broker-users";
 export { accountStreams, streamsText, type ImportingAccount } from "./config/account-imports";
-export { applicationLogins, listApplications } from "./config/application-secrets";
+export {
+  applicationLogins,
+  listApplications,
+  readSecretList,
+  type SecretList,
+} from "./config/application-secrets";
 export {
   notedPrefixes,
   noteHeardPrefixes,

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { applicationLogins } from "./application-secrets";
@@ -17,6 +17,12 @@ describe("applicationLogins", () => {
       { name: "client-a", roles: ["client"], publicKey: keys[1] },
       { name: "client-b", roles: ["client"], publicKey: keys[0] },
     ]);
+  });
+
+  it("doesn't lift a restriction whose file can't be read", () => {
+    writeNewCredentials(join(folder, "client-a.nkey"));
+    symlinkSync("client-a.events", join(folder, "client-a.events"));
+    expect(() => applicationLogins(folder)).toThrow("ELOOP");
   });
 
   it("refuses a directory without secrets, which would lock out all applications", () => {

@@ -15,7 +15,7 @@ import type { BrokerLogin } from "./broker-users";
 import { notedPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
 
 /** By the name of the secret's file. */
-type SecretList = ReadonlyMap<string, "admitted" | "removed">;
+export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
 
 /** The names that `quorate broker-config --clients` gives to secrets. */
 const SECRET = /^(client-.+)\.(?:nkey|password)$/;
@@ -53,20 +53,16 @@ export function listApplications(
  * Returns the broker's users for the applications whose secrets are in `folder`. There are none if all were removed.
  *
  * @param unlisted Gets each secret that gives access although the last run of `quorate broker-config` did not name it.
- * @param options `mayBeEmpty`: missing secrets are no error.
+ * @param options `mayBeEmpty`: missing secrets are no error. `list`: used in place of the directory's list.
  * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the secrets are missing.
  */
 export function applicationLogins(
   folder: string,
   unlisted?: (path: string) => void,
-  options: { readonly mayBeEmpty?: boolean } = {},
+  options: { readonly mayBeEmpty?: boolean; readonly list?: SecretList | undefined } = {},
 ): readonly BrokerLogin[] {
-  const text = textOfList(folder);
-  if (text?.includes(LIST_END) === false)
-    throw new BrokerAccessError(
-      `--nats-clients: ${join(folder, LIST)} is incomplete. Copy it again, or run quorate broker-config again`,
-    );
-  const list = listIn(text ?? "");
+  const known = options.list ?? readSecretList(folder);
+  const list = known ?? listIn("");
   const files = filesIn(folder).filter((file) => list.get(file) !== "removed");
   const names = new Set(files.flatMap((file) => SECRET.exec(file)?.[1] ?? []));
   const areAllRemoved = list.size > 0 && ![...list.values()].includes("admitted");
@@ -74,10 +70,10 @@ export function applicationLogins(
     throw new BrokerAccessError(
       `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
     );
-  const permissions = text === undefined ? permissionsBeside(folder) : undefined;
+  const permissions = known === undefined ? permissionsBeside(folder) : undefined;
   return [...names].map((name): BrokerLogin => {
     const file = secretFilesOf(name).find((candidate) => files.includes(candidate))!;
-    const isUnlisted = text === undefined ? permissions?.includes(`# ${name}: `) === false : !list.has(file);
+    const isUnlisted = known === undefined ? permissions?.includes(`# ${name}: `) === false : !list.has(file);
     if (isUnlisted) unlisted?.(join(folder, file));
     return {
       name,
@@ -86,6 +82,16 @@ export function applicationLogins(
       ...identityIn(join(folder, file)),
     };
   });
+}
+
+/** Returns the list in `folder`, if there is one. @throws {BrokerAccessError} It is incomplete or unreadable. */
+export function readSecretList(folder: string): SecretList | undefined {
+  const text = textOfList(folder);
+  if (text?.includes(LIST_END) === false)
+    throw new BrokerAccessError(
+      `--nats-clients: ${join(folder, LIST)} is incomplete. Copy it again, or run quorate broker-config again`,
+    );
+  return text === undefined ? undefined : listIn(text);
 }
 
 function listIn(text: string): SecretList {

@@ -1,6 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or once after the operator has changed the files */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { hasErrorCode, messageOf } from "@quorate/base";
 import { isEventPrefix } from "@quorate/protocol";
 import { BrokerAccessError, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
 
@@ -52,11 +53,17 @@ export function noteHeardPrefixes(
   else writeFileSync(path, `${prefixes.join()}\n`);
 }
 
-/** Returns what {@link noteHeardPrefixes} has noted. @throws {BrokerAccessError} The note is invalid. */
+/** Returns what {@link noteHeardPrefixes} has noted. @throws {BrokerAccessError} The note is invalid or unreadable. */
 export function notedPrefixes(folder: string, name: string): string[] | undefined {
   const path = join(folder, `${name}.events`);
-  if (!existsSync(path)) return undefined;
-  const prefixes = readFileSync(path, "utf8")
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (cause) {
+    if (hasErrorCode(cause, ["ENOENT"])) return undefined;
+    throw new BrokerAccessError(`cannot read ${path}: ${messageOf(cause)}`, { cause });
+  }
+  const prefixes = text
     .trim()
     .split(",")
     .filter((prefix) => prefix !== "");

@@ -2,7 +2,7 @@ import type * as fs from "node:fs";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeNewCredentials, type BrokerLogin } from "@quorate/broker";
+import { listApplications, writeNewCredentials, type BrokerLogin } from "@quorate/broker";
 import { SILENT_LOGGER } from "@quorate/service";
 import { ApplicationWatch } from "./application-watch";
 
@@ -31,6 +31,25 @@ describe("ApplicationWatch", () => {
   it("tells the broker of a change once, when the files have settled", async () => {
     rmSync(path("b"));
     expect([await check(), await check(), await check()]).toEqual([undefined, "client-a", undefined]);
+  });
+
+  it("keeps a removal while the list is missing, and applies other changes", async () => {
+    listApplications(folder, ["client-a"], []);
+    const warn = jest.spyOn(SILENT_LOGGER, "warn");
+    watch = new ApplicationWatch(folder, SILENT_LOGGER);
+    rmSync(join(folder, "applications.txt"));
+    expect([await check(), await check()]).toEqual([undefined, undefined]);
+    rmSync(path("a"));
+    expect([await check(), await check()]).toEqual([undefined, ""]);
+    listApplications(folder, ["client-b"], []);
+    expect([await check(), await check()]).toEqual([undefined, "client-b"]);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("stay removed"), expect.anything()]]);
+  });
+
+  it("starts without a list, and warns", () => {
+    const warn = jest.spyOn(SILENT_LOGGER, "warn");
+    expect(new ApplicationWatch(folder, SILENT_LOGGER).logins).toHaveLength(2);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("every secret"), expect.anything()]]);
   });
 
   it("keeps the applications while a file is invalid", async () => {

@@ -2,7 +2,7 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { backgroundClock, everyBeat, messageOf, type Timer } from "@quorate/base";
-import { applicationLogins, type BrokerLogin } from "@quorate/broker";
+import { applicationLogins, readSecretList, type BrokerLogin, type SecretList } from "@quorate/broker";
 import type { Logger } from "@quorate/service";
 
 const CHECK_MS = 1000;
@@ -20,6 +20,9 @@ export class ApplicationWatch {
   /** What the broker has. It differs from `#logins` until its configuration could be written. */
   #admitted: readonly BrokerLogin[];
   readonly #unlisted = new Set<string>();
+  /** The last list that was read. It stays in force while its file is missing. */
+  #list: SecretList | undefined;
+  #isListMissing = false;
 
   /** @throws {BrokerAccessError} The directory can't be used. */
   constructor(
@@ -85,7 +88,22 @@ export class ApplicationWatch {
         },
       );
     };
-    return applicationLogins(this.folder, warn, options);
+    const list = readSecretList(this.folder);
+    this.#list = list ?? this.#list;
+    const logins = applicationLogins(this.folder, warn, { ...options, list: this.#list });
+    if (list === undefined && !this.#isListMissing) this.#warnOfMissingList();
+    this.#isListMissing = list === undefined;
+    return logins;
+  }
+
+  #warnOfMissingList(): void {
+    const effect =
+      this.#list === undefined
+        ? "every secret there gives access, even that of a removed application"
+        : "removed applications stay removed, but only until this member restarts";
+    this.logger.warn(`${this.folder} has no applications.txt: ${effect}`, {
+      remedy: "run quorate broker-config again, and copy all of credentials/ to this member",
+    });
   }
 }
 
