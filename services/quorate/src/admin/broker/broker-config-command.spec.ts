@@ -122,6 +122,16 @@ describe("quorate broker-config", () => {
     expect(write(second)).toEqual([expect.stringMatching(line)]);
   });
 
+  it.each([
+    ["client-a", {}],
+    ["member-all", {}],
+    ["member-all", importers],
+  ])("says that the secret of %s is new, and not that rights are wider (%j)", (who, flags) => {
+    write(flags);
+    rmSync(join(out, `credentials/${who}.nkey`));
+    expect(write(flags)).toEqual([expect.stringContaining(`New secret for ${who}. The old one works until`)]);
+  });
+
   it("names each user and account that loses its access, and empties the imports of the account", () => {
     write({ ...importers, admins: "ops" });
     expect(write({ ...importers, importers: "A=ann" })).toEqual([

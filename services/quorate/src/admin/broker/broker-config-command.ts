@@ -25,7 +25,7 @@ import {
   parseClusterName,
 } from "@quorate/protocol";
 import { accountFiles, importingAccounts, type AccountFlags } from "./account-files";
-import { heardIn, removals, widenings, writtenRights, type Rights } from "./written-rights";
+import { heardIn, removals, replacedSecrets, widenings, writtenRights, type Rights } from "./written-rights";
 
 interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags {
   readonly cluster: string;
@@ -144,6 +144,10 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
   if (before !== undefined) {
     const after = writtenRights(out, flags.account)!;
+    for (const { who } of replacedSecrets(before, after))
+      warn(
+        `New secret for ${who}. The old one works until the files are copied and the brokers are reloaded.`,
+      );
     for (const line of widenings(before, after)) warn(line);
     for (const who of removals(before, after)) {
       warn(`No longer admitted: ${who}.`);

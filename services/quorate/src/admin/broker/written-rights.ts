@@ -57,10 +57,26 @@ function prefixOf(tokens: string): string {
   return parts.map((part) => (part === "%" ? "/" : `${part}/`)).join("");
 }
 
+/** Returns the users whose secret is new. A user's inbox is named after its login, so that part of the subjects changes. */
+export function replacedSecrets(before: Rights, after: Rights): { who: string; from: string; to: string }[] {
+  return [...after].flatMap(([who, rights]) => {
+    if (who === ANONYMOUS || who.startsWith("account-")) return [];
+    const [from, to] = [inboxIn(before.get(who) ?? []), inboxIn(rights)];
+    return from === undefined || to === undefined || from === to ? [] : [{ who, from, to }];
+  });
+}
+
+function inboxIn(rights: readonly string[]): string | undefined {
+  return rights.flatMap((right) => /^subscribe quorate\.[^.]+(\.inbox\.[^.*]+\.)/.exec(right)?.[1] ?? [])[0];
+}
+
 /** Returns a line for each user and account that may do more than before. */
 export function widenings(before: Rights, after: Rights): string[] {
+  const replaced = replacedSecrets(before, after);
+  const renamed = (right: string): string =>
+    replaced.reduce((text, { from, to }) => text.replace(from, to), right);
   return [...after].flatMap(([who, rights]) => {
-    const earlier = before.get(who);
+    const earlier = before.get(who)?.map(renamed);
     if (earlier === undefined) return [`Newly admitted: ${who}.`];
     const added = rights.filter((right) => !earlier.some((old) => covers(old, right)));
     const more = added.length > SHOWN_MAX ? `, and ${added.length - SHOWN_MAX} more` : "";
