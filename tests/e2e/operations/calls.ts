@@ -144,7 +144,7 @@ export const CALLS: Readonly<Record<OperationName, Call | ((scenario: Scenario) 
   "etcdserverpb.Cluster/MemberList": {},
   "quorate.api.v1.Witness/Set": async ({ operator, witnessUrl }) => {
     await operator.untilWhole(["m1", "m2"]);
-    return { body: { address: witnessUrl } };
+    return { body: { address: witnessUrl }, details: { address: witnessUrl } };
   },
   "quorate.api.v1.Witness/Remove": {},
   "etcdserverpb.Maintenance/MoveLeader": (scenario) => ofSecondMember(scenario, "targetID"),

@@ -33,7 +33,7 @@ export interface GatewayAuditOptions {
 export interface GatewayAuditDependencies {
   readonly clock: Clock;
   readonly wallClock: () => number;
-  readonly logger: Pick<Logger, "info" | "error">;
+  readonly logger: Pick<Logger, "info" | "warn" | "error">;
 }
 
 /** The parts of a running gateway that the audit log works with. */

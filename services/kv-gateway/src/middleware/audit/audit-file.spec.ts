@@ -6,6 +6,7 @@ import {
   renameSync,
   rmSync,
   symlinkSync,
+  truncateSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -35,7 +36,7 @@ describe("AuditFile", () => {
     return new AuditFile(
       { path, fileBytesMax: 1000, filesMax: 3, ...options },
       time,
-      { info: log, error: log },
+      { info: log, warn: log, error: log },
       () => (roomAgain += 1),
     );
   }
@@ -84,6 +85,32 @@ describe("AuditFile", () => {
       "d",
       "c",
     ]);
+  });
+
+  it.each([
+    ["deleted", () => rmSync(path)],
+    ["renamed", () => renameSync(path, `${path}.old`)],
+    ["truncated", () => truncateSync(path)],
+  ])("warns and starts afresh after the file was %s", async (word, cleanUp) => {
+    const file = open();
+    file.append("a".repeat(600));
+    await until(() => linesOf().length === 2);
+    cleanUp();
+    time.advance(1000);
+    file.append("b");
+    await file.close();
+    expect(linesOf()).toEqual(["b", ""]);
+    expect(logged).toEqual([expect.stringContaining(word)]);
+  });
+
+  it("doesn't take a truncated file for full", async () => {
+    const file = open();
+    file.append("a".repeat(600));
+    await until(() => linesOf().length === 2);
+    truncateSync(path);
+    file.append("b".repeat(600));
+    await file.close();
+    expect(readdirSync(folder)).toEqual(["audit.log"]);
   });
 
   onLinux("keeps lines while the disk is full, and writes them when it takes them again", async () => {

@@ -17,6 +17,8 @@ export interface AuditFileOptions {
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** How long the file waits after a failed write before it tries again. */
 const RETRY_MS = 1000;
+/** A write first checks that the file is still in its place, unless the last check is more recent than this. */
+const CHECK_MS = 1000;
 const LINE_FEED = 0x0a;
 
 // The last lines are written at the exit of the process, which needs a plain descriptor.
@@ -42,6 +44,9 @@ export class AuditFile {
   #isScheduled = false;
   #hasRefused = false;
   #retry: Timer | undefined;
+  #checkedAt = -Infinity;
+  /** True while the chunk waits for a check. */
+  #isChecking = false;
   #failure: string | undefined;
   #idle: (() => void) | undefined;
 
@@ -49,7 +54,7 @@ export class AuditFile {
   constructor(
     private readonly options: AuditFileOptions,
     private readonly clock: Clock,
-    private readonly logger: Pick<Logger, "info" | "error">,
+    private readonly logger: Pick<Logger, "info" | "warn" | "error">,
     /** Called when there is room again after {@link AuditFile.append} has refused a line. */
     private readonly roomAgain: () => void,
   ) {
@@ -101,10 +106,12 @@ export class AuditFile {
   /** An unexpected error ends the process at once, but its last entries matter most. */
   readonly #onExit = (): void => {
     // A chunk of which a part is written ends within a line.
-    if (this.#waiting.length === 0 || (this.#chunk !== undefined && this.#written > 0)) return;
+    if (this.#chunk !== undefined && this.#written > 0) return;
     try {
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
-      writeSync(this.#descriptor, linesOf(this.#waiting));
+      if (this.#isChecking) writeSync(this.#descriptor, this.#chunk!);
+      // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
+      if (this.#waiting.length > 0) writeSync(this.#descriptor, linesOf(this.#waiting));
     } catch {
       // Nobody is left to be told.
     }
@@ -134,9 +141,12 @@ export class AuditFile {
   /** @param isRetry An earlier write of this chunk has failed. */
   async #write(chunk: Buffer, isRetry = false): Promise<void> {
     try {
-      if (isRetry) await this.#openAgain(chunk);
-      if (this.#written === 0 && this.#size > 0 && this.#size + chunk.length > this.options.fileBytesMax)
-        await this.#replace();
+      if (isRetry || this.#isFullFor(chunk) || this.clock.now() - this.#checkedAt >= CHECK_MS) {
+        this.#checkedAt = this.clock.now();
+        this.#isChecking = true;
+        await this.#checkFile(chunk).finally(() => (this.#isChecking = false));
+      }
+      if (this.#isFullFor(chunk)) await this.#replace();
       // A full disk takes the first part of a chunk, and refuses the rest in the next call.
       while (this.#written < chunk.length) {
         const left = chunk.length - this.#written;
@@ -148,6 +158,10 @@ export class AuditFile {
       return this.#failed(error as Error);
     }
     this.#succeeded(chunk);
+  }
+
+  #isFullFor(chunk: Buffer): boolean {
+    return this.#written === 0 && this.#size > 0 && this.#size + chunk.length > this.options.fileBytesMax;
   }
 
   #succeeded(chunk: Buffer): void {
@@ -177,12 +191,18 @@ export class AuditFile {
     });
   }
 
-  /** Somebody may have moved the file to make room. The new one begins with a whole line. */
-  async #openAgain(chunk: Buffer): Promise<void> {
-    const current = await stat(this.options.path).catch(unlessMissing);
-    const { ino, dev } = await fstatAsync(this.#descriptor);
-    if (current !== undefined && current.ino === ino && current.dev === dev) return;
-    await this.#open();
+  /** Somebody may have deleted, renamed or truncated the file. Writing then goes on with a whole line. */
+  async #checkFile(chunk: Buffer): Promise<void> {
+    const { path } = this.options;
+    const current = await stat(path).catch(unlessMissing);
+    const { ino, dev, size } = await fstatAsync(this.#descriptor);
+    if (current?.ino !== ino || current.dev !== dev) {
+      await this.#open();
+      this.logger.warn("the audit log was deleted or renamed: writing to a new file", { path });
+    } else if (current.isFile() && size < this.#size) {
+      this.#size = size;
+      this.logger.warn("the audit log was truncated: earlier entries are missing from it", { path });
+    } else return;
     if (this.#written > 0) this.#written = chunk.lastIndexOf(LINE_FEED, this.#written - 1) + 1;
   }
 

@@ -26,7 +26,7 @@ describe("AuditLog", () => {
   });
 
   function open(publish?: (line: string) => void): AuditLog {
-    const logger = { info: () => undefined, error: () => undefined };
+    const logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
     return new AuditLog(
       { path, fileBytesMax: Infinity, filesMax: 2, gateway: "m1" },
       time,

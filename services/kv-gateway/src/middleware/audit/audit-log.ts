@@ -37,7 +37,7 @@ export class AuditLog {
     clock: Clock,
     /** Wall-clock time in milliseconds. */
     private readonly wallClock: () => number,
-    private readonly logger: Pick<Logger, "info" | "error">,
+    private readonly logger: Pick<Logger, "info" | "warn" | "error">,
     /** Sends each line to those who listen, too. */
     private readonly publish?: (line: string) => void,
   ) {

@@ -175,6 +175,9 @@ const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
       };
     },
   },
+  "quorate.api.v1.Witness/Set": named(quorate.api.v1.SetWitnessRequest, ({ address }) => ({
+    address: withoutSecrets(address),
+  })),
   "quorate.api.v1.Quotas/QuotaSet": named(quorate.api.v1.QuotaSetRequest, quotaDetails),
   "quorate.api.v1.Quotas/QuotaRemove": named(quorate.api.v1.QuotaRemoveRequest, quotaDetails),
   "etcdserverpb.Maintenance/Downgrade": named(etcdserverpb.DowngradeRequest, ({ action, version }) => ({
@@ -248,6 +251,14 @@ function fieldText(value: unknown): string {
   if (Array.isArray(value)) return value.join();
   // Only a field of 64 bits is an object, and those are ids.
   return typeof value === "object" ? idOf(value as WireInt64) : String(value as string | number | boolean);
+}
+
+/** Leaves out the login and the query. Refused requests are recorded too, so the address needn't be a valid URL. */
+function withoutSecrets(address: string): string {
+  const scheme = /^\w+:\/\//.exec(address)?.[0] ?? "";
+  const beforeQuery = address.split(/[?#]/, 1)[0]!;
+  const loginEnd = address.lastIndexOf("@");
+  return loginEnd < 0 ? beforeQuery : `${scheme}…${beforeQuery.slice(loginEnd)}`;
 }
 
 function leaderDetails({

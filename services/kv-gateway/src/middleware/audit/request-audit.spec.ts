@@ -101,6 +101,23 @@ describe("the audit of requests", () => {
     ]);
   });
 
+  it.each([
+    ["file:///mnt/witness", "file:///mnt/witness"],
+    ["s3://bucket/a?secret=x#y", "s3://bucket/a"],
+    ["s3://ann:se/c@ret@bucket/a", "s3://…@bucket/a"],
+    ["s3://ann:sec?ret@bucket/a", "s3://…"],
+    ["s3://bucket/a?secret=x@y", "s3://…"],
+    ["ann:secret@host", "…@host"],
+  ])("records the witness %s as %s", (address, shown) => {
+    const bench = new Bench();
+    bench.call(
+      "quorate.api.v1.Witness/Set",
+      quorate.api.v1.SetWitnessRequest.encode({ address }).finish(),
+      ok(new Uint8Array(0)),
+    );
+    expect(bench.entries).toMatchObject([{ operation: "Set", details: { address: shown } }]);
+  });
+
   // The second name is also a valid header with a revision.
   it.each(["east", "\u0018\u0007"])(
     "takes no revision from an answer that begins with the site %j",
