@@ -24,7 +24,7 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
   {
     fault:
       "If an unlock or the finish of a job is among the lost writes, its key is back on a lease that the client keeps renewing.",
-    topologies: TOPOLOGIES,
+    topologies: ["members", "witness", "standby"],
     events: ["quorum-loss", "restore", "failover"],
     findings: /^stalled: lock of |^jobs: .* jobs are stuck/,
     dependsOn: "what was held at the last revision that is kept",
@@ -53,11 +53,13 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
 /** Returns the findings that no entry explains, and the entries whose fault has not shown. */
 export function surprisesIn(cell: Cell, list = EXPECTED_FAILURES): string[] {
   const expected = entriesFor(cell, list);
+  const unexplained = cell.findings.filter(
+    (finding) => !expected.some(({ findings }) => findings.test(finding)),
+  );
+  // Another failure may have ended the event before a known fault could show.
+  if (unexplained.length > 0) return unexplained;
   const mended = expected.filter((entry) => entry.dependsOn === undefined && !hasShown(entry, cell));
-  return [
-    ...cell.findings.filter((finding) => !expected.some(({ findings }) => findings.test(finding))),
-    ...mended.map(({ fault }) => `An expected failure did not occur. Remove it if it is mended: ${fault}`),
-  ];
+  return mended.map(({ fault }) => `An expected failure did not occur. Remove it if it is mended: ${fault}`);
 }
 
 export function knownFaultsIn(cell: Cell): string[] {

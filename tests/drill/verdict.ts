@@ -66,7 +66,14 @@ export async function judge(
     findings.push(`downtime: no write succeeded for ${Math.round(downtimeMs / 1000)} s`);
   return {
     canGoOn,
-    cell: { topology: installation.topology, event, downtimeMs, slowest, lost, findings: findings.splice(0) },
+    cell: {
+      topology: installation.topology,
+      event,
+      downtimeMs,
+      slowest,
+      lost,
+      findings: [...new Set(findings.splice(0))],
+    },
   };
 }
 

@@ -82,10 +82,11 @@ export class Services extends Installation {
   }
 
   #identityFlags(machine: Machine): string[] {
+    const members = [...this.#memberIds].map(([{ name }, id]) => `${name}=${id}`);
     return [
       ...[`--data-dir=${machine.disk}`, `--member-id=${this.#memberIds.get(machine)}`],
       `--cluster-id=c${this.#generation}`,
-      `--initial-cluster=${[...this.#memberIds].map(([{ name }, id]) => `${name}=${id}`).join()}`,
+      ...(this.#initialState === "join" ? [] : [`--initial-cluster=${members.join()}`]),
     ];
   }
 
