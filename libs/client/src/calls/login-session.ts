@@ -28,6 +28,10 @@ export interface RequestLogin {
   readonly session: LoginSession;
   /** False: requests wait for `renew`. */
   readonly isReady: boolean;
+  /** How often in a row a request may renew its refused token. Default: once. */
+  readonly renewalsMax?: number;
+  /** Called when the cluster has served a request. */
+  noteAccepted?(): void;
   /** Logs in, unless that has happened since `outdated`. Rejects with the error that the requests get. */
   renew(outdated: LoginSession): Promise<void>;
 }

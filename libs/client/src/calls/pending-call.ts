@@ -57,7 +57,7 @@ export function retryDelayMs(attempts: number): number {
  * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
  *
  * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless. But a write whose token
- * was refused had no effect, so it is sent again after one new login. A write that finds no connection waits for one.
+ * was refused had no effect, so it is sent again after a new login. A write that finds no connection waits for one.
  */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
@@ -74,7 +74,7 @@ export class PendingCall<T> {
   #sent = false;
   /** The session of the last attempt. */
   #session = ANONYMOUS;
-  #hasRenewed = false;
+  #renewals = 0;
   #done = false;
   #resolve!: (value: T) => void;
   #reject!: (error: QuorateError) => void;
@@ -135,6 +135,7 @@ export class PendingCall<T> {
       return;
     }
     this.#finish();
+    this.#dependencies.login?.noteAccepted?.();
     this.#resolve(value);
   }
 
@@ -150,14 +151,14 @@ export class PendingCall<T> {
     const { login } = this.#dependencies;
     return (
       login !== undefined &&
-      !this.#hasRenewed &&
+      this.#renewals < (login.renewalsMax ?? 1) &&
       !unknownOutcome &&
       needsLogin(callError(code, message, "definite", {}, name))
     );
   }
 
   #renew(): void {
-    this.#hasRenewed = true;
+    this.#renewals += 1;
     this.#sent = false; // the refused attempt had no effect
     this.#logIn(this.#dependencies.login!);
   }

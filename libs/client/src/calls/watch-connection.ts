@@ -128,8 +128,8 @@ export class WatchConnection {
   readonly #isWaiting = { open: false, heartbeat: false };
   #isReopening = false;
   #isLoggingIn = false;
-  /** True after a new login, until the stream has worked. */
-  #hasRenewed = false;
+  /** The new logins since the stream last worked. */
+  #renewals = 0;
   /** True if the stream will be reopened when the consumer has made room. */
   #reopensWithRoom = false;
   /** True if a fan-out may hold all watchers in an earlier stream. */
@@ -326,8 +326,8 @@ export class WatchConnection {
     const error = callError(failure.code, failure.message, "definite");
     const isLasting = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
     if (!(error instanceof AccessError) && !isLasting) return false;
-    if (login !== undefined && !this.#hasRenewed && needsLogin(error)) {
-      this.#hasRenewed = true;
+    if (login !== undefined && this.#renewals < (login.renewalsMax ?? 1) && needsLogin(error)) {
+      this.#renewals += 1;
       this.#closeStream();
       this.#logIn(login, session);
     } else this.#fail(error);
@@ -471,7 +471,8 @@ export class WatchConnection {
     this.dependencies.outage?.succeeded();
     this.#mayBeCounted ||= !this.#subscriber.hasUnsentCommands;
     this.#asksOthers = false;
-    this.#hasRenewed = false;
+    this.#renewals = 0;
+    this.dependencies.login?.noteAccepted?.();
     const { items, delivery } = received;
     if (message.delivery.items.length > 0) {
       const bytes = message.delivery.items.reduce((sum, item) => sum + weightOf(item), 0);

@@ -31,6 +31,8 @@ class GuardedCluster {
   /** A reason for refusing those who have logged in. */
   refusal: string | undefined;
   logins = 0;
+  /** So many of the next tokens end before their first use. */
+  shortTokens = 0;
   /** The calls that took effect. */
   carriedOut = 0;
   #token: string | undefined;
@@ -84,6 +86,7 @@ class GuardedCluster {
     if (name !== "ann" || password !== this.password) return this.#refuse(reply!, WRONG);
     this.#token = `token-${this.logins}`;
     this.gateway.publish(reply!, etcdserverpb.AuthenticateResponse.encode({ token: this.#token }).finish());
+    if (this.shortTokens-- > 0) this.endTokens();
   }
 
   #answerTo(token: string | undefined): BatchAnswer {
@@ -203,6 +206,28 @@ describe("a client with credentials", () => {
     cluster.fanout.put("a", 6);
     expect(await cluster.outcomeOf(event)).toMatchObject({ value: { revision: 6 } });
     expect(cluster.logins).toBe(2);
+  });
+
+  it("carries a write through several changes that each end all tokens, but not through endless ones", async () => {
+    const client = cluster.client(ann);
+    await cluster.outcomeOf(client.put("a", "1"));
+    cluster.endTokens();
+    cluster.shortTokens = 3;
+    await cluster.outcomeOf(client.put("a", "2"));
+    expect([cluster.logins, cluster.carriedOut]).toEqual([5, 2]);
+    cluster.refusal = INVALID;
+    expect(await cluster.outcomeOf(client.put("a", "3"))).toMatchObject({ reason: "invalid-token" });
+    expect(cluster.logins).toBe(15);
+  });
+
+  it("carries a watch through several changes that each end all tokens", async () => {
+    const watch = cluster.client(ann).watch("a");
+    await cluster.outcomeOf(watch.started);
+    cluster.endTokens();
+    cluster.shortTokens = 3;
+    await cluster.outcomeOf(new Promise<void>((done) => void cluster.time.setTimer(3000, done)));
+    cluster.fanout.put("a", 6);
+    expect(await cluster.outcomeOf(watch.next())).toMatchObject({ value: { revision: 6 } });
   });
 
   it("rejects `started` of a watch whose fixed token is refused", async () => {

@@ -32,6 +32,12 @@ export type CredentialsSource = Credentials | (() => Credentials | Promise<Crede
 /** A token travels in a header, which is one line. */
 const TOKEN = /^[ -~]+$/;
 
+/**
+ * An operator often makes several changes in a row that each end all tokens, such as a new password and a new token key. With JSON Web
+ * Tokens, every change of a user or role does. So a new token can end before its first use, and that must not end a watch or a worker.
+ */
+const RENEWALS_MAX = 10;
+
 function hasToken(credentials: Credentials): credentials is { readonly token: string } {
   const { token } = credentials as { readonly token?: unknown };
   return typeof token === "string" && TOKEN.test(token);
@@ -79,6 +85,7 @@ export interface LoginOptions {
 export class Login implements RequestLogin {
   #session = ANONYMOUS;
   #isReady = false;
+  #hasWorked = false;
   #running: Promise<void> | undefined;
   #call: PendingCall<string> | undefined;
 
@@ -105,6 +112,18 @@ export class Login implements RequestLogin {
 
   get whyRepeated(): string {
     return this.#call?.isDone === false ? this.#call.whyRepeated : "";
+  }
+
+  /** If no token has ever worked, or the token is fixed, more logins would not help. */
+  get renewalsMax(): number {
+    const { credentials } = this.options;
+    return this.#hasWorked && (typeof credentials === "function" || !hasToken(credentials))
+      ? RENEWALS_MAX
+      : 1;
+  }
+
+  noteAccepted(): void {
+    this.#hasWorked = true;
   }
 
   renew(outdated: LoginSession): Promise<void> {
