@@ -48,6 +48,12 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
     events: ["wiped-disk"],
     findings: /^health: .*Status: 14 etcdserver: server stopped/,
   },
+  {
+    fault: "Separate services need --force-new-cluster, which uses the revisions of lost writes again.",
+    topologies: ["services"],
+    events: ["quorum-loss"],
+    findings: /^revisions: |^watch: .* events are missing/,
+  },
 ];
 
 /** Returns the findings that no entry explains, and the entries whose fault has not shown. */
