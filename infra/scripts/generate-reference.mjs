@@ -164,7 +164,7 @@ function optionsTable(options) {
     defaultOf(option),
     option.isSwitch ? "" : cell(valueOf(option)),
     option.unit ?? "",
-    cell(option.description),
+    cell([option.description, ...option.aliases.map((alias) => `Alias: --${alias}`)].join(". ")),
   ]);
   return table(["flag", "variable", "default", "value", "unit", "meaning"], rows);
 }

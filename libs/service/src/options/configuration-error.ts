@@ -35,7 +35,9 @@ export interface OptionSummary {
   /** Without the dashes. */
   readonly flag: string;
   readonly env: string;
-  /** The option takes no value: `--flag` and `--no-flag`. */
+  /** Other names of the flag, without the dashes. */
+  readonly aliases: readonly string[];
+  /** The option needs no value: `--flag` and `--no-flag`. */
   readonly isSwitch: boolean;
   readonly description: string;
   /** Completes "needs …". */

@@ -21,10 +21,23 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly default?: z.output<Schema>;
   /** Name of the flag without the dashes. Default: the option's name in kebab-case. */
   readonly flag?: string;
-  /** Name of the variable. Default: `QUORATE_` and the option's name in upper snake case. */
+  /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
   readonly env?: string;
+  /** Names that the flag has had in a release, without the dashes. Each has its `QUORATE_*` variable too. */
+  readonly aliases?: readonly (string | Alias<z.output<Schema>>)[];
+  /** Makes the flag's value optional: the flag alone stands for this text. */
+  readonly preset?: string;
   /** The value never appears in errors or in the help text. */
   readonly secret?: boolean;
+}
+
+/** Another name of an option, which takes other values or has another unit. */
+interface Alias<Value = unknown> {
+  readonly flag: string;
+  /** Used in place of the option's schema. It converts to the option's unit. */
+  readonly schema: z.ZodType<Value>;
+  /** The option's own name is the older one, so its variable wins. */
+  readonly isNewer?: boolean;
 }
 
 export type OptionDefinitions = Readonly<Record<string, OptionDefinition>>;
@@ -58,6 +71,9 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /**
  * Reads the options of a program. A flag wins over its variable, which wins over the default.
  *
+ * Of two flags, the option's own wins over an alias. Of two variables, the older name wins: programs can share a file of variables, in
+ * which the newer name was meant for another program.
+ *
  * @param argv Arguments without the program: `process.argv.slice(2)`.
  * @returns Frozen options.
  * @throws {ConfigurationError} Options are invalid.
@@ -79,7 +95,7 @@ export function defineOptions<const D extends OptionDefinitions>(
     const values: Record<string, unknown> = {};
     for (const setting of settings) {
       const given = givenFor(setting, flags, env);
-      const parsed = setting.option.schema.safeParse(switchValue(setting, given.value));
+      const parsed = given.schema.safeParse(switchValue(setting, given.value));
       if (parsed.success) values[setting.name] = parsed.data;
       else problems.push(problemOf(setting, given, parsed.error));
     }
@@ -121,10 +137,14 @@ export function optionsOfProcess<Options>(
   }
 }
 
-interface Setting {
-  readonly name: string;
-  readonly flag: string;
+/** One name of an option. */
+interface Spelling extends Alias {
   readonly env: string;
+}
+
+interface Setting extends Spelling {
+  readonly name: string;
+  readonly aliases: readonly Spelling[];
   readonly isSwitch: boolean;
   readonly option: OptionDefinition;
 }
@@ -133,6 +153,7 @@ interface Given {
   readonly source: string;
   /** `undefined` if neither a value nor a default exists. */
   readonly value: unknown;
+  readonly schema: z.ZodType;
 }
 
 /** Returns the name of an option's flag, without the dashes: `data-dir` for `dataDir`. */
@@ -140,12 +161,20 @@ export function flagName(name: string): string {
   return name.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
 }
 
+function variableOf(flag: string): string {
+  return `QUORATE_${flag.replaceAll("-", "_").toUpperCase()}`;
+}
+
 function settingOf(name: string, option: OptionDefinition): Setting {
-  const words = flagName(name);
+  const { schema, flag = flagName(name), env = variableOf(flag), aliases = [] } = option;
   return {
     name,
-    flag: option.flag ?? words,
-    env: option.env ?? `QUORATE_${words.replaceAll("-", "_").toUpperCase()}`,
+    flag,
+    env,
+    schema,
+    aliases: aliases
+      .map((alias) => (typeof alias === "string" ? { flag: alias, schema } : alias))
+      .map((alias) => ({ ...alias, env: variableOf(alias.flag) })),
     isSwitch: option.schema instanceof z.ZodBoolean,
     option,
   };
@@ -164,11 +193,13 @@ function readFlags(
     .configureOutput({ writeOut: (text) => (output += text), writeErr: () => undefined })
     .exitOverride(); // throws instead of ending the process
   for (const setting of settings) {
-    for (const declared of commanderOptions(setting)) {
-      command.addOption(declared);
-      command.on(`option:${declared.name()}`, (value: string | null) => {
-        flags.set(setting.flag, setting.isSwitch ? !declared.negate : value);
-      });
+    for (const { flag } of [setting, ...setting.aliases]) {
+      for (const declared of commanderOptions(setting, flag)) {
+        command.addOption(declared);
+        command.on(`option:${declared.name()}`, (value: string | null | undefined) => {
+          flags.set(flag, value ?? setting.option.preset ?? !declared.negate);
+        });
+      }
     }
   }
   try {
@@ -183,19 +214,20 @@ function readFlags(
   return flags;
 }
 
-function commanderOptions(setting: Setting): CommanderOption[] {
-  const help = helpOf(setting);
-  if (!setting.isSwitch) return [new CommanderOption(`--${setting.flag} <value>`, help)];
-  return [
-    new CommanderOption(`--${setting.flag}`, help),
-    new CommanderOption(`--no-${setting.flag}`).hideHelp(), // also overrides the variable
-  ];
+function commanderOptions(setting: Setting, flag: string): CommanderOption[] {
+  const value = setting.option.preset === undefined ? " <value>" : " [value]";
+  const declared = new CommanderOption(`--${flag}${setting.isSwitch ? "" : value}`, helpOf(setting));
+  declared.hideHelp(flag !== setting.flag);
+  if (!setting.isSwitch) return [declared];
+  declared.optional = true; // for --switch=false, which the help needn't show
+  return [declared, new CommanderOption(`--no-${flag}`).hideHelp()]; // also overrides the variable
 }
 
-function summaryOf({ flag, env, isSwitch, option }: Setting): OptionSummary {
+function summaryOf({ flag, env, aliases, isSwitch, option }: Setting): OptionSummary {
   return {
     flag,
     env,
+    aliases: aliases.map((alias) => alias.flag),
     isSwitch,
     description: option.description,
     allowed: allowedBy(option.schema),
@@ -205,10 +237,11 @@ function summaryOf({ flag, env, isSwitch, option }: Setting): OptionSummary {
   };
 }
 
-/** Returns the description of the allowed values. An optional schema has it in the schema that it wraps. */
+/** Returns the description of the allowed values. An optional or transformed schema has it in the schema that it wraps. */
 function allowedBy(schema: z.ZodType): string | undefined {
-  if (schema.description !== undefined || !(schema instanceof z.ZodOptional)) return schema.description;
-  return allowedBy(schema.unwrap() as z.ZodType);
+  if (schema.description !== undefined) return schema.description;
+  if (schema instanceof z.ZodPipe) return allowedBy(schema.in as z.ZodType);
+  return schema instanceof z.ZodOptional ? allowedBy(schema.unwrap() as z.ZodType) : undefined;
 }
 
 function helpOf(setting: Setting): string {
@@ -218,30 +251,39 @@ function helpOf(setting: Setting): string {
     facts.unshift(unit === undefined ? allowed : `${allowed}, in ${unit}`);
   if (byDefault !== undefined) facts.push(`default ${printed(byDefault)}`);
   if (isRequired) facts.push("required");
+  for (const { flag } of setting.aliases) facts.push(`also --${flag}`);
   return `${description} (${facts.join("; ")})`;
 }
 
 function givenFor(setting: Setting, flags: ReadonlyMap<string, unknown>, env: Environment): Given {
-  if (flags.has(setting.flag)) return { source: `--${setting.flag}`, value: flags.get(setting.flag) };
-  const fromEnv = env[setting.env];
-  // Compose files and manifests leave an option out by an empty variable.
-  if (fromEnv !== undefined && fromEnv !== "") return { source: setting.env, value: fromEnv };
-  return { source: `--${setting.flag} or ${setting.env}`, value: setting.option.default };
+  const { aliases, option } = setting;
+  for (const { flag, schema } of [setting, ...aliases])
+    if (flags.has(flag)) return { source: `--${flag}`, value: flags.get(flag), schema };
+  const older = aliases.filter(({ isNewer }) => isNewer !== true);
+  for (const { env: source, schema } of new Set([...older, setting, ...aliases])) {
+    const value = env[source];
+    // Compose files and manifests leave an option out by an empty variable.
+    if (value !== undefined && value !== "") return { source, value, schema };
+  }
+  return { source: `--${setting.flag} or ${setting.env}`, value: option.default, schema: option.schema };
 }
 
+/** The words that etcd takes for a switch, and "on" and "off". */
 const SWITCH_WORDS: ReadonlyMap<unknown, boolean> = new Map([
-  ["true", true],
-  ["1", true],
-  ["false", false],
-  ["0", false],
+  ...["true", "True", "TRUE", "t", "T", "1", "on"].map((word) => [word, true] as const),
+  ...["false", "False", "FALSE", "f", "F", "0", "off"].map((word) => [word, false] as const),
 ]);
 
 function switchValue(setting: Setting, value: unknown): unknown {
   return setting.isSwitch ? (SWITCH_WORDS.get(value) ?? value) : value;
 }
 
-function problemOf(setting: Setting, { source, value }: Given, error: z.ZodError): ConfigurationProblem {
-  const allowed = allowedBy(setting.option.schema);
+function problemOf(
+  setting: Setting,
+  { source, value, schema }: Given,
+  error: z.ZodError,
+): ConfigurationProblem {
+  const allowed = allowedBy(schema);
   const needs =
     allowed === undefined ? error.issues.map((issue) => issue.message).join(", ") : `needs ${allowed}`;
   if (value === undefined) return { source, given: undefined, allowed: `is required, ${needs}` };

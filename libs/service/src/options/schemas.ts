@@ -67,7 +67,7 @@ export function listOf<T>(item: z.ZodType<T>): z.ZodType<readonly T[]> {
     .describe(`a list with commas, each ${item.description ?? "item of the right kind"}`);
 }
 
-/** Makes an option a switch: `--name` and `--no-name`; true, false, 1 or 0 in the variable. */
+/** Makes an option a switch: `--name`, `--no-name` or `--name=false`; true or false in the variable. */
 export function onOrOff(): z.ZodBoolean {
   return z.boolean().describe("true or false");
 }
