@@ -13,7 +13,7 @@ export async function manualPages(folder) {
     const commands = command.createHelp().visibleCommands(command);
     for (const inner of commands) if (inner.name() !== "help") write(inner, [...names, command.name()]);
   };
-  write(quorateProgram(), []);
+  write(quorateProgram({ listsServiceFlags: true }), []);
 }
 
 function manualPage(command, names) {

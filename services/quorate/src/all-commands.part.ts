@@ -8,7 +8,7 @@ import { runProgram } from "./run-program";
 export { etcdVersionText } from "./etcd-version";
 
 export function runCommandLine(): void {
-  runProgram(quorateProgram);
+  runProgram(() => quorateProgram({ listsServiceFlags: process.argv[2] === "complete" }));
 }
 
 export function runEtcdTool(name: EtcdTool): void {

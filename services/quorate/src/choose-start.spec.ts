@@ -13,6 +13,16 @@ describe("chooseStart", () => {
   });
 
   it.each([
+    ["raft-node --name help", "raft-node", ["--name", "help"]],
+    ["kv-gateway", "kv-gateway", []],
+    ["watch-fanout --help", "watch-fanout", ["--help"]],
+    ["help backup-agent", "backup-agent", ["--help"]],
+  ])("runs a service for `%s`", (line, service, flags) => {
+    expect(startOf(line)).toEqual({ kind: "service", service, flags });
+  });
+
+  it.each([
+    ["get raft-node", "etcdctl"],
     ["member list", "etcdctl"],
     ["--endpoints a:1 member list", "etcdctl"],
     ["member --name a --help", "etcdctl"],

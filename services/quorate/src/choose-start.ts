@@ -1,5 +1,6 @@
 import { quorateWords, type CalledName, type EtcdTool } from "./called-name";
 import { etcdctlWords } from "./endpoints/etcdctl-words";
+import { SERVICES, type Service } from "./run-service";
 
 /** The commands for a running cluster, in the order of the help text. */
 export const ETCDCTL_COMMANDS = [
@@ -12,6 +13,7 @@ export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
 /** How much of the program a command line needs. `any` can run them all, but loads the most. */
 export type Start =
   | { readonly kind: "member"; readonly flags: readonly string[] }
+  | { readonly kind: "service"; readonly service: Service; readonly flags: readonly string[] }
   | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
   | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
@@ -28,7 +30,11 @@ export function chooseStart(given: readonly string[], called: CalledName = "quor
   if (called === "etcdctl" || called === "etcdutl") return { kind: "etcd-tool", name: called };
   if (called === "etcd" && given.some((word) => /^--?version(?:=true)?$/.test(word)))
     return { kind: "etcd-version" };
-  const [name, ...rest] = etcdctlWords(quorateWords(given, called));
+  const words = quorateWords(given, called);
+  const [first, ...flags] = words[0] === "help" ? [...words.slice(1), "--help"] : words;
+  const service = SERVICES.find((one) => one === first);
+  if (service !== undefined) return { kind: "service", service, flags };
+  const [name, ...rest] = etcdctlWords(words);
   const [next = "run"] = rest;
   if (
     name === "member" &&

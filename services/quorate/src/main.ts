@@ -2,6 +2,7 @@ import { enableCompileCache } from "node:module";
 import { join } from "node:path";
 import { calledName, nameProcess } from "./called-name";
 import { chooseStart } from "./choose-start";
+import { runService } from "./run-service";
 import { limitYoungGeneration } from "./young-generation";
 
 // The build makes a bundle of its own from each `*.part.ts`, with all that the file imports. A process loads one part, whole and at
@@ -10,6 +11,7 @@ import { limitYoungGeneration } from "./young-generation";
 async function main(): Promise<void> {
   nameProcess();
   const start = chooseStart(process.argv.slice(2), calledName());
+  if (start.kind === "service") return runService(start.service, start.flags);
   if (start.kind === "member") {
     // Audit tools look for a command line that begins with etcd.
     limitYoungGeneration(calledName() === "etcd" ? "etcd" : process.argv0);

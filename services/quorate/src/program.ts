@@ -22,12 +22,16 @@ import { witnessCommand } from "./admin/witness/witness-command";
 import { devProgram } from "./dev/dev-program";
 import { kvCommands } from "./etcdctl-commands";
 import { programOf } from "./program-of";
+import { serviceCommands } from "./service-commands";
 import { explainUsageErrors } from "./usage-errors";
 
 /** Returns the program `quorate` with all its commands. */
-export function quorateProgram(): Command {
+export function quorateProgram({
+  listsServiceFlags = false,
+}: { readonly listsServiceFlags?: boolean } = {}): Command {
   const program = programOf([
     devProgram(),
+    ...serviceCommands(listsServiceFlags),
     brokerConfigCommand(),
     certsCommand(),
     checkProgram(),

@@ -1,11 +1,3 @@
-import { startLog, memberDirectWay, optionsOfProcess, startTracing } from "@quorate/service";
-import { NodeProcess } from "./node-process";
-import { parseNodeOptions } from "./options";
+import { runRaftNode } from "./run-raft-node";
 
-const options = optionsOfProcess(parseNodeOptions);
-const { name, logLevel } = options;
-const logger = startLog({ service: "raft-node", name, level: logLevel });
-const tracing = startTracing({ service: "quorate-raft-node", instance: name }, process.env);
-const shortWay = memberDirectWay(options.directConnections, undefined, { logger });
-
-void new NodeProcess(options, { logger, tracing, shortWay }).run();
+runRaftNode();

@@ -20,7 +20,7 @@ export function commandName({ env, root }: CommandPlace = { env: process.env, ro
 }
 
 /** This program is in `services/quorate/bin` or `services/quorate/dist`. */
-export function programRoot(): string {
+function programRoot(): string {
   return resolve(dirname(require.main?.filename ?? __filename), "../../..");
 }
 

@@ -4,7 +4,7 @@ import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { withoutZone } from "@quorate/service";
 import type { RestoredMember } from "@quorate/raft-node";
 import { usageError } from "../../terminal/command-error";
-import { shellWord, commandName, programRoot, flagOf } from "../../terminal/command-name";
+import { shellWord, commandName, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
 import { commandFor } from "../../connection/hints";
 import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
@@ -141,7 +141,7 @@ function raftNodeLayout(flags: RestoreFlags): Layout {
     members: distinct(members),
     places: [{ memberId, directory: "." }],
     finish: () => undefined,
-    next: `node ${shellWord(join(programRoot(), "services/raft-node/dist/main.js"))} --name ${shellWord(name)} --member-id ${hexId(memberId)} --initial-cluster-state existing --data-dir ${shellWord(flags.dataDir)} with the cluster given here`,
+    next: `${commandName()} raft-node --name ${shellWord(name)} --member-id ${hexId(memberId)} --initial-cluster-state existing --data-dir ${shellWord(flags.dataDir)} with the cluster given here`,
   };
 }
 

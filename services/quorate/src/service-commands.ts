@@ -1,0 +1,57 @@
+import { parseAgentOptions } from "@quorate/backup-agent";
+import { parseGatewayOptions } from "@quorate/kv-gateway";
+import { parseNodeOptions } from "@quorate/raft-node";
+import { InformationRequest, type Environment } from "@quorate/service";
+import { parseFanoutOptions } from "@quorate/watch-fanout";
+import { Command } from "commander";
+import { runService, SERVICES, type Service } from "./run-service";
+
+interface ServiceHelp {
+  readonly description: string;
+  readonly parse: (argv: readonly string[], env: Environment) => unknown;
+}
+
+const HELP: Readonly<Record<Service, ServiceHelp>> = {
+  "raft-node": { description: "run one replica of a cluster of separate services", parse: parseNodeOptions },
+  "kv-gateway": {
+    description: "run a gateway, which serves clients over gRPC, HTTP and NATS",
+    parse: parseGatewayOptions,
+  },
+  "watch-fanout": {
+    description: "run a fan-out, which delivers changes to watchers",
+    parse: parseFanoutOptions,
+  },
+  "backup-agent": { description: "run an agent that makes scheduled backups", parse: parseAgentOptions },
+};
+
+/**
+ * Returns a command for each service. The services parse their flags themselves, and `chooseStart` usually starts them without these commands.
+ *
+ * @param listsFlags For completion and manual pages. Listing the flags would slow the start of every other command.
+ */
+export function serviceCommands(listsFlags: boolean): Command[] {
+  return SERVICES.map((service) => {
+    const command = new Command(service)
+      .description(HELP[service].description)
+      .helpOption(false)
+      .allowUnknownOption()
+      .argument("[flags...]")
+      .action((flags: readonly string[]) => runService(service, flags));
+    for (const { flag, env, isSwitch, unit, description } of listsFlags ? optionsOf(service) : [])
+      command.option(
+        isSwitch ? `--${flag}` : `--${flag} <${unit ?? "value"}>`,
+        `${description} (env ${env})`,
+      );
+    return command;
+  });
+}
+
+function optionsOf(service: Service): InformationRequest["options"] {
+  try {
+    HELP[service].parse(["--help"], {});
+  } catch (error) {
+    if (error instanceof InformationRequest) return error.options;
+    throw error;
+  }
+  throw new TypeError(`${service} does not answer --help`);
+}
