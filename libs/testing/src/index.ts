@@ -12,6 +12,7 @@ export {
   type TranscriptRunner,
 } from "./transcript";
 export * from "./nats-server";
-export { TraceCollector, type ExportedSpan } from "./trace-collector";
+export type { ExportedLog, ExportedMetric, ExportedSpan } from "./otlp-messages";
+export { TraceCollector } from "./trace-collector";
 export { testCertificate, testKey, type TestCertificateName } from "./test-certificates";
 export { bytesKeptBy, useUpPool } from "./kept-bytes";

@@ -1,59 +1,68 @@
 import { once } from "node:events";
-import { createServer, type Server } from "node:http";
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+} from "node:http";
+import { createServer as createTlsServer, type ServerOptions } from "node:https";
 import type { AddressInfo } from "node:net";
+import { gunzipSync } from "node:zlib";
+import {
+  logsIn,
+  metricsIn,
+  spansIn,
+  type ExportedLog,
+  type ExportedMetric,
+  type ExportedSpan,
+} from "./otlp-messages";
 
-/** Ids are hexadecimal. `parentId` is empty for a root span. */
-export interface ExportedSpan {
-  readonly traceId: string;
-  readonly spanId: string;
-  readonly parentId: string;
-  readonly name: string;
-}
-
-/** An OpenTelemetry collector for tests. Keeps the bodies of all exports (OTLP, protobuf over HTTP). */
+/** An OpenTelemetry collector for tests (OTLP, protobuf over HTTP). Keeps all spans, metrics and logs. */
 export class TraceCollector implements AsyncDisposable {
+  /** The body of each request. */
   readonly exports: Buffer[] = [];
   readonly paths: (string | undefined)[] = [];
+  readonly headers: IncomingHttpHeaders[] = [];
+  /** The HTTP status of the next responses, or "hang" for no response. */
+  response: number | "hang" = 200;
   readonly #server: Server;
 
-  private constructor() {
-    this.#server = createServer((request, response) => {
+  private constructor(private readonly tls: ServerOptions | undefined) {
+    const receive: RequestListener = (request, response) => {
       const chunks: Buffer[] = [];
       request.on("data", (chunk: Buffer) => chunks.push(chunk));
       request.on("end", () => {
-        this.exports.push(Buffer.concat(chunks));
-        this.paths.push(request.url);
-        response.writeHead(200).end();
+        this.#keep(request, Buffer.concat(chunks));
+        if (this.response !== "hang") response.writeHead(this.response).end();
       });
-    });
+    };
+    this.#server = tls === undefined ? createServer(receive) : createTlsServer(tls, receive);
   }
 
-  static async start(): Promise<TraceCollector> {
-    const collector = new TraceCollector();
+  static async start(tls?: ServerOptions): Promise<TraceCollector> {
+    const collector = new TraceCollector(tls);
     collector.#server.listen(0, "127.0.0.1");
     await once(collector.#server, "listening");
     return collector;
   }
 
   get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    const { port } = this.#server.address() as AddressInfo;
+    return `${this.tls === undefined ? "http" : "https"}://127.0.0.1:${port}`;
   }
 
-  /**
-   * All exported spans. An ExportTraceServiceRequest contains resource spans, those contain scope spans, and those
-   * contain spans.
-   */
   get spans(): ExportedSpan[] {
-    return this.exports
-      .flatMap((body) => fieldsOf(body, 1))
-      .flatMap((resourceSpans) => fieldsOf(resourceSpans, 2))
-      .flatMap((scopeSpans) => fieldsOf(scopeSpans, 2))
-      .map((span) => ({
-        traceId: fieldsOf(span, 1)[0]?.toString("hex") ?? "",
-        spanId: fieldsOf(span, 2)[0]?.toString("hex") ?? "",
-        parentId: fieldsOf(span, 4)[0]?.toString("hex") ?? "",
-        name: fieldsOf(span, 5)[0]?.toString() ?? "",
-      }));
+    return this.#bodiesOf("traces").flatMap(spansIn);
+  }
+
+  /** The data points of all exports, the oldest first. */
+  get metrics(): ExportedMetric[] {
+    return this.#bodiesOf("metrics").flatMap(metricsIn);
+  }
+
+  get logs(): ExportedLog[] {
+    return this.#bodiesOf("logs").flatMap(logsIn);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -61,31 +70,15 @@ export class TraceCollector implements AsyncDisposable {
     this.#server.close();
     await once(this.#server, "close");
   }
-}
 
-/** Returns the length-delimited fields with this number in an encoded protobuf message. */
-function fieldsOf(message: Buffer, wanted: number): Buffer[] {
-  const found: Buffer[] = [];
-  let at = 0;
-  const varint = (): number => {
-    let value = 0;
-    for (let factor = 1; ; factor *= 128) {
-      const byte = message[at++]!;
-      value += (byte & 127) * factor;
-      if (byte < 128) return value;
-    }
-  };
-  while (at < message.length) {
-    const tag = varint();
-    const wireType = tag & 7;
-    if (wireType === 0) varint();
-    else if (wireType === 1) at += 8;
-    else if (wireType === 5) at += 4;
-    else {
-      const length = varint();
-      if (tag >>> 3 === wanted) found.push(message.subarray(at, at + length));
-      at += length;
-    }
+  #keep({ url, headers }: IncomingMessage, body: Buffer): void {
+    this.exports.push(headers["content-encoding"] === "gzip" ? gunzipSync(body) : body);
+    this.paths.push(url);
+    this.headers.push(headers);
   }
-  return found;
+
+  #bodiesOf(signal: "traces" | "metrics" | "logs"): Buffer[] {
+    const signalOf = (path = ""): string => /(?:metrics|logs)$/.exec(path)?.[0] ?? "traces";
+    return this.exports.filter((_body, at) => signalOf(this.paths[at]) === signal);
+  }
 }

@@ -101,7 +101,7 @@ describe("the export of spans", () => {
     );
     const { traceId, spanId } = traceIdsOf(request!)!;
     expect(collector.paths).toEqual(["/v1/traces"]);
-    expect(collector.spans).toEqual([
+    expect(collector.spans).toMatchObject([
       { traceId, spanId: traceIdsOf(step!)!.spanId, parentId: spanId, name: "apply" },
       { traceId, spanId, parentId: "", name: "put" },
     ]);

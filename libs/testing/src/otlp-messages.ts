@@ -1,0 +1,128 @@
+// Decodes the requests of OTLP without the SDK that wrote them. The numbers are those of the fields in opentelemetry-proto.
+import { ProtobufFields } from "./protobuf-fields";
+
+type Attributes = Readonly<Record<string, unknown>>;
+
+interface Exported {
+  /** The attributes of the process, such as `service.name`. */
+  readonly resource: Attributes;
+  readonly attributes: Attributes;
+}
+
+/** Ids are hexadecimal, and empty if there is none. */
+interface SpanIds {
+  readonly traceId: string;
+  readonly spanId: string;
+}
+
+const KINDS = ["unspecified", "internal", "server", "client", "producer", "consumer"] as const;
+const STATUSES = ["unset", "ok", "error"] as const;
+const CUMULATIVE = 2;
+
+export interface ExportedSpan extends Exported, SpanIds {
+  readonly parentId: string;
+  readonly traceState: string;
+  readonly name: string;
+  readonly kind: (typeof KINDS)[number];
+  readonly status: (typeof STATUSES)[number];
+  readonly statusMessage: string;
+  readonly links: readonly SpanIds[];
+  readonly events: readonly { readonly name: string; readonly attributes: Attributes }[];
+}
+
+/** One data point of a metric. */
+export interface ExportedMetric extends Exported {
+  readonly name: string;
+  readonly unit: string;
+  /** A counter is a monotonic sum. Counters and histograms are cumulative. */
+  readonly type: "gauge" | "counter" | "histogram" | "other";
+  /** For a histogram, its count. */
+  readonly value: number;
+  readonly histogram?: { readonly sum: number; readonly bounds: number[]; readonly counts: number[] };
+}
+
+export interface ExportedLog extends Exported, SpanIds {
+  readonly severity: number;
+  readonly severityText: string;
+  readonly body: unknown;
+}
+
+export function spansIn(request: Buffer): ExportedSpan[] {
+  return itemsIn(request, (span, resource) => ({
+    resource,
+    ...idsOf(span, 1),
+    traceState: span.text(3),
+    parentId: span.text(4, "hex"),
+    name: span.text(5),
+    kind: KINDS[span.integer(6)]!,
+    attributes: attributesOf(span, 9),
+    events: span.messages(11).map((event) => ({ name: event.text(2), attributes: attributesOf(event, 3) })),
+    links: span.messages(13).map((link) => idsOf(link, 1)),
+    statusMessage: span.message(15).text(2),
+    status: STATUSES[span.message(15).integer(3)]!,
+  }));
+}
+
+export function metricsIn(request: Buffer): ExportedMetric[] {
+  return itemsIn(request, (metric, resource) => {
+    const shared = { resource, name: metric.text(1), unit: metric.text(3) };
+    const numbers = (data: ProtobufFields, type: ExportedMetric["type"]): ExportedMetric[] =>
+      data.messages(1).map((point) => ({
+        ...shared,
+        type,
+        attributes: attributesOf(point, 7),
+        value: point.doubles(4)[0] ?? point.fixed64s(6)[0] ?? NaN,
+      }));
+    const [gauge, sum, histogram] = [metric.message(5), metric.message(7), metric.message(9)];
+    return [
+      ...numbers(gauge, "gauge"),
+      ...numbers(sum, sum.integer(2) === CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other"),
+      ...histogram.messages(1).map((point): ExportedMetric => ({
+        ...shared,
+        type: histogram.integer(2) === CUMULATIVE ? "histogram" : "other",
+        attributes: attributesOf(point, 9),
+        value: point.fixed64s(4)[0] ?? 0,
+        histogram: { sum: point.doubles(5)[0] ?? 0, counts: point.fixed64s(6), bounds: point.doubles(7) },
+      })),
+    ];
+  }).flat();
+}
+
+export function logsIn(request: Buffer): ExportedLog[] {
+  return itemsIn(request, (record, resource) => ({
+    resource,
+    severity: record.integer(2),
+    severityText: record.text(3),
+    body: valueOf(record.message(5)),
+    attributes: attributesOf(record, 6),
+    ...idsOf(record, 9),
+  }));
+}
+
+/** The requests of all signals group their items by resource, and then by scope. */
+function itemsIn<Item>(
+  request: Buffer,
+  decode: (item: ProtobufFields, resource: Attributes) => Item,
+): Item[] {
+  return new ProtobufFields(request).messages(1).flatMap((group) => {
+    const resource = attributesOf(group.message(1), 1);
+    return group.messages(2).flatMap((scope) => scope.messages(2).map((item) => decode(item, resource)));
+  });
+}
+
+function idsOf(message: ProtobufFields, firstField: number): SpanIds {
+  return { traceId: message.text(firstField, "hex"), spanId: message.text(firstField + 1, "hex") };
+}
+
+function attributesOf(message: ProtobufFields, field: number): Attributes {
+  return Object.fromEntries(message.messages(field).map((pair) => [pair.text(1), valueOf(pair.message(2))]));
+}
+
+function valueOf(value: ProtobufFields): unknown {
+  if (value.has(1)) return value.text(1);
+  if (value.has(2)) return value.integer(2) === 1;
+  if (value.has(3)) return value.integer(3);
+  if (value.has(4)) return value.doubles(4)[0];
+  if (value.has(5)) return value.message(5).messages(1).map(valueOf);
+  return value.has(6) ? attributesOf(value.message(6), 1) : undefined;
+}
