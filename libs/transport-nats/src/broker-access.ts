@@ -20,6 +20,7 @@ import {
   isForServer,
   secureContextOf,
 } from "@quorate/tls";
+import { loginOfJwt } from "./user-jwt";
 import { UserKey } from "./user-key";
 
 /**
@@ -112,7 +113,13 @@ export function loginOfUser(user: string): string {
 
 /** What a broker's configuration must know of a user. */
 export type BrokerIdentity =
-  | { readonly publicKey: string; /** An account of `nsc` has signed it. */ readonly isSigned?: boolean }
+  | {
+      readonly publicKey: string;
+      /** An account of `nsc` has signed it. */
+      readonly isSigned?: boolean;
+      /** The token of its inboxes. Default: that of its key. */
+      readonly login?: string;
+    }
   | { readonly user: string; readonly password: string };
 
 /** @throws {BrokerAccessError} */
@@ -120,7 +127,12 @@ export function identityIn(path: string): BrokerIdentity {
   const content = contentOf(path);
   const [, user, password = ""] = USER_AND_PASSWORD.exec(content) ?? [];
   if (user !== undefined) return { user, password };
-  return { publicKey: keyIn(content, path).publicKey, ...(USER_JWT.test(content) && { isSigned: true }) };
+  const { publicKey } = keyIn(content, path);
+  const jwt = USER_JWT.exec(content)?.[1];
+  return {
+    publicKey,
+    ...(jwt !== undefined && { isSigned: true, login: loginOfJwt(jwt, loginOf(publicKey)) }),
+  };
 }
 
 function credentialsIn(path: string): Pick<BrokerAccess, "authenticator" | "user" | "pass" | "login"> {
@@ -135,7 +147,7 @@ function credentialsIn(path: string): Pick<BrokerAccess, "authenticator" | "user
       sig: key.sign(nonce),
       ...(jwt !== undefined && { jwt }),
     }),
-    login: loginOf(key.publicKey),
+    login: loginOfJwt(jwt ?? "", loginOf(key.publicKey)),
   };
 }
 

@@ -77,7 +77,7 @@ export function accountUsersText(cluster: ClusterName, logins: readonly BrokerLo
 
 /** Returns the token of the user's inboxes. */
 export function inboxTokenOf(identity: BrokerIdentity): string {
-  return "user" in identity ? loginOfUser(identity.user) : loginOf(identity.publicKey);
+  return "user" in identity ? loginOfUser(identity.user) : (identity.login ?? loginOf(identity.publicKey));
 }
 
 function loginsText(cluster: ClusterName, logins: readonly BrokerLogin[]): string[] {
