@@ -4,7 +4,7 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 
-import { readReplicas } from "../../services/member/src/joining/stateful-set";
+import { readReplicas } from "../../services/raft-node/src/membership/stateful-set";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { TestAuthority } from "../harness/test-authority";
 

@@ -179,9 +179,17 @@ describe("a member with data", () => {
   });
 
   it("gives a forced raft-node a mark of its own, unless its log has the id already", () => {
-    const flags = { forceNewCluster: true, hasOwnBroker: false, givenIds: { memberId: 1n, clusterId: 30n } };
-    expect(next(flags, { clusterId: 30n })).not.toHaveProperty("lineage.mark");
-    expect(next(flags, { clusterId: 8n })).toHaveProperty("lineage.mark", expect.any(Number));
+    const flags = {
+      forceNewCluster: true,
+      hasOwnBroker: false,
+      isApart: true,
+      givenIds: { memberId: 1n, clusterId: 30n },
+    };
+    expect(next(flags, { anchor: { memberId: 1n, clusterId: 30n } })).not.toHaveProperty("lineage.mark");
+    expect(next(flags, { anchor: { memberId: 1n, clusterId: 8n } })).toHaveProperty(
+      "lineage.mark",
+      expect.any(Number),
+    );
   });
 
   it("stores the id of a forced cluster before it uses it", () => {
@@ -213,7 +221,12 @@ describe("a member that must not vote with its data", () => {
   });
 
   it("doesn't vote again because a raft-node still has --force-new-cluster", () => {
-    const flags = { givenIds: { memberId: 1n, clusterId: 8n }, hasOwnBroker: false, forceNewCluster: true };
+    const flags = {
+      isApart: true,
+      givenIds: { memberId: 1n, clusterId: 8n },
+      hasOwnBroker: false,
+      forceNewCluster: true,
+    };
     expect(next(flags, retired).kind).toBe("refuse");
     expect(next({ ...flags, givenIds: { memberId: 1n, clusterId: 9n } }, retired)).toMatchObject({
       data: "force",
@@ -314,6 +327,7 @@ describe("an empty raft-node that a person has added", () => {
   const flags = {
     whenEmpty: "added",
     hasOwnBroker: false,
+    isApart: true,
     givenIds: { memberId: 3n, clusterId: 8n },
   } as const;
   const empty = { contents: "empty", record: { hasBegun: false } } as const;

@@ -1,6 +1,7 @@
 import { checkStep } from "./check-step";
 import type { Facts } from "./facts";
 import { afterFailovers } from "./failover";
+import { adoptIdsOfData } from "./raft-node-ids";
 import { refuse, type Step } from "./step";
 import { decideWithData, noteRival } from "./with-data";
 import { decideTakeover, decideWithoutData } from "./without-data";
@@ -34,5 +35,6 @@ function nextStep(facts: Facts): Step {
         "`quorate member` on the data folder of etcd again.",
     );
   const hasData = contents === "member" || contents === "log-lost" || folder.fence !== undefined;
-  return hasData || record.identity?.hasRun === true ? decideWithData(facts) : decideWithoutData(facts);
+  if (!hasData && record.identity?.hasRun !== true) return decideWithoutData(facts);
+  return adoptIdsOfData(facts) ?? decideWithData(facts);
 }

@@ -34,13 +34,15 @@ export type RequestedRole = "return" | "voter" | "spare" | "standby";
 /** The options of `quorate member` or of a raft-node, in the same terms. */
 export interface Flags {
   readonly name: string;
-  /** Empty for a raft-node. */
+  /** A raft-node needs none. */
   readonly peerUrls: readonly string[];
   /** The name of the cluster, if it is a new one. */
   readonly cluster: string;
   /** The same name, if the operator has given it. */
   readonly givenCluster: string | undefined;
-  /** Only a raft-node is told its ids. `quorate member` finds them out. */
+  /** True: a raft-node that runs by itself. Its brokers don't let it ask for a list of members that a majority confirms. */
+  readonly isApart: boolean;
+  /** `--member-id` and `--cluster-id`, which only a raft-node takes. Without them it finds its ids out, as a member does. */
   readonly givenIds: Pick<Identity, "memberId" | "clusterId"> | undefined;
   /** What an empty directory means: a founder, a member that a person has added, or lost data. */
   readonly whenEmpty: "found" | "added" | "lost";
@@ -85,8 +87,8 @@ export interface Folder {
   readonly contents:
     "empty" | "unused-log" | "member" | "log-lost" | "other-files" | "half-restored" | "half-taken-over";
   readonly record: MemberRecord;
-  /** The cluster to which the log belongs. Only a raft-node with `--force-new-cluster` needs it. */
-  readonly clusterId?: bigint | undefined;
+  /** The ids in the anchor of a raft-node that runs by itself. */
+  readonly anchor?: Pick<Identity, "memberId" | "clusterId"> | undefined;
   /** Whether data were set aside here. Such a directory must never found a cluster. */
   readonly hasSetAside?: boolean | undefined;
   readonly fence?: Fence | undefined;
@@ -147,7 +149,9 @@ export type Question =
       /** A slow broker at one of these URLs must not pass for an absent one. */
       readonly waitsFor?: readonly string[];
     }
-  | { readonly about: "callers" | "notices" | "members" | "reports" | "voters" | "log" }
+  | { readonly about: "callers" | "notices" | "members" | "voters" | "log" }
+  /** `known`: members to ask in any case. */
+  | { readonly about: "reports"; readonly known?: readonly bigint[] }
   | { readonly about: "founders"; readonly self: bigint }
   /** A trial changes nothing. It is granted if the member would be admitted now. */
   | { readonly about: "trial" | "verdict"; readonly leader: Notice; readonly application: Application }
@@ -185,9 +189,11 @@ export interface Answers {
   readonly trial: Verdict;
   readonly verdict: Verdict & { readonly askedId: bigint };
   readonly copy: MeasuredCopy | "unreadable";
-  /** The end of this member's log, which costs much less than `copy`, and the time in milliseconds since 1970. */
+  /** The owner and the end of this member's log, which costs much less than `copy`, and the time in milliseconds since 1970. */
   readonly log:
     | {
+        readonly memberId: bigint;
+        readonly cluster: string;
         readonly clusterId: bigint;
         readonly last: LogEnd;
         readonly readAt: number;
@@ -241,6 +247,7 @@ export interface Notice extends Surroundings {
 
 export interface ListedMember {
   readonly id: bigint;
+  readonly name?: string;
   readonly peerUrls: readonly string[];
   /** A member publishes them at its first start. So one that has them has run. */
   readonly clientUrls: readonly string[];

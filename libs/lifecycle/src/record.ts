@@ -87,7 +87,7 @@ export interface Identity {
   /** The last known peer URLs of the other members. */
   readonly peers: readonly string[];
   /** The last start had `--force-new-cluster`, with this token. `clusterId` equals the member's own once the flag has done its work. */
-  readonly forced?: { readonly clusterId: bigint; readonly token: string | undefined } | undefined;
+  readonly forced?: { readonly clusterId: bigint; readonly token?: string | undefined } | undefined;
 }
 
 /** The agreement of the founders before the cluster began. */

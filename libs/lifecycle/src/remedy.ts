@@ -148,13 +148,16 @@ function promotion(added: Added): string {
   return `give it a vote (\`${toolFor(added)} member promote\` with its new id)`;
 }
 
+/** A raft-node listens at no peer URL, but `member add` needs one that no other member has. */
+export function listedPeerUrls({ name, peerUrls }: Added): readonly string[] {
+  return peerUrls.length > 0 ? peerUrls : [`http://${name}:2380`];
+}
+
 function addCommand(added: Added): string {
-  const { name, peerUrls } = added;
-  // A raft-node listens at no peer URL, but the command needs one that no other member has.
-  return `${toolFor(added)} member add ${name} --learner --peer-urls=${peerUrls.join() || `http://${name}:2380`}`;
+  return `${toolFor(added)} member add ${added.name} --learner --peer-urls=${listedPeerUrls(added).join()}`;
 }
 
 /** Only `quorate member` has peer URLs. A raft-node gets its new id from the command. */
 function stateOfAdded({ peerUrls }: Added): string {
-  return peerUrls.length === 0 ? "join and the new --member-id" : "existing";
+  return peerUrls.length === 0 ? "join and the new --member-id, if it has that flag" : "existing";
 }

@@ -1,4 +1,4 @@
-import type { Network, Question, UnfinishedWork } from "./facts";
+import type { Flags, Network, Question, UnfinishedWork } from "./facts";
 import type { Lineage } from "./lineage";
 import type { Identity, MemberRecord } from "./record";
 import { remedyText, type Remedy } from "./remedy";
@@ -66,4 +66,9 @@ export function refuse(code: Refusal["code"], text: string, remedy?: Remedy): Re
 /** Returns the step that connects to `wanted`, unless the process is connected there. */
 export function connectTo(wanted: Network, present: Network | undefined): Step | undefined {
   return wanted.brokerCluster === present?.brokerCluster ? undefined : { kind: "connect", network: wanted };
+}
+
+/** Returns the flag that names the cluster, for texts. */
+export function clusterFlagOf({ isApart }: Flags): string {
+  return isApart ? "--cluster" : "--initial-cluster-token";
 }

@@ -158,7 +158,12 @@ describe("--force-new-cluster", () => {
 
   it("gives a raft-node another mark each time, and no ancestors", () => {
     const drawing = (directoryId: string) =>
-      next({ ...RAFT_NODE, ...force }, { clusterId: 3n }, {}, { drawn: { directoryId } as never });
+      next(
+        { ...RAFT_NODE, ...force },
+        { anchor: { memberId: 1n, clusterId: 3n } },
+        {},
+        { drawn: { directoryId } as never },
+      );
     expect(drawing("a")).toMatchObject({ lineage: { ancestors: [] }, warnings: [] });
     expect(drawing("a")).not.toEqual(drawing("b"));
     expect(next({ ...RAFT_NODE, ...force })).toHaveProperty("lineage", LINEAGE);

@@ -29,9 +29,10 @@ import { beginFailover, mayKeepData } from "./failover";
 import { findNetwork } from "./find-network";
 import { ancestorIn, hasFailedOverFrom, type Ancestor, type Lineage } from "./lineage";
 import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
+import { refuseOtherCluster } from "./raft-node-ids";
 import { lineageOf, lineageMarkOf, NO_RECORD, type Identity, type Retirement } from "./record";
 import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
-import { ask, connectTo, refuse, type Step } from "./step";
+import { ask, clusterFlagOf, connectTo, refuse, type Step } from "./step";
 import { greeted, successorsAmong, clusterIdIn } from "./successors";
 
 /** Decides for a folder in which a member has run. */
@@ -44,6 +45,8 @@ export function decideWithData(facts: Facts): Step {
   const retirement = noted?.clusterId === identity.clusterId ? noted : undefined;
   const mayForce = folder.contents === "member" && !isLeftInPlace(facts, identity, retirement);
   if (flags.forceNewCluster && mayForce) return force(facts, identity);
+  const misplaced = refuseOtherCluster(facts, identity);
+  if (misplaced !== undefined) return misplaced;
   if (retirement?.cause === "replaced") return makeRoom(facts, retirement);
   const moved = withMove(facts, identity);
   return (
@@ -75,8 +78,8 @@ function makeRoom(facts: Facts, { kept }: Retirement): Step {
 }
 
 /**
- * Returns who this member is. `quorate member` has that in its record. A raft-node takes its ids from its flags, and they are checked when
- * its data are opened. Only an id that healing has granted overrides the flag.
+ * Returns who this member is, which its record says. Ids in the flags of a raft-node count instead, and are checked when its data are
+ * opened. Only an id that healing has granted overrides the flag.
  */
 function identityOf({ flags, folder }: Facts): Identity | undefined {
   const { identity, admission } = folder.record;
@@ -118,7 +121,7 @@ function force(facts: Facts, identity: Identity): Step {
     // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random mark tells the two clusters
     // apart.
     const mark = lineageMarkOf(new Map([[memberId, drawn.directoryId]]));
-    const isDue = (folder.clusterId ?? clusterId) !== clusterId;
+    const isDue = (folder.anchor?.clusterId ?? clusterId) !== clusterId;
     const lineage = isDue ? { clusterId, mark, ancestors: [] } : lineageOf(record, clusterId);
     return { kind: "run", identity, lineage, data: "force", warnings: [] };
   }
@@ -130,7 +133,7 @@ function force(facts: Facts, identity: Identity): Step {
     if (keepsName && !flags.hasOwnBroker)
       return refuse(
         "member-identity",
-        "With --nats-url, --force-new-cluster needs a new --initial-cluster-token: former members could come back to the same brokers.",
+        `With --nats-url, --force-new-cluster needs a new ${clusterFlagOf(flags)}: former members could come back to the same brokers.`,
       );
     if (keepsName && heard.voters === undefined) return ask({ about: "voters" });
     const forcedFrom = keepsName ? { clusterId, voters: heard.voters! } : undefined;

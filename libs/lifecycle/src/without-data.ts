@@ -3,15 +3,15 @@ import { apply, askForAdmission, begin, isRecovered, mustApply, reportForAwaited
 import { decideFounding, describeCopies, type FoundingDecision } from "./decide-founding";
 import type { Facts, Folder, ListedMember, MemberList } from "./facts";
 import { findNetwork } from "./find-network";
-import { isOfCluster } from "./leaders";
+import { isOfCluster, leaderAmong } from "./leaders";
 import { lineageMarkOf, type Agreement, type Identity } from "./record";
-import type { Remedy } from "./remedy";
-import { ask, connectTo, refuse, type Step } from "./step";
+import { listedPeerUrls, type Remedy } from "./remedy";
+import { ask, clusterFlagOf, connectTo, refuse, type Step } from "./step";
 
 /** Decides for a folder in which no member has run. */
 export function decideWithoutData(facts: Facts): Step {
   const { flags, folder, heard } = facts;
-  const { givenIds, whenEmpty, name } = flags;
+  const { givenIds, isApart, whenEmpty, name } = flags;
   const { identity, agreement } = folder.record;
   const isApplying = mustApply(facts);
   if (flags.forceNewCluster && !isApplying && (givenIds !== undefined || whenEmpty === "found"))
@@ -19,7 +19,11 @@ export function decideWithoutData(facts: Facts): Step {
       "member-identity",
       `--force-new-cluster needs a member that has run before, and ${folder.path} is empty: there is no member in it. Leave the flag out. If the member has lost its data, add --auto-heal: it then replaces itself.`,
     );
-  if (folder.contents === "other-files" && !isApplying && (givenIds !== undefined || whenEmpty !== "found"))
+  // The files may be the folder of `quorate member`, which a raft-node with `--join` would replace as if its data were lost.
+  const mayHaveOtherFiles = isApart
+    ? mustApply({ ...facts, flags: { ...flags, mustJoin: false } })
+    : isApplying || whenEmpty === "found";
+  if (folder.contents === "other-files" && !mayHaveOtherFiles)
     return refuse(
       "member-identity",
       `Cannot use ${folder.path}: it holds other files, but no member. Choose an empty directory, or the directory of a member.`,
@@ -28,7 +32,7 @@ export function decideWithoutData(facts: Facts): Step {
   if (givenIds === undefined && identity?.origin === "founder" && identity.cluster !== flags.cluster)
     return refuse(
       "member-identity",
-      `${folder.path} belongs to a member of the cluster ${identity.cluster}, not of ${flags.cluster} (--initial-cluster-token).`,
+      `${folder.path} belongs to a member of the cluster ${identity.cluster}, not of ${flags.cluster} (${clusterFlagOf(flags)}).`,
     );
   const isFirstStartRepeated = agreement !== undefined || identity?.memberId === (givenIds?.memberId ?? 0n);
   if (whenEmpty === "lost" && !isApplying && !flags.autoHeal && folder.record.directoryId === undefined)
@@ -46,7 +50,9 @@ export function decideWithoutData(facts: Facts): Step {
   }
   if (isApplying || (whenEmpty === "lost" && flags.autoHeal && !isFirstStartRepeated)) return apply(facts);
   if (whenEmpty !== "added" && identity?.origin !== "joined") return found(facts);
-  return givenIds === undefined ? joinByPeerUrls(facts) : joinById(facts, givenIds);
+  if (!isApart) return joinByPeerUrls(facts);
+  const ids = givenIds ?? identity;
+  return ids === undefined ? findAddedNode(facts) : joinById(facts, ids);
 }
 
 /** Decides for the first start on data that etcd has left. They say who the member is. */
@@ -78,7 +84,7 @@ function awaitAtBrokers({ flags, elapsedMs }: Facts): Step {
   return refuse(
     "join-unanswered",
     `no member of the cluster ${flags.cluster} has answered at the brokers within ${flags.joinWaitMs / 1000} s (--broker-wait-ms). ` +
-      "With --nats-url, --join needs the --initial-cluster-token of the others, and a user of their account.",
+      `With --nats-url, --join needs the ${clusterFlagOf(flags)} of the others, and a user of their account.`,
   );
 }
 
@@ -89,7 +95,7 @@ function awaitAtBrokers({ flags, elapsedMs }: Facts): Step {
 function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): Step {
   const { flags, folder, heard, drawn } = facts;
   const { memberId, clusterId } = ids;
-  const first = (): Step => begin(facts, { ...ids, origin: "joined" });
+  const first = (): Step => begin(facts, { memberId, clusterId, origin: "joined" });
   // A first start that broke off goes on, unless the member has since run in another directory, such as the mount point of this one.
   const isRepeated = folder.record.identity !== undefined;
   if (heard.notices === undefined) return ask({ about: "notices" });
@@ -118,6 +124,32 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
   const verdict = askForAdmission(facts, "trial", { id: drawn.memberId, requestedRole: "return", clusterId });
   if (verdict.kind === "granted") return apply(facts);
   return verdict.kind === "refused" || verdict.kind === "expired" ? first() : verdict;
+}
+
+/** A raft-node that was not told its id finds it by the peer URL that `member add` was given. */
+function findAddedNode(facts: Facts): Step {
+  const { flags, heard } = facts;
+  if (heard.notices === undefined) return ask({ about: "notices" });
+  const { notices } = heard;
+  if (heard.reports === undefined)
+    return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
+  // The notices leave out a cluster that a failover has replaced.
+  const [newest] = heard.reports
+    .filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId })))
+    .toSorted((one, other) => other.appliedIndex - one.appliedIndex);
+  const self = newest?.members.find((member) => hasOwnUrls(facts, member));
+  if (self !== undefined) return joinById(facts, { memberId: self.id, clusterId: newest!.clusterId });
+  if (newest !== undefined && notices.some(({ sender, leader }) => sender === leader))
+    return applyOrRefuse(
+      facts,
+      newest.members.find(({ name }) => name === flags.name),
+    );
+  return {
+    kind: "wait",
+    text: `waiting for the cluster ${flags.cluster}, which knows the id of this member`,
+    remedy: { kind: "restore-majority" },
+    isUsual: true,
+  };
 }
 
 /** A member that a person has added finds its id in the list of members. */
@@ -199,7 +231,7 @@ function hasLostData({ flags, heard }: Facts, member: string): boolean {
 }
 
 function agree({ flags, folder: { record } }: Facts, agreement: Agreement): Step {
-  // The cluster id of `quorate member` comes from the directories, and needs no mark.
+  // A cluster id that comes from the directories needs no mark.
   const mark = flags.givenIds && lineageMarkOf(agreement.directories);
   const lineage = { clusterId: agreement.clusterId, mark, ancestors: [] };
   return { kind: "write", record: { ...record, agreement, lineage } };
@@ -220,7 +252,9 @@ function joinAsFounder(
     isUsual: true,
   };
   // The brokers don't give a raft-node the list of members.
-  if (flags.givenIds !== undefined) {
+  if (flags.isApart) {
+    const late = hasLost || flags.givenIds !== undefined ? undefined : joinAsLateNode(facts, memberId);
+    if (late !== undefined) return late;
     const hasLeader =
       heard.notices?.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
     return hasLeader ? applyOrRefuse(facts, { id: memberId }) : wait;
@@ -240,6 +274,19 @@ function joinAsFounder(
   // This founder has never run, but it starts as a joining member. If two empty members started as founders, they could elect one of
   // themselves, although the third founder has restored data.
   return begin(facts, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
+}
+
+/** Decides for a raft-node that no agreement names: it was left out, or its name is new. Only a leader knows for sure. */
+function joinAsLateNode(facts: Facts, memberId: bigint): Step | undefined {
+  const { notices = [], past } = facts.heard;
+  const leader = leaderAmong(notices, undefined);
+  if ("why" in leader || leader.lineage === undefined) return undefined;
+  const { lineage } = leader;
+  const asked = notices.filter((notice) => isOfCluster(notice, lineage)).map(({ sender }) => sender);
+  if (past === undefined) return ask({ about: "past", self: memberId, asked, clusterIdentity: lineage });
+  if (past === "never-ran") return joinById(facts, { memberId, clusterId: lineage.clusterId });
+  // It may have been removed and added again, which gave it a new id.
+  return past === "unknown" ? findAddedNode(facts) : undefined;
 }
 
 /** @returns `undefined` if no majority confirms a list, and none needs the voter that `isAwaited` selects. */
@@ -264,7 +311,7 @@ function applyOrRefuse(facts: Facts, former: Pick<ListedMember, "id"> | undefine
     return { kind: "wait" };
   if (former === undefined) {
     const why =
-      whenEmpty === "found"
+      whenEmpty === "found" || peerUrls.length === 0
         ? "the cluster runs, and does not know it"
         : `no member has the peer URL ${peerUrls.join()}`;
     return refuse("member-identity", `Cannot start ${name}: ${why}.`, { kind: "add-member", name, peerUrls });
@@ -278,5 +325,5 @@ function applyOrRefuse(facts: Facts, former: Pick<ListedMember, "id"> | undefine
 }
 
 function hasOwnUrls({ flags }: Facts, { peerUrls }: ListedMember): boolean {
-  return peerUrls.toSorted().join() === flags.peerUrls.toSorted().join();
+  return peerUrls.toSorted().join() === listedPeerUrls(flags).toSorted().join();
 }

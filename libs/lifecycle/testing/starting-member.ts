@@ -6,7 +6,7 @@ import type { Step } from "../src/step";
 export const FLAGS: Flags = {
   ...{ name: "m1", peerUrls: ["http://m1"], cluster: "c", givenCluster: undefined, givenIds: undefined },
   ...{ whenEmpty: "found", founders: [{ id: 1n, name: "m1" }], without: [], givenPeers: [], mustJoin: false },
-  ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false, hasOwnBroker: true },
+  ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false, hasOwnBroker: true, isApart: false },
   ...{ loneWaitMs: 0, joinWaitMs: 0, clusterIdOf: () => 8n, brokersOf: (cluster) => cluster },
 };
 export const IDENTITY: Identity = {
@@ -25,7 +25,12 @@ export const FENCE = {
   memberId: 1n,
   explanation: "damaged",
 } as const;
-export const RAFT_NODE = { givenIds: { memberId: 1n, clusterId: 8n }, hasOwnBroker: false, peerUrls: [] };
+export const RAFT_NODE = {
+  givenIds: { memberId: 1n, clusterId: 8n },
+  isApart: true,
+  hasOwnBroker: false,
+  peerUrls: [],
+};
 export const EMPTY = { contents: "empty", record: { hasBegun: false, directoryId: "d" } } as const;
 export const OFFLINE = { network: undefined };
 const SILENCE: Partial<Answers> = {

@@ -64,3 +64,4 @@ export {
 } from "./record/record-file";
 export { AGREEMENT, RECORD } from "./record/record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";
+export { isPlacingData, placeStagedData, STAGED_DATA } from "./node/first-data";

@@ -6,6 +6,7 @@ import { namesIn } from "@quorate/service";
 import { ID } from "@quorate/storage";
 import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 import { explainFence, fenceOf } from "./node/fence-mark";
+import { isPlacingData } from "./node/first-data";
 import { readRecord, RECORD_FILE } from "./record/record-file";
 import { isHalfRestored } from "./node/target-directory";
 import { isSettingAside, setAsideIn } from "./node/set-aside";
@@ -16,11 +17,16 @@ export function readNodeFolder(path: string): Folder {
   return {
     path,
     record,
-    unfinished: isSettingAside(path) ? "set-aside" : record.succession && "succession",
+    unfinished: unfinishedIn(path, record),
     contents: contentsOf(path, record),
     hasSetAside: setAsideIn(path).length > 0,
     fence: fenceIn(path),
   };
+}
+
+function unfinishedIn(path: string, { succession }: MemberRecord): Folder["unfinished"] {
+  if (isSettingAside(path)) return "set-aside";
+  return isPlacingData(path) ? "initial-backup" : succession && "succession";
 }
 
 function contentsOf(path: string, { hasBegun, directoryId }: MemberRecord): Folder["contents"] {

@@ -1,9 +1,8 @@
-import { readdir } from "node:fs/promises";
 import { asError, promptScheduler, systemClock } from "@quorate/base";
 import { startGateway } from "@quorate/kv-gateway";
 import type { Identity, Run } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { NodeProcess, runLifecycle, type StoppableService, type RunningNode } from "@quorate/raft-node";
+import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
 import { ProcessExchange, type DirectConnections, type ShortWay, shortWays } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
@@ -24,12 +23,9 @@ import {
   directHosts,
   fanoutOptionsOf,
   gatewayOptionsOf,
-  nodeOptionsOf,
   type MemberSettings,
 } from "./settings/service-options";
 import { fenceOffEtcd } from "./folder/etcd-fence";
-import { ScaleIn } from "./joining/scale-in";
-import { podOf, readReplicas } from "./joining/stateful-set";
 import { MemberHost, type MemberHostDependencies } from "./lifecycle/member-host";
 import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
@@ -78,7 +74,7 @@ export class MemberProcess {
    * @returns The raft-node, not yet started. Its `run` also starts the fan-out and the gateway, and ends the process when the member ends.
    */
   async start(): Promise<NodeProcess> {
-    const run = await runLifecycle(this.#host, { clock: systemClock, logger: this.#logger });
+    const run = await this.#host.start();
     this.#settleWithEtcd();
     return this.#createNode(run);
   }
@@ -112,11 +108,11 @@ export class MemberProcess {
     this.#direct = direct;
     const shortWay = shortWays(exchange, direct);
     const failed = (error: BrokerDeniedError): void => member.denied(error);
-    const member: NodeProcess = new NodeProcess(nodeOptionsOf(this.options, this.#settings, run), {
+    const member: NodeProcess = new NodeProcess(host.options, {
       logger,
       tracing,
       shortWay,
-      host,
+      decided: { host, run },
       setAside: host.setAsideDirectories,
       above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, shortWay, failed }),
       ...(host.broker !== undefined && { below: host.broker }),
@@ -135,7 +131,6 @@ export class MemberProcess {
     const store = (changed: Identity): Promise<void> => writeMember(dataDir, changed);
     const running = { ...identity, hasRun: true };
     const { peerUrls } = this.#host.flags();
-    await this.#host.write({ ...this.#host.record(), identity: running, peerUrls, rejoin: undefined });
     stack.use(
       new PeerKeeper(running, {
         peerUrls,
@@ -155,19 +150,6 @@ export class MemberProcess {
         clock: systemClock,
       }),
     );
-    const { memberFiles, kubernetesAccount: account, autoHeal, name } = this.options;
-    if (autoHeal && memberFiles !== undefined)
-      stack.use(
-        new ScaleIn(name, {
-          status: () => node.status(),
-          files: () => readdir(memberFiles),
-          replicas:
-            account === undefined ? undefined : () => readReplicas(podOf(name).set, account, process.env),
-          remove: (request) => node.ask({ kind: "leave", ...request }, 0),
-          clock: systemClock,
-          logger: this.#logger,
-        }),
-      );
     const fanoutOptions = fanoutOptionsOf(this.options, this.#settings);
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),

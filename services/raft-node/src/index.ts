@@ -6,8 +6,9 @@ export {
   NODE_SETTINGS,
   parseNodeOptions,
   storeOptionsOf,
-  type NodeOptions,
+  type GivenNodeOptions,
 } from "./options";
+export { checkLeftOut, checkStartSettings, initialMembersOf, requestedRoleOf } from "./start-settings";
 export {
   restoreMembers,
   type RestoredMember,
@@ -20,8 +21,8 @@ export { startExitCode } from "./startup/exit-reasons";
 export type { RunningNode } from "./wiring";
 export { loadEngine, processorLevel } from "@quorate/storage-rocksdb";
 export type { PeerAccess } from "./healing/ask-leader";
-export { BaseHost, type HostOptions } from "./lifecycle/base-host";
+export { NodeHost } from "./lifecycle/node-host";
 export type { WatchedHost } from "./lifecycle/rival-cluster-monitor";
-export { decidedOptions } from "./lifecycle/node-host";
-export { runLifecycle, type LifecycleHost } from "./lifecycle/run-lifecycle";
+export { nodeFlagsOf } from "./lifecycle/node-flags";
+export { askForReports, askForStatus } from "./lifecycle/member-reports";
 export { isLogInUse, openMemberCopy } from "./startup/restore/member-copy";

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
-import { hexId, isDiskFull, asError, pause } from "@quorate/base";
-import { retirementText, type Retirement } from "@quorate/lifecycle";
+import { readdir } from "node:fs/promises";
+import { hexId, isDiskFull, asError, pause, systemClock } from "@quorate/base";
+import { retirementText, type Retirement, type Run } from "@quorate/lifecycle";
 import { explainFence, type FenceMark, fenceOf, putFence, changeRecord } from "@quorate/member-folder";
 import { DivergedError } from "@quorate/raft";
 import {
@@ -25,13 +26,15 @@ import { EXIT } from "./exit-codes";
 import { FORMATS } from "./formats";
 import { DamagedStateError, isDamage, OnlyCopyError, type FoundDamage } from "./disk/damage";
 import { pageMetrics } from "./monitoring/page-metrics";
-import { shownPeerUrls, type NodeOptions } from "./options";
+import type { GivenNodeOptions, NodeOptions } from "./options";
 import { startAdvice } from "./startup/start-advice";
 import { isTooOld, startExitCode, unexpectedEnd } from "./startup/exit-reasons";
 import { repairOverlaidData } from "./startup/overlaid-data";
 import { startNode, type NodeEnvironment, type RunningNode } from "./wiring";
-import { applicantOf } from "./lifecycle/base-host";
-import { decidedOptions, NodeHost } from "./lifecycle/node-host";
+import { decidedOptions } from "./lifecycle/node-flags";
+import { applicantOf, NodeHost } from "./lifecycle/node-host";
+import { ScaleIn } from "./membership/scale-in";
+import { podOf, readReplicas } from "./membership/stateful-set";
 import { restartProcess } from "./lifecycle/restart-process";
 
 /** Another service in the same process. */
@@ -40,9 +43,14 @@ export interface StoppableService {
   stop(): Promise<void>;
 }
 
+interface Decided {
+  readonly host: NodeHost;
+  readonly run: Run;
+}
+
 export interface NodeProcessDependencies extends Pick<NodeEnvironment, "setAside"> {
-  /** The host of `quorate member`, whose lifecycle has decided the options. Default: this process decides them now. */
-  readonly host?: NodeEnvironment["host"] & AsyncDisposable;
+  /** `quorate member` has run the lifecycle already, to start its broker. Default: this process runs it now. */
+  readonly decided?: Decided;
   readonly logger: Logger;
   readonly tracing: Tracing;
   /** Carries some of the messages without the broker. */
@@ -63,7 +71,10 @@ const VERDICT_MS = 20_000;
  * data or its memory can't be trusted any more. See {@link EXIT}.
  */
 export class NodeProcess {
+  /** Set before the data are opened. */
+  #decided: NodeOptions | undefined;
   #running: RunningNode | undefined;
+  #scaleIn: ScaleIn | undefined;
   #above: StoppableService | undefined;
   #pages: PageServer | undefined;
   #isStopping = false;
@@ -72,12 +83,12 @@ export class NodeProcess {
   #announce: ((why: string) => Promise<void>) | undefined;
 
   constructor(
-    private options: NodeOptions,
+    private readonly options: GivenNodeOptions,
     private readonly dependencies: NodeProcessDependencies,
   ) {}
 
   async run(): Promise<void> {
-    let { options } = this;
+    const { options } = this;
     const { logger, tracing, above, shortWay, setAside } = this.dependencies;
     keepMemoryLimit(options.memoryLimit, logger);
     const bug = "a bug, or unforeseen damage";
@@ -102,9 +113,9 @@ export class NodeProcess {
       });
       loadEngine(); // before the threads, which then neither choose nor compile it
       repairOverlaidData(options.dataDir, logger);
-      const host = this.dependencies.host ?? (await this.#decide());
-      options = this.options;
-      this.#running = await startNode(options, {
+      const { host, run } = this.dependencies.decided ?? (await this.#decide());
+      const decided = (this.#decided = decidedOptions(options, run));
+      this.#running = await startNode(decided, {
         logger,
         tracer: tracing.tracer,
         shortWay,
@@ -137,13 +148,15 @@ export class NodeProcess {
       await host[Symbol.asyncDispose](); // from now on the raft-node answers the other founders
       tuneV8(options.memoryLimit);
       logger.info("member is up", {
-        member: hexId(options.memberId),
-        cluster: options.cluster,
+        member: hexId(decided.memberId),
+        cluster: decided.cluster,
         dataDir: options.dataDir,
         incarnation: this.#running.incarnation,
         formats: FORMATS,
       });
-      this.#advise(this.#running);
+      this.#advise(decided, this.#running);
+      if (!this.#isStopping) await host.noteRunning(run);
+      if (!this.#isStopping) this.#scaleIn = this.#followScale(this.#running);
       if (!this.#isStopping) this.#above = await above?.(this.#running);
     } catch (error) {
       if (this.#isFencing) return;
@@ -152,19 +165,37 @@ export class NodeProcess {
     if (this.#isStopping) await this.#stopAll();
   }
 
-  async #decide(): Promise<NodeHost> {
+  async #decide(): Promise<Decided> {
     const host = new NodeHost(this.options, {
       logger: this.dependencies.logger,
       denied: (error) => this.denied(error),
     });
-    this.options = decidedOptions(this.options, await host.start());
-    return host;
+    return { host, run: await host.start() };
+  }
+
+  #followScale(node: RunningNode): ScaleIn | undefined {
+    const { memberFiles, kubernetesAccount: account, autoHeal, name } = this.options;
+    if (!autoHeal || memberFiles === undefined) return undefined;
+    return new ScaleIn(name, {
+      status: () => node.status(),
+      files: () => readdir(memberFiles),
+      replicas: account === undefined ? undefined : () => readReplicas(podOf(name).set, account, process.env),
+      remove: (request) => node.ask({ kind: "leave", ...request }, 0),
+      clock: systemClock,
+      logger: this.dependencies.logger,
+    });
+  }
+
+  /** The member's id for logs and marks. Damage may be found before the id is known. */
+  get #shownId(): string {
+    const ids = this.#decided ?? this.dependencies.decided?.run.identity ?? this.options.givenIds;
+    return ids === undefined ? "unknown" : hexId(ids.memberId);
   }
 
   /** Runs in the background, because it sends requests to brokers. */
-  #advise(node: RunningNode): void {
+  #advise(options: NodeOptions, node: RunningNode): void {
     const { logger } = this.dependencies;
-    void startAdvice(this.options, node.status()).then((found) => {
+    void startAdvice(options, node.status()).then((found) => {
       for (const { text, remedy } of found) logger.warn(text, { remedy });
     });
   }
@@ -187,6 +218,7 @@ export class NodeProcess {
 
   async #stopAll(): Promise<void> {
     await this.#above?.stop();
+    await this.#scaleIn?.[Symbol.asyncDispose]();
     await this.#running?.stop();
     await this.dependencies.below?.stop();
     await this.#pages?.[Symbol.asyncDispose]();
@@ -215,17 +247,16 @@ export class NodeProcess {
   /** Ends the process after the removal of this member. One that healing has replaced comes back under a new id. */
   async #leaveRemoved(why: string): Promise<void> {
     if (this.#isStopping) return;
-    const { memberId, dataDir, autoHeal } = this.options;
+    const { memberId, clusterId, requestedRole, dataDir, autoHeal } = this.#decided!;
     // A leader of an older build never answers.
     const withinMs = (this.#running?.status().clusterVersion ?? 0) >= SINCE.healing ? Infinity : VERDICT_MS;
-    const { clusterId, requestedRole = "return" } = this.options;
     const application = {
       id: randomBytes(8).readBigUInt64BE() | 1n,
       formerId: memberId,
       clusterId,
       requestedRole,
     };
-    const applicant = applicantOf({ ...this.options, peerUrls: shownPeerUrls(this.options) }, application);
+    const applicant = applicantOf(this.options, application);
     const verdict = autoHeal
       ? await this.#running?.ask({ kind: "admit", applicant, isTrial: true }, withinMs)
       : undefined;
@@ -245,7 +276,7 @@ export class NodeProcess {
   async #retire(found: Omit<Retirement, "clusterId">): Promise<void> {
     if (this.#isFencing) return;
     this.#isFencing = this.#isStopping = true;
-    const { dataDir, clusterId } = this.options;
+    const { dataDir, clusterId } = this.#decided!;
     const { logger } = this.dependencies;
     const retirement = { ...found, clusterId };
     logger.warn(`this member stops voting: ${retirementText(retirement)}`);
@@ -288,13 +319,13 @@ export class NodeProcess {
     this.#isFencing = true;
     this.#isStopping = true;
     const mark = this.#fence({ part, why }, this.#running?.isOnlyCopy() ?? false);
-    const { memberId, dataDir } = this.options;
+    const { dataDir } = this.options;
     const text =
       this.options.autoHeal && !mark.isOnlyCopy
         ? `the data are damaged: ${why}`
         : `ending: ${explainFence(dataDir, mark)}`;
     this.dependencies.logger.error(text, {
-      member: hexId(memberId),
+      member: this.#shownId,
       part,
     });
     const announced = this.#running?.leaveDamaged(why) ?? this.#announce?.(why) ?? Promise.resolve();
@@ -318,9 +349,9 @@ export class NodeProcess {
 
   /** Never throws. The disk that can't store the mark may be the damaged one, and the process must end in any case. */
   #fence({ part, why }: FoundDamage, isOnlyCopy: boolean): FenceMark {
-    const { dataDir, name, memberId } = this.options;
+    const { dataDir, name } = this.options;
     const at = new Date().toISOString();
-    const mark: FenceMark = { part, why, at, memberName: name, memberId: hexId(memberId), isOnlyCopy };
+    const mark: FenceMark = { part, why, at, memberName: name, memberId: this.#shownId, isOnlyCopy };
     try {
       putFence(dataDir, mark);
     } catch (error) {

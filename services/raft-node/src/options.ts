@@ -5,6 +5,7 @@ import {
   defineOptions,
   DIRECT_SETTINGS,
   type Environment,
+  flagName,
   integer,
   listOf,
   matching,
@@ -18,7 +19,7 @@ import {
   type OptionsOf,
   MEMORY_SETTINGS,
 } from "@quorate/service";
-import type { Lineage, RequestedRole } from "@quorate/lifecycle";
+import type { Flags, Lineage, RequestedRole } from "@quorate/lifecycle";
 import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { BrokerSettings } from "@quorate/transport-nats";
@@ -26,20 +27,31 @@ import { addressProblem } from "@quorate/witness";
 import { DEFAULT_LEADER_PRIORITY } from "./sites/placements";
 import type { AlarmClearing } from "./space/space-alarm";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
+import {
+  checkLeftOut,
+  checkStartSettings,
+  hasGivenId,
+  initialMembersOf,
+  requestedRoleOf,
+  START_SETTINGS,
+  type InitialMember,
+  type StartSettings,
+} from "./start-settings";
 
-export interface InitialMember {
-  readonly name: string;
-  readonly id: MemberId;
-  /** The URLs that the member list shows. `undefined`: those of the brokers. */
-  readonly peerUrls?: readonly string[];
+/** The options of a raft-node that knows who it is. */
+export interface NodeOptions extends GivenNodeOptions {
+  readonly memberId: MemberId;
+  readonly clusterId: bigint;
+  /** What the member's record adds to the cluster id. Default: no mark, and no ancestors. */
+  readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
 /** The validated options of a raft-node. Times are in milliseconds. */
-export interface NodeOptions extends BrokerSettings, TlsSettings {
+export interface GivenNodeOptions extends BrokerSettings, TlsSettings, Partial<StartSettings> {
   readonly name: string;
-  readonly memberId: MemberId;
   readonly cluster: ClusterName;
-  readonly clusterId: bigint;
+  readonly givenIds?: Flags["givenIds"];
+  readonly mustJoin: boolean;
   readonly dataDir: string;
   readonly initialCluster: readonly InitialMember[];
   readonly initialClusterState: "new" | "join" | "existing";
@@ -48,7 +60,7 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
    * `startup/force-new-cluster/`.
    */
   readonly forceNewCluster: boolean;
-  /** It is part of `quorate member`. That keeps former members away, and ignores a `--force-new-cluster` that was left in place. */
+  /** It is part of `quorate member`. Its broker keeps former members away. */
   readonly isInMember?: boolean;
   /** The entry whose failing requests the operator voids. See `apply/`. */
   readonly voidEntry?: number | undefined;
@@ -68,8 +80,6 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly quotaBytes: number;
   readonly alarmClear: AlarmClearing;
   readonly autoHeal: boolean;
-  /** What the member's record adds to the cluster id. Default: no mark, and no ancestors. */
-  readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
   /** A duration, such as "1m". */
   readonly autoHealAfter: string;
   readonly autoHealLimit: number;
@@ -77,8 +87,8 @@ export interface NodeOptions extends BrokerSettings, TlsSettings {
   readonly leaderPriority: number;
   readonly standby: boolean;
   readonly witness?: string | undefined;
-  /** What this member asks to be if the cluster has no member of its name. Default: "return". */
-  readonly requestedRole?: RequestedRole | undefined;
+  /** What this member asks to be if the cluster has no member of its name. */
+  readonly requestedRole: RequestedRole;
   readonly brokerWaitMs: number;
   /** See RaftOptions. */
   readonly logKeepEntries: number;
@@ -106,12 +116,17 @@ const DEFAULT_QUOTA_BYTES = 8 * 1024 ** 3;
 
 const hexId = matching(/[0-9a-fA-F]{1,16}/, "1 to 16 hexadecimal digits, not 0");
 const initialMember = matching(
-  /[A-Za-z0-9_.-]{1,64}=[0-9a-fA-F]{1,16}/,
-  "NAME=ID with a name of letters, digits, _, . and - and a hexadecimal id",
+  /[A-Za-z0-9_.-]{1,64}(?:=(?:[0-9a-fA-F]{1,16}|https?:\/\/[^\s=/]+:\d+))?/,
+  "NAME, NAME=PEER_URL or NAME=ID, with a name of letters, digits, _, . and -",
+);
+/** A member's `--join` takes peer URLs. On shared brokers they are only names, so any of them means yes. */
+const joinWord = matching(/true|false|1|0|https?:\/\/\S+/, "true or false").transform(
+  (word) => word !== "false" && word !== "0",
 );
 
 /** The options that `quorate member` has under the same names. */
 export const NODE_SETTINGS = {
+  ...START_SETTINGS,
   quotaBackendBytes: {
     schema: integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
     description:
@@ -194,6 +209,30 @@ export const NODE_SETTINGS = {
     description: "Read requests that may wait at once; more are refused with 'too many requests'",
     default: 10_000,
   },
+  snapshotCatchupEntries: {
+    schema: integer(1, 100_000_000),
+    description:
+      "Applied log entries that are kept for followers that lag. A follower that lags further gets a snapshot",
+    default: 5000,
+  },
+  corruptCheckTime: {
+    schema: text(),
+    description:
+      "How often the leader compares the key-values of all members by their hashes, such as 30m or 6h; 0: never",
+    default: "6h",
+  },
+  initialCorruptCheck: {
+    schema: oneOf("on", "off", "true", "false"),
+    preset: "on",
+    description: "Compare this member's key-values with the other members' before it serves",
+    default: "off",
+  },
+  scrubInterval: {
+    schema: text(),
+    description:
+      "Time in which a member reads all its data on disk once, to find damage early, such as 24h; 0: never",
+    default: "24h",
+  },
   logKeepBytes: {
     schema: integer(1, 2 ** 50),
     description:
@@ -229,147 +268,169 @@ export const NODE_SETTINGS = {
 
 type NodeSettings = OptionsOf<typeof NODE_SETTINGS>;
 
+const NODE_OPTIONS = {
+  name: {
+    schema: matching(/[A-Za-z0-9_.-]{1,64}/, "1 to 64 letters, digits, _, . and -"),
+    description: "Name of this member",
+  },
+  cluster: {
+    schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, _ and -"),
+    description: "Name of the cluster; part of every NATS subject",
+  },
+  dataDir: { schema: text(), description: "Data directory; each member needs its own" },
+  natsUrl: {
+    schema: listOf(text()),
+    description: "Addresses of the NATS servers (brokers)",
+    default: ["nats://127.0.0.1:4222"],
+  },
+  ...BROKER_OPTIONS,
+  initialCluster: {
+    schema: listOf(initialMember).optional(),
+    description: "All founding members, the same for each of them; this member alone unless given",
+  },
+  join: {
+    schema: joinWord.optional(),
+    preset: "true",
+    description:
+      "In place of --initial-cluster: without data, this member adds itself to the cluster that runs on the brokers. Its members need --auto-heal, and --join turns it on for this member",
+  },
+  initialClusterState: {
+    schema: oneOf("new", "join", "existing").optional(),
+    description:
+      "What an empty data directory means: found a new cluster (new, the default), or join a running cluster to which this member was added (existing, or join). With --member-id, existing is the default, and means lost data",
+  },
+  memberId: {
+    schema: hexId.optional(),
+    description:
+      "Id of this member, with --cluster-id and NAME=ID in --initial-cluster. Unless given, a raft-node makes its ids itself, or reads them from its data",
+  },
+  clusterId: { schema: hexId.optional(), description: "Id of the cluster, with --member-id" },
+  forceNewCluster: {
+    schema: onOrOff(),
+    description:
+      "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --cluster, and a new --cluster-id if that is given",
+    default: false,
+  },
+  clientUrls: {
+    flag: "advertise-client-urls",
+    aliases: ["client-urls"],
+    schema: listOf(text()).optional(),
+    description: "Client URLs of this member in the list of members: where its gateway listens",
+  },
+  peerUrls: {
+    flag: "initial-advertise-peer-urls",
+    aliases: ["peer-urls"],
+    schema: listOf(text()).optional(),
+    description:
+      "Peer URLs of this member in the list of members, where they are only names; the brokers' addresses unless given",
+  },
+  electionTimeoutMs: {
+    flag: "election-timeout",
+    aliases: ["election-timeout-ms"],
+    schema: integer(100, 60_000),
+    description:
+      "How long a follower waits for its leader before an election: a random time from this value to twice this value",
+    unit: "ms",
+    default: 1000,
+  },
+  ...NODE_SETTINGS,
+  snapshotCatchupEntries: { ...NODE_SETTINGS.snapshotCatchupEntries, aliases: ["log-keep-entries"] },
+  brokerWaitMs: {
+    schema: integer(0, 3_600_000),
+    description: "How long to try to reach a broker at the start",
+    unit: "ms",
+    default: 30_000,
+  },
+  ...PROBE_OPTIONS,
+  logLevel: {
+    schema: oneOf("trace", "debug", "info", "warn", "error"),
+    description: "Least severe level that is logged",
+    default: "info",
+  },
+} as const;
+
 const parse = defineOptions({
-  name: "raft-node",
+  name: "quorate raft-node",
   description: "One member of a Quorate cluster: its Raft log and its copy of the state.",
   version: QUORATE_VERSION,
-  options: {
-    name: {
-      schema: matching(/[A-Za-z0-9_.-]{1,64}/, "1 to 64 letters, digits, _, . and -"),
-      description: "Name of this member",
-    },
-    memberId: {
-      schema: hexId,
-      description: "Id of this member: chosen at random once, and never used for another member",
-    },
-    cluster: {
-      schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, _ and -"),
-      description: "Name of the cluster; part of every NATS subject",
-    },
-    clusterId: { schema: hexId, description: "Id of the cluster; messages from another cluster are dropped" },
-    dataDir: { schema: text(), description: "Data directory; each member needs its own" },
-    natsUrl: {
-      schema: listOf(text()),
-      description: "Addresses of the NATS servers (brokers)",
-      default: ["nats://127.0.0.1:4222"],
-    },
-    ...BROKER_OPTIONS,
-    initialCluster: {
-      schema: listOf(initialMember).optional(),
-      description: "All founding members; a member that joins later doesn't need it",
-    },
-    initialClusterState: {
-      schema: oneOf("new", "join", "existing"),
-      description:
-        "What an empty data directory means: found a new cluster (new), join a running cluster to which this member was added (join), or fail (existing)",
-      default: "existing",
-    },
-    forceNewCluster: {
-      schema: onOrOff(),
-      description:
-        "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --cluster-id and a new --cluster",
-      default: false,
-    },
-    clientUrls: {
-      schema: listOf(text()).optional(),
-      description: "Client URLs of this member in the list of members: where its gateway listens",
-    },
-    peerUrls: {
-      schema: listOf(text()).optional(),
-      description: "Peer URLs of this member in the list of members; the brokers' addresses unless given",
-    },
-    electionTimeoutMs: {
-      schema: integer(100, 60_000),
-      description:
-        "How long a follower waits for its leader before an election: a random time from this value to twice this value",
-      unit: "ms",
-      default: 1000,
-    },
-    ...NODE_SETTINGS,
-    brokerWaitMs: {
-      schema: integer(0, 3_600_000),
-      description: "How long to try to reach a broker at the start",
-      unit: "ms",
-      default: 30_000,
-    },
-    logKeepEntries: {
-      schema: integer(1, 100_000_000),
-      description:
-        "Applied log entries that are kept for followers that lag. A follower that lags further gets a snapshot",
-      default: 5000,
-    },
-    corruptCheckTime: {
-      schema: text(),
-      description:
-        "How often the leader compares the key-values of all members by their hashes, such as 30m or 6h; 0: never",
-      default: "6h",
-    },
-    initialCorruptCheck: {
-      schema: oneOf("on", "off"),
-      description: "Compare this member's key-values with the other members' before it serves",
-      default: "off",
-    },
-    scrubInterval: {
-      schema: text(),
-      description:
-        "Time in which a member reads all its data on disk once, to find damage early, such as 24h; 0: never",
-      default: "24h",
-    },
-    ...PROBE_OPTIONS,
-    logLevel: {
-      schema: oneOf("trace", "debug", "info", "warn", "error"),
-      description: "Least severe level that is logged",
-      default: "info",
-    },
-  },
-  check: (options) => {
-    const problems = [...checkProbeOptions(options), ...checkNodeSettings(options)];
-    const ids = (options.initialCluster ?? []).map((member) => parseMember(member).id);
-    for (const [flag, given] of [
-      ["--corrupt-check-time", options.corruptCheckTime],
-      ["--scrub-interval", options.scrubInterval],
-    ] as const) {
-      if (everyMsOf(given) === "invalid")
-        problems.push(`${flag} needs a time such as 30m or 24h, 1s at least, or 0`);
-    }
-    if (parseHexId(options.memberId) === 0n) problems.push("--member-id must not be 0");
-    if (new Set(ids).size < ids.length) problems.push("--initial-cluster names one id twice");
-    const isFounder = ids.includes(parseHexId(options.memberId) as MemberId);
-    if (options.initialClusterState === "join") {
-      if (isFounder)
-        problems.push("--initial-cluster names this member, which joins: it cannot be among the first");
-    } else if (!isFounder) {
-      problems.push("--initial-cluster does not name this member's --member-id");
-    }
-    return problems;
-  },
+  options: NODE_OPTIONS,
+  check: (options) => [
+    ...checkProbeOptions(options),
+    ...checkNodeSettings(options),
+    ...checkStartSettings(options),
+    ...(options.memberId === undefined ? checkNames(options) : checkIds(options.memberId, options)),
+  ],
 });
+
+function checkNames(options: OptionsOf<typeof NODE_OPTIONS>): string[] {
+  const { name, cluster, initialCluster = [name], initialClusterState: state = "new" } = options;
+  if (options.clusterId !== undefined || initialCluster.some(hasGivenId))
+    return [
+      "--member-id is required with --cluster-id, and with NAME=ID in --initial-cluster. A raft-node needs none of these ids",
+    ];
+  const founders = initialMembersOf(initialCluster, cluster);
+  if (
+    (["name", "id"] as const).some((key) => new Set(founders.map((one) => one[key])).size < founders.length)
+  )
+    return ["--initial-cluster names a member or a peer URL twice"];
+  if (state === "new" && options.join !== true && !founders.some((founder) => founder.name === name))
+    return [
+      `--initial-cluster does not name ${name}, which is --name. To add it to a running cluster, use --join`,
+    ];
+  return checkLeftOut(options.initialClusterWithout, founders);
+}
+
+function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): string[] {
+  const problems: string[] = [];
+  const ids = initialMembersOf(options.initialCluster ?? [], options.cluster).map(({ id }) => id);
+  if (parseHexId(memberId) === 0n) problems.push("--member-id must not be 0");
+  if (options.clusterId === undefined) problems.push("--cluster-id is required with --member-id");
+  if (options.initialClusterWithout !== undefined)
+    problems.push("--initial-cluster-without needs founders without --member-id");
+  if (new Set(ids).size < ids.length) problems.push("--initial-cluster names one id twice");
+  const isFounder = ids.includes(parseHexId(memberId) as MemberId);
+  if (options.initialClusterState === "join") {
+    if (isFounder)
+      problems.push("--initial-cluster names this member, which joins: it cannot be among the first");
+  } else if (!isFounder && options.join !== true) {
+    problems.push("--initial-cluster does not name this member's --member-id");
+  }
+  return problems;
+}
 
 /**
  * @throws {ConfigurationError} lists all invalid options.
  * @throws {InformationRequest} for `--help` and `--version`.
  */
-export function parseNodeOptions(argv: readonly string[], env: Environment): NodeOptions {
-  const { corruptCheckTime, scrubInterval, ...given } = parse(argv, env);
+export function parseNodeOptions(argv: readonly string[], env: Environment): GivenNodeOptions {
+  const { memberId, clusterId, ...given } = parse(argv, env);
+  const { name, cluster, peerUrls, join: mustJoin = false } = given;
+  const givenIds =
+    memberId === undefined
+      ? undefined
+      : { memberId: parseHexId(memberId), clusterId: parseHexId(clusterId!) };
+  const state = mustJoin ? "join" : (given.initialClusterState ?? (givenIds ? "existing" : "new"));
+  const initialCluster = initialMembersOf(given.initialCluster ?? (state === "new" ? [name] : []), cluster);
   return {
     ...given,
     ...storeOptionsOf(given),
-    corruptCheckMs: validEveryMs(corruptCheckTime),
-    scrubIntervalMs: validEveryMs(scrubInterval),
-    memberId: parseHexId(given.memberId) as MemberId,
-    cluster: parseClusterName(given.cluster),
-    clusterId: parseHexId(given.clusterId),
-    initialCluster: (given.initialCluster ?? []).map(parseMember),
+    ...{ givenIds, mustJoin, initialCluster, initialClusterState: state },
+    autoHeal: given.autoHeal || mustJoin,
+    requestedRole: requestedRoleOf(given),
+    cluster: parseClusterName(cluster),
     listenMetricsUrl: given.listenMetricsUrl ?? [],
     clientUrls: given.clientUrls ?? [],
-    peerUrls: given.peerUrls ?? [],
+    peerUrls: peerUrls ?? initialCluster.find((founder) => founder.name === name)?.peerUrls ?? [],
   };
 }
 
 /** Returns one sentence for each of {@link NODE_SETTINGS} that can't be used. */
 export function checkNodeSettings(settings: NodeSettings): string[] {
-  const isTime = typeof everyMsOf(settings.autoHealAfter) === "number";
+  const isTime = (parseDurationMs(settings.autoHealAfter) ?? 0) >= EVERY_MS_MIN;
   const problems = isTime ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
+  for (const name of ["corruptCheckTime", "scrubInterval"] as const)
+    if (parseDurationMs(settings[name]) === undefined)
+      problems.push(`--${flagName(name)} needs a time such as 30m or 24h, or 0`);
   const witnessProblem = settings.witness === undefined ? undefined : addressProblem(settings.witness);
   if (witnessProblem !== undefined) problems.push(`--witness: ${witnessProblem}`);
   if (autoCompactionOf(settings) !== "invalid") return problems;
@@ -389,12 +450,26 @@ export function shownPeerUrls({
   return peerUrls.length > 0 ? peerUrls : natsUrl.map((url) => url.replace(/^([a-z]+:\/\/)?[^@/]*@/, "$1"));
 }
 
-/** Reads the settings for size and history as etcd does, except for the default quota. */
-export function storeOptionsOf(settings: NodeSettings): Pick<NodeOptions, "autoCompaction" | "quotaBytes"> {
+/** Reads the settings for size, history and checks as etcd does, except for the default quota. */
+export function storeOptionsOf(
+  settings: NodeSettings,
+): Pick<
+  NodeOptions,
+  | "autoCompaction"
+  | "quotaBytes"
+  | "logKeepEntries"
+  | "corruptCheckMs"
+  | "initialCorruptCheck"
+  | "scrubIntervalMs"
+> {
   const autoCompaction = autoCompactionOf(settings);
   return {
     autoCompaction: autoCompaction === "invalid" ? undefined : autoCompaction,
     quotaBytes: settings.quotaBackendBytes < 0 ? Infinity : settings.quotaBackendBytes || DEFAULT_QUOTA_BYTES,
+    logKeepEntries: settings.snapshotCatchupEntries,
+    corruptCheckMs: everyMsOf(settings.corruptCheckTime),
+    initialCorruptCheck: ["on", "true"].includes(settings.initialCorruptCheck) ? "on" : "off",
+    scrubIntervalMs: everyMsOf(settings.scrubInterval),
   };
 }
 
@@ -407,18 +482,7 @@ function autoCompactionOf(settings: NodeSettings): ReturnType<typeof parseAutoCo
 const EVERY_MS_MIN = 1000;
 
 /** @returns `undefined` for "0", which means never. */
-function everyMsOf(given: string): number | undefined | "invalid" {
-  if (given === "0") return undefined;
-  const everyMs = parseDurationMs(given);
-  return everyMs === undefined || everyMs < EVERY_MS_MIN ? "invalid" : everyMs;
-}
-
-function validEveryMs(given: string): number | undefined {
-  const everyMs = everyMsOf(given);
-  return everyMs === "invalid" ? undefined : everyMs;
-}
-
-function parseMember(text: string): InitialMember {
-  const [name = "", id = ""] = text.split("=");
-  return { name, id: parseHexId(id) as MemberId };
+function everyMsOf(given: string): number | undefined {
+  const everyMs = parseDurationMs(given) ?? 0;
+  return everyMs === 0 ? undefined : Math.max(EVERY_MS_MIN, everyMs);
 }

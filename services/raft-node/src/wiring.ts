@@ -464,7 +464,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     ),
     version: QUORATE_BUILD,
     unsafeOptions: [
-      ...(options.forceNewCluster && options.isInMember !== true ? ["--force-new-cluster"] : []),
+      ...(options.forceNewCluster && options.givenIds !== undefined ? ["--force-new-cluster"] : []),
       ...(options.voidEntry === undefined ? [] : [`--void-entry ${options.voidEntry}`]),
     ],
     clusterVersionMax: CLUSTER_VERSION_MAX,

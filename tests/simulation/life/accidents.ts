@@ -2,7 +2,15 @@ import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { doctor, mayUpdate } from "./commands";
 import { backupOf, hasCopy, setAsideAt, settingAside } from "./copies";
 import { copyOf, emptyDisk, firstEntry, type Disk } from "./data";
-import { addedFlags, CLUSTER, FLAGS_CLUSTER_ID, forcingFlags, nodeFlags } from "./flags";
+import {
+  addedFlags,
+  CLUSTER,
+  contactFlags,
+  FLAGS_CLUSTER_ID,
+  forcingFlags,
+  nodeFlags,
+  onSharedBrokers,
+} from "./flags";
 import { checkLosses } from "./loss-check";
 import type { Machine } from "./machine";
 import { recover } from "./recover";
@@ -160,7 +168,8 @@ export class Accidents {
     restartGateway: () => void (this.world.isApart && this.world.gateways.restart()),
     // As the manual says, a raft-node that has run gets `--initial-cluster-state existing`.
     sayExisting: (machine: Machine) => {
-      if (this.world.isApart && machine.node) machine.flags = { ...machine.flags, whenEmpty: "lost" };
+      if (this.world.isApart && machine.node)
+        machine.flags = { ...machine.flags, whenEmpty: this.world.givesIds ? "lost" : "added" };
     },
     // The operator stops a member that has no leader, loses the leader, and recovers the stopped one.
     panic: (machine: Machine) => {
@@ -271,9 +280,9 @@ export class Accidents {
 
   #join(contact: Machine, address?: string): void {
     const { world } = this;
-    if (!world.autoHeal || world.isApart || world.machines.length >= MACHINES_MAX) return;
+    if (!world.autoHeal || world.givesIds || world.machines.length >= MACHINES_MAX) return;
     const requestedRole = randomPick(world.prng, ["voter", "voter", "spare"] as const);
-    world.addMachine({ mustJoin: true, requestedRole, givenPeers: [contact.url] }, address).start();
+    world.addMachine({ mustJoin: true, requestedRole, ...contactFlags(contact) }, address).start();
   }
 
   /** `etcdutl snapshot restore` on these founders, or `quorate restore` for raft-nodes. It needs a majority of them. */
@@ -295,7 +304,7 @@ export class Accidents {
       this.#unmounted.delete(machine);
       machine.flags = {
         ...machine.flags,
-        ...(world.isApart && nodeFlags(member.id)),
+        ...(world.isApart && (world.givesIds ? nodeFlags(member.id) : onSharedBrokers(CLUSTER))),
         forceNewCluster: false,
       };
       this.#swap(

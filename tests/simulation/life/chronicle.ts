@@ -8,11 +8,16 @@ import { WitnessObjects } from "./witness-objects";
 export const TOPOLOGIES = ["plain", "sites", "witness", "both"] as const;
 export type Topology = (typeof TOPOLOGIES)[number];
 
+/** Below it, all raft-nodes have ids in their flags. Tests name such seeds for what happens in them. */
+export const FIRST_SEED_WITHOUT_IDS = 100_000;
+
 /** The time, the random values and the past of one seed. */
 export class Chronicle {
   readonly prng;
   /** True: the machines run raft-nodes on shared brokers. Otherwise they run `quorate member`. */
   readonly isApart: boolean;
+  /** True: the flags of the raft-nodes have their ids. */
+  readonly givesIds: boolean;
   readonly hasSites: boolean;
   readonly hasWitness: boolean;
   readonly objects: WitnessObjects;
@@ -42,6 +47,7 @@ export class Chronicle {
   ) {
     this.prng = seededPrng(seed);
     this.isApart = randomChance(this.prng, 0.25);
+    this.givesIds = this.isApart && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
     this.hasSites = topology === "sites" || topology === "both";
     this.hasWitness = topology === "witness" || topology === "both";
     this.objects = new WitnessObjects(this.prng);
@@ -94,7 +100,9 @@ export class Chronicle {
 
   /** A raft-node has no peer URL, and shows that of its broker. */
   urlOf(name: string): string {
-    return `${this.isApart ? "nats" : "http"}://${name}`;
+    return this.isApart && !this.givesIds
+      ? `http://${name}:2380`
+      : `${this.isApart ? "nats" : "http"}://${name}`;
   }
 
   membersOf(founders: Flags["founders"]) {

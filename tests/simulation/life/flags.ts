@@ -6,18 +6,26 @@ export const CLUSTER = "c";
 export const FLAGS_CLUSTER_ID = 2n;
 
 /** Returns the flags in which a raft-node differs from `quorate member`. */
+export function onSharedBrokers(cluster: string): Partial<Flags> {
+  return { cluster, givenCluster: cluster, hasOwnBroker: false, loneWaitMs: 0, brokersOf: (name) => name };
+}
+
+/** Returns the flags of a raft-node that is given its ids. */
 export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineage?: Lineage): Partial<Flags> {
   // A failover keeps the name, and draws an odd id.
   const firstId = lineage?.ancestors.find((one) => one.clusterId % 2n === 0n)?.clusterId ?? clusterId;
   const cluster = firstId === FLAGS_CLUSTER_ID ? CLUSTER : `c${firstId}`;
   return {
-    ...{ cluster, givenIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },
-    ...{ hasOwnBroker: false, loneWaitMs: 0, clusterIdOf: () => clusterId, brokersOf: () => cluster },
+    ...{ givenIds: { memberId, clusterId }, whenEmpty: "found", forceNewCluster: false },
+    ...onSharedBrokers(cluster),
+    clusterIdOf: () => clusterId,
   };
 }
 
 /** Returns the flags that make a machine the only member of a new cluster. A raft-node needs a new id and a new name for that. */
 export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Flags> {
+  if (world.isApart && !world.givesIds)
+    return { ...onSharedBrokers(`c${world.nextId()}`), forceNewCluster: true };
   const own =
     givenIds && ({ ...nodeFlags(givenIds.memberId, 2n * world.nextId()), whenEmpty: "lost" } as const);
   return { ...own, forceNewCluster: true };
@@ -26,6 +34,13 @@ export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Fla
 /** Returns the flags that `member add` prints for a new member beside `member`. */
 export function addedFlags(id: bigint, { membership, data, machine, lineage }: Node): Partial<Flags> {
   const givenPeers = membership.members.flatMap(({ peerUrls }) => peerUrls);
-  const own = machine.world.isApart ? nodeFlags(id, data.clusterId, lineage) : { givenPeers };
+  const own = machine.world.givesIds
+    ? nodeFlags(id, data.clusterId, lineage)
+    : { ...contactFlags(machine), givenPeers };
   return { ...own, whenEmpty: "added", mustJoin: false, requestedRole: "return" };
+}
+
+/** Returns the flags by which a new member finds the cluster of `contact`. */
+export function contactFlags({ world, flags, url }: Place): Partial<Flags> {
+  return world.isApart ? onSharedBrokers(flags.cluster) : { givenPeers: [url] };
 }

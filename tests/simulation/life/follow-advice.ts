@@ -6,7 +6,7 @@ import { isLearner } from "@quorate/state-machine";
 import { doctor } from "./commands";
 import { hasCopy } from "./copies";
 import { emptyDisk } from "./data";
-import { addedFlags, forcingFlags, nodeFlags } from "./flags";
+import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
 import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
 import { recover } from "./recover";
@@ -198,7 +198,12 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
     const isUpdated = leader?.command({ kind: "update", id: parseHexId(id) as MemberId, peerUrls: [url!] });
     return isUpdated === true ? { member: `member ${id}`, commands: 1 } : undefined;
   }
-  if (text.includes("Give --join the peer URL")) return joinAt(machine, leader);
+  const [, cluster] = /of the cluster (\w+), not of \w+ \(--cluster\)/.exec(text) ?? [];
+  if (cluster !== undefined)
+    return startWith(machine, { ...onSharedBrokers(cluster), forceNewCluster: false });
+  if (text.includes("--force-new-cluster needs a new --cluster"))
+    return startWith(machine, { forceNewCluster: false });
+  if (/Give --join the peer URL|--join needs the --cluster/.test(text)) return joinAt(machine, leader);
   if (text.includes("or use `member add` and a new data directory")) {
     if (leader !== undefined) machine.disk = emptyDisk();
     return addMember(machine, leader);
@@ -220,11 +225,11 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
 }
 
 function joinAt(machine: Machine, member: Node | undefined, isAlone = true): Done | undefined {
-  if (machine.world.isApart) return member && joinAsNode(machine, member, isAlone);
+  if (machine.world.givesIds) return member && joinAsNode(machine, member, isAlone);
   const requestedRole = machine.flags.requestedRole === "spare" ? "spare" : "voter";
   return (
     member &&
-    startWith(machine, { mustJoin: true, requestedRole, autoHeal: true, givenPeers: [member.machine.url] })
+    startWith(machine, { mustJoin: true, requestedRole, autoHeal: true, ...contactFlags(member.machine) })
   );
 }
 
@@ -277,7 +282,7 @@ function startAnew(machine: Machine, member: Node | undefined, isAlone = true): 
   machine.end();
   machine.disk = emptyDisk();
   machine.flags = { ...machine.flags, forceNewCluster: false };
-  const mayJoin = machine.world.isApart || member.machine.flags.autoHeal || !member.leader;
+  const mayJoin = machine.world.givesIds || member.machine.flags.autoHeal || !member.leader;
   return (
     (mayJoin ? undefined : addMember(machine, member.leader, isAlone)) ?? joinAt(machine, member, isAlone)
   );

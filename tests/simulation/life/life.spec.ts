@@ -1,3 +1,4 @@
+import { FIRST_SEED_WITHOUT_IDS } from "./chronicle";
 import { runLife } from "./run-life";
 
 const SEEDS_PER_TEST = 250;
@@ -9,6 +10,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [1, "sites"] as const,
     [1, "witness"] as const,
     [1, "both"] as const,
+    [FIRST_SEED_WITHOUT_IDS, "sites"] as const,
   ])(
     "keep all rules and reach full health, from seed %i on (%s)",
     async (first, topology) => {

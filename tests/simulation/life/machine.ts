@@ -229,7 +229,7 @@ export class Machine {
     disk.data = data;
     disk.record = { ...disk.record, hasBegun: true, ...(how === "force" && { lineage }) };
     const running = { identity: { ...identity, hasRun: true }, peerUrls: [this.url], rejoin: undefined };
-    if (!world.isApart) disk.record = { ...disk.record, ...running };
+    if (!world.givesIds) disk.record = { ...disk.record, ...running };
     this.wait = undefined;
     // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
     const twin = this.linkedNodes().find(({ id, data }) => id === memberId && data.clusterId === clusterId);

@@ -16,7 +16,7 @@ import { SINCE, type Membership, type MembershipChange } from "@quorate/state-ma
 import { lacks } from "../../../libs/raft/src/log/divergence";
 import { judgeRequest, nextStep, type Situation } from "../../../services/raft-node/src/healing/heal-rules";
 import { HealthRecord } from "../../../services/raft-node/src/healing/health-record";
-import { applicantOf } from "../../../services/raft-node/src/lifecycle/base-host";
+import { applicantOf } from "../../../services/raft-node/src/lifecycle/node-host";
 import { isPublished } from "../../../services/raft-node/src/membership/attribute-publisher";
 import type { Placement } from "../../../services/raft-node/src/sites/placements";
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
@@ -253,7 +253,7 @@ export class Node {
   /** Answers an applicant as the leader. */
   judge({ name, url }: Place, application: Application, isTrial: boolean): Verdict {
     if (!this.leads) return { kind: "wait", why: "the leader has changed" };
-    const applicant = applicantOf({ name, peerUrls: [url], clientUrls: [url] }, application);
+    const applicant = applicantOf({ name, peerUrls: [url], clientUrls: [url], natsUrl: [] }, application);
     const outcome = judgeRequest({ kind: "admit", applicant, isTrial }, this.#situation());
     if (outcome.kind !== "step") return outcome;
     this.propose(outcome.change);

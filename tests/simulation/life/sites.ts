@@ -5,7 +5,7 @@ import {
   type SiteSurvey,
 } from "../../../services/raft-node/src/sites/site-rules";
 import { appliedOf, endOf } from "./data";
-import { addedFlags } from "./flags";
+import { addedFlags, contactFlags } from "./flags";
 import type { Machine } from "./machine";
 import type { Node } from "./node";
 import type { World } from "./world";
@@ -30,10 +30,10 @@ export class SiteOperator {
       const [leader] = world.leaders;
       if (leader === undefined) return;
       const id = world.nextId();
-      const joins = world.autoHeal && !world.isApart;
+      const joins = world.autoHeal && !world.givesIds;
       const machine = world.addMachine(
         joins
-          ? { mustJoin: true, requestedRole: "standby", givenPeers: [leader.machine.url] }
+          ? { mustJoin: true, requestedRole: "standby", ...contactFlags(leader.machine) }
           : addedFlags(id, leader),
       );
       machine.placement = { site, leaderPriority: 1, isStandby: true };

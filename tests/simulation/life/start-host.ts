@@ -23,6 +23,7 @@ import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import { settingAside } from "./copies";
 import { appliedOf, endOf, lastOf } from "./data";
+import { CLUSTER } from "./flags";
 import type { Node, Place } from "./node";
 import { checkRecordFiles } from "./record-files";
 import { checkFirstStart, checkFounding, checkGivingWay, checkSetAside } from "./rules";
@@ -42,7 +43,7 @@ export class Killed extends Error {}
 
 /** A decision that needs more steps without a wait goes round in circles. */
 const STEPS_MAX = 100;
-const ONLY_FOR_MEMBERS: readonly Question["about"][] = ["greetings", "callers", "members", "reports"];
+const ONLY_FOR_MEMBERS: readonly Question["about"][] = ["greetings", "callers", "members"];
 
 /** The disk and the network of one starting process, for the real executor. */
 export class StartHost implements LifecycleHost {
@@ -89,7 +90,7 @@ export class StartHost implements LifecycleHost {
           ? undefined
           : "settling";
     const { record, fence, hasSetAside, data } = disk;
-    const [etcd, clusterId] = [disk.etcd?.member, data?.clusterId];
+    const etcd = disk.etcd?.member;
     return {
       path,
       unfinished,
@@ -97,7 +98,7 @@ export class StartHost implements LifecycleHost {
       fence,
       hasSetAside,
       etcd,
-      clusterId,
+      anchor: data && { memberId: data.memberId, clusterId: data.clusterId },
       contents: data ? "member" : "empty",
     };
   }
@@ -271,6 +272,8 @@ export class StartHost implements LifecycleHost {
       case "log":
         return {
           log: {
+            memberId: machine.disk.data!.memberId,
+            cluster: machine.disk.record.identity?.cluster ?? CLUSTER,
             clusterId: machine.disk.data!.clusterId,
             last: endOf(machine.disk.data!),
             readAt: machine.world.now,

@@ -1,7 +1,7 @@
 import { randomChance, randomInteger, randomPick, hexId } from "@quorate/base";
 import { lineageMarkOf, type Flags } from "@quorate/lifecycle";
 import { Chronicle } from "./chronicle";
-import { CLUSTER, nodeFlags } from "./flags";
+import { CLUSTER, nodeFlags, onSharedBrokers } from "./flags";
 import { Gateways } from "./gateways";
 import { Machine } from "./machine";
 import { Network } from "./network";
@@ -27,12 +27,12 @@ export class World extends Chronicle {
   constructor(...given: ConstructorParameters<typeof Chronicle>) {
     super(...given);
     this.autoHeal = randomChance(this.prng, 0.7);
-    this.hasInitialBackup = !this.isApart && given[0] % 5 === 0;
+    this.hasInitialBackup = !this.givesIds && given[0] % 5 === 0;
     const count = randomPick(this.prng, this.hasWitness ? [1, 2, 2, 2, 2, 3, 4, 4] : [1, 1, 3, 3, 3, 5]);
     this.founders = Array.from({ length: count }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` }));
     const givenPeers = this.founders.map(({ name }) => this.urlOf(name));
     for (const { id } of this.founders)
-      this.addMachine(this.isApart ? nodeFlags(id) : { givenPeers }).start();
+      this.addMachine(this.givesIds ? nodeFlags(id) : { givenPeers }).start();
     this.gateways = new Gateways(this);
   }
 
@@ -55,6 +55,8 @@ export class World extends Chronicle {
       ...{ hasInitialBackup, hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
       clusterIdOf: (directories) => 2n * BigInt(lineageMarkOf(directories)),
       brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${hexId(clusterId)}` : cluster),
+      isApart: this.isApart,
+      ...(this.isApart && onSharedBrokers(CLUSTER)),
       ...flags,
       peerUrls: this.isApart ? [] : [url],
       givenPeers: (flags.givenPeers ?? []).filter((peer) => peer !== url),

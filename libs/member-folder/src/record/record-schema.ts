@@ -23,6 +23,7 @@ export const RECORD = z.object({
     .object({
       ...{ name: z.string(), memberId: ID, clusterId: ID, cluster: z.string() },
       ...{ origin: z.enum(["founder", "joined"]), hasRun: z.boolean(), peers: URLS },
+      forced: z.object({ clusterId: ID, token: z.string().optional() }).optional(),
     })
     .optional(),
   lineage: LINEAGE.optional(),

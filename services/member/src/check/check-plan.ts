@@ -2,7 +2,7 @@ import { openAddresses, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/service";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import type { AllowedNames, TlsFiles } from "@quorate/tls";
-import { storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
+import { storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";
 import type { FanoutProcessOptions } from "@quorate/watch-fanout";
 import {
   usesGeneratedCertificates,
@@ -134,7 +134,7 @@ export function planOfMember(options: MemberOptions): CheckPlan {
   };
 }
 
-export function planOfNode(options: NodeOptions): CheckPlan {
+export function planOfNode(options: GivenNodeOptions): CheckPlan {
   const { dataDir, quotaBytes, initialCluster } = options;
   return {
     ...planOfService("raft-node", options),

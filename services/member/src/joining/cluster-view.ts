@@ -3,12 +3,11 @@ import { AccessError, QuorateClient } from "@quorate/client";
 import type { MemberList, MemberReport } from "@quorate/lifecycle";
 import type { ClusterName } from "@quorate/protocol";
 import { roleOfLearnerFlag } from "@quorate/quorum";
+import { askForReports, askForStatus } from "@quorate/raft-node";
 import { answerTo, type Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
-  decodeNodeStatus,
   decodeNodeAnswer,
-  encodeNodeQuestion,
   encodeReadRequest,
   Subjects,
   type NodeStatus,
@@ -43,14 +42,8 @@ export class ClusterView {
     }
   }
 
-  /** @param known Members to ask in any case. The first one that answers may have no data yet, and so know no others. */
-  async reports(known: readonly bigint[] = []): Promise<MemberReport[]> {
-    const notice = await this.#answerOf(this.#subjects.leader);
-    const first = notice && (await this.#statusOf(decodeLeaderNotice(notice).sender));
-    const ids = new Set([...(first?.members ?? []).map(({ id }) => id), ...known]);
-    return (await Promise.all([...ids].map((id) => this.#statusOf(id)))).filter(
-      (status) => status !== undefined,
-    );
+  reports(known: readonly bigint[] = []): Promise<MemberReport[]> {
+    return askForReports({ transport: this.transport, subjects: this.#subjects }, known);
   }
 
   /** A member has no user. While authentication is on, it asks the leader in place of a gateway. */
@@ -62,15 +55,7 @@ export class ClusterView {
     const nothing = encodeReadRequest({ reads: [], serializable: false });
     const confirmation = await this.#answerOf(this.#subjects.node(leader, "read"), nothing);
     if (confirmation === undefined || decodeNodeAnswer(confirmation).kind !== "results") return undefined;
-    return this.#statusOf(leader);
-  }
-
-  async #statusOf(member: bigint): Promise<NodeStatus | undefined> {
-    const status = await this.#answerOf(
-      this.#subjects.node(member, "status"),
-      encodeNodeQuestion({ kind: "status" }),
-    );
-    return status && decodeNodeStatus(status);
+    return askForStatus(leader, { transport: this.transport, subjects: this.#subjects });
   }
 
   #answerOf(subject: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array | undefined> {

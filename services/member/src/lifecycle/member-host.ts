@@ -34,15 +34,10 @@ import {
   writeMemberRecord,
   ownDirectoryIn,
   readRecord,
+  STAGED_DATA,
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
-import {
-  BaseHost,
-  type HostOptions,
-  type LifecycleHost,
-  type PeerAccess,
-  type WatchedHost,
-} from "@quorate/raft-node";
+import { NodeHost, type GivenNodeOptions, type PeerAccess, type WatchedHost } from "@quorate/raft-node";
 import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
@@ -52,15 +47,14 @@ import { NatsPorts } from "../broker/nats-port";
 import { isUsableUrl } from "../broker/peer-keeper";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
+import { replaceNodeDirectory } from "../folder/replace-node-directory";
 import { brokerNameOf, copyNameOf } from "../joining/broker-names";
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
-import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
-import { restoreInitialBackup } from "../recovery/initial-backup";
 import { finishOrder, hasOrder, hasOrderSoon } from "../recovery/recovery-order";
 import { encodeRetiredCopy, RETIRED_COPY } from "../recovery/retired-copy";
-import { memberSettingsOf, type MemberSettings } from "../settings/service-options";
+import { memberSettingsOf, nodeOptionsOf, type MemberSettings } from "../settings/service-options";
 import { StartProbes } from "../status/start-probes";
 import type { EtcdFolder } from "../takeover/etcd-folder";
 import { readEtcdFolder } from "../takeover/left-by-etcd";
@@ -78,8 +72,8 @@ export interface MemberHostDependencies {
   readonly revoked: () => void;
 }
 
-/** Does the work of the steps of `runLifecycle` for `quorate member`: reads and changes the data folder, starts the broker, and asks peers. */
-export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
+/** Adds to the host of a raft-node what only `quorate member` has: a broker of its own, and a data folder in the layout of etcd. */
+export class MemberHost extends NodeHost implements WatchedHost {
   /** `undefined` with `--nats-url`. */
   broker: MemberBroker | undefined;
   readonly probes = new StartProbes();
@@ -102,7 +96,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     public given: MemberOptions,
     private readonly dependencies: MemberHostDependencies,
   ) {
-    super();
+    super(nodeOptionsOf(given, memberSettingsOf(given)), { logger: dependencies.logger });
     this.#flags = flagsOf(given);
     this.#greetings = new PeerGreetings(given, () => this.broker?.id);
   }
@@ -111,12 +105,16 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     return memberSettingsOf(this.given);
   }
 
+  override get options(): GivenNodeOptions {
+    return nodeOptionsOf(this.given, this.settings);
+  }
+
   /** The directories of raft-nodes that were set aside in the folder. */
   get setAsideDirectories(): string[] {
     return formerNodeDirectories(this.#root);
   }
 
-  flags(): Flags {
+  override flags(): Flags {
     return this.#flags;
   }
 
@@ -124,7 +122,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     return readMemberRecord(this.#root);
   }
 
-  folder(): Folder {
+  override folder(): Folder {
     const { nodeDir, dataDir } = this.settings;
     const isSettled =
       this.#isSettled && (this.broker === undefined || this.#brokerFiles === this.#brokerFilesNow());
@@ -145,7 +143,6 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
   override async ask(question: Question): Promise<Partial<Answers>> {
     if (question.about === "members")
       return { members: (await (await this.#view()).confirmed()) ?? "unconfirmed" };
-    if (question.about === "reports") return { reports: await (await this.#view()).reports() };
     if (question.about === "callers") return { callers: this.callers() };
     if (question.about === "notices") await this.#tellOfRetiredData();
     if (question.about !== "greetings") {
@@ -190,23 +187,27 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     return this.broker?.keptOut().includes(copyNameOf(this.network!.brokerCluster)) === true;
   }
 
-  async finish(work: UnfinishedWork): Promise<void> {
+  override async finish(work: UnfinishedWork): Promise<void> {
     const { logger } = this.dependencies;
-    if (work === "set-aside")
-      return logger.warn("healing: the old data are set aside", { path: await this.setAside("data") });
+    if (work === "set-aside") return await super.finish(work);
     if (work === "succession") {
       await this.#disconnect();
-      return await this.finishSuccession(this.#foundNodeDir, logger);
+      return await this.finishSuccession(this.#foundNodeDir);
     }
     if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
     // The broker keeps running, because the other founders may not have heard of the agreement yet.
-    if (work === "initial-backup") return await restoreInitialBackup(this.given, this.record(), logger);
+    if (work === "initial-backup") {
+      const { dataDir, nodeDir } = this.settings;
+      const staged = join(dataDir, STAGED_DATA);
+      if (await this.stageBackup(staged)) await replaceNodeDirectory(nodeDir, staged, logger);
+      return;
+    }
     await this.#disconnect();
     this.#isSettled = false;
     await (work === "recovery" ? finishOrder(this.#root, logger) : this.#settle());
   }
 
-  async connect(network: Network): Promise<void> {
+  override async connect(network: Network): Promise<void> {
     await this.#disconnect();
     this.given = { ...this.given, cluster: network.cluster };
     if (this.given.natsUrl === undefined) {
@@ -243,7 +244,7 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     return aside;
   }
 
-  async takeOver({
+  override async takeOver({
     identity,
     gaveUpPreferredName,
   }: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome> {
@@ -300,25 +301,11 @@ export class MemberHost extends BaseHost implements LifecycleHost, WatchedHost {
     this.#client = this.#copyServer = this.#etcd = undefined;
   }
 
-  protected get options(): HostOptions {
-    const { advertiseClientUrls, listenClientUrls } = this.given;
-    const urls = {
-      peerUrls: advertisedPeerUrls(this.given),
-      clientUrls: advertiseClientUrls ?? listenClientUrls,
-    };
-    return {
-      ...this.given,
-      ...urls,
-      onlyAdds: this.given.memberFiles !== undefined,
-      dataDir: this.settings.nodeDir,
-    };
-  }
-
   protected override store(record: MemberRecord): Promise<void> {
     return writeMemberRecord(this.#root, record);
   }
 
-  protected async logIn(): Promise<PeerAccess> {
+  protected override async logIn(): Promise<PeerAccess> {
     return { transport: await this.#connectAs("node"), subjects: this.#subjects, clock: systemClock };
   }
 

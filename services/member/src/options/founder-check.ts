@@ -1,5 +1,5 @@
 import { parseInitialCluster } from "@quorate/member-folder";
-import { isMajority } from "@quorate/quorum";
+import { checkLeftOut } from "@quorate/raft-node";
 import type { OptionsOf } from "@quorate/service";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 
@@ -15,7 +15,7 @@ type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
 export function checkFounders(options: FounderOptions, hasData: boolean): string[] {
   if (hasData) return [];
   const { name, initialCluster } = options;
-  const problems = checkLeftOut(options);
+  const problems = checkLeftOut(options.initialClusterWithout, parseInitialCluster(initialCluster ?? ""));
   if (options.join !== undefined && (initialCluster ?? options.discoverySrv) !== undefined)
     return ["--join takes the place of --initial-cluster and --discovery-srv: give only one of them"];
   if (initialCluster === undefined) return problems;
@@ -51,14 +51,4 @@ function portsOf(urls: readonly string[]): string {
     .map((url) => url.replace(/^(\w+:)\/\/.*(:\d+)$/, "$1$2"))
     .sort()
     .join();
-}
-
-function checkLeftOut({ initialCluster, initialClusterWithout: without }: FounderOptions): string[] {
-  if (without === undefined) return [];
-  const names = parseInitialCluster(initialCluster ?? "").map(({ name }) => name);
-  const unknown = without.filter((name) => !names.includes(name));
-  if (unknown.length > 0)
-    return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
-  if (isMajority(names.length - new Set(without).size, names.length)) return [];
-  return ["--initial-cluster-without leaves no majority of the founders"];
 }

@@ -72,35 +72,6 @@ export const MEMBER_OPTIONS = {
     description:
       "Peer URLs of running members, in place of --initial-cluster. Without data, this member adds itself to their cluster. Those members need --auto-heal, and --join turns it on for this member",
   },
-  spare: {
-    schema: onOrOff(),
-    description:
-      "With --join: stay a learner until a voter has been silent for --auto-heal-after, and then take its place",
-    default: false,
-  },
-  memberFiles: {
-    schema: text().optional(),
-    description:
-      "For a StatefulSet with --auto-heal: directory with a file NAME.yaml for each pod. A pod with a file adds itself to the cluster, and a silent member whose file is gone is removed",
-  },
-  kubernetesAccount: {
-    schema: text().optional(),
-    description:
-      "With --member-files: directory with token, ca.crt and namespace of a service account that may read the scale of the StatefulSet. The scale then counts in place of the files, and a member leaves the cluster before its pod ends for good",
-  },
-  initialBackup: {
-    schema: text().optional(),
-    description:
-      "Id of the backup with which a new cluster begins, the same for all founders. It never replaces data",
-  },
-  initialBackupFrom: {
-    schema: text().optional(),
-    description: "Store that has --initial-backup: a directory, or s3://BUCKET/PREFIX?endpoint=…&region=…",
-  },
-  initialBackupKeyFile: {
-    schema: text().optional(),
-    description: "File with the encryption key of --initial-backup",
-  },
   discoverySrv: {
     schema: text().optional(),
     description:
@@ -116,11 +87,6 @@ export const MEMBER_OPTIONS = {
     description:
       "What an empty data directory means: found a new cluster (new), or join a running cluster to which this member was added (existing)",
     default: "new",
-  },
-  initialClusterWithout: {
-    schema: listOf(text()).optional(),
-    description:
-      "Names of founders that the others don't wait for: a minority that never ran or is lost for good. Their data never becomes part of this cluster",
   },
   initialClusterToken: {
     schema: matching(/.*/s, "any text"),
@@ -203,29 +169,6 @@ export const MEMBER_OPTIONS = {
     schema: matching(DURATION, "a time such as 20s"),
     description: "How long the member waits for the answer to its ping before it closes the connection",
     default: "20s",
-  },
-  snapshotCatchupEntries: {
-    schema: integer(1, 100_000_000),
-    description:
-      "Applied log entries that are kept for followers that lag. A follower that lags further gets a snapshot",
-    default: 5000,
-  },
-  corruptCheckTime: {
-    schema: matching(DURATION, "a time such as 6h, or 0"),
-    description:
-      "How often the leader compares the key-values of all members by their hashes, such as 30m or 6h; 0: never",
-    default: "6h",
-  },
-  initialCorruptCheck: {
-    schema: oneOf("on", "off", "true", "false"),
-    description: "Compare this member's key-values with the other members' before it serves",
-    default: "off",
-  },
-  scrubInterval: {
-    schema: matching(DURATION, "a time such as 24h, or 0"),
-    description:
-      "Time in which a member reads all its data on disk once, to find damage early, such as 24h; 0: never",
-    default: "24h",
   },
   watchProgressNotifyInterval: {
     schema: matching(DURATION, "a time such as 10m"),

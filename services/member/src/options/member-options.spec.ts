@@ -290,12 +290,8 @@ describe("the options of a member's services", () => {
     );
     const settings = memberSettingsOf(options);
     const memberId = settings.founders[0]!.id;
-    const identity = { name: options.name, cluster: options.cluster, memberId, clusterId: 1n };
-    const node = nodeOptionsOf(options, settings, {
-      ...{ kind: "run", data: "create", lineage: { clusterId: 1n, ancestors: [] }, warnings: [] },
-      identity: { ...identity, origin: "founder", hasRun: false, peers: [] },
-    });
-    expect(node).toMatchObject({ name: "node 1/ä", cluster: options.cluster, memberId });
+    const node = nodeOptionsOf(options, settings);
+    expect(node).toMatchObject({ name: "node 1/ä", cluster: options.cluster });
     expect(node.initialCluster).toMatchObject([{ name: "node 1/ä", id: memberId }]);
     for (const { name, cluster } of [
       gatewayOptionsOf(options, settings, memberId),

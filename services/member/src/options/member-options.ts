@@ -11,7 +11,7 @@ import {
 } from "@quorate/service";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
 import type { RequestedRole } from "@quorate/lifecycle";
-import { checkNodeSettings } from "@quorate/raft-node";
+import { checkNodeSettings, checkStartSettings, requestedRoleOf } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
 import { clusterNameOf, hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-folder";
 import { withoutClientVariables } from "./client-variables";
@@ -63,10 +63,7 @@ const parse = defineOptions({
       );
     if (options.listenNatsUrl === "off" && options.natsClients !== undefined)
       problems.push("--nats-clients needs an address for applications, but --listen-nats-url is off");
-    if (options.spare && options.join === undefined) problems.push("--spare needs --join");
-    if (options.spare && options.standby) problems.push("a member can't be both --spare and --standby");
-    if ((options.initialBackup === undefined) !== (options.initialBackupFrom === undefined))
-      problems.push("--initial-backup and --initial-backup-from need each other");
+    pushAll(problems, checkStartSettings(options));
     pushAll(problems, checkLogOutputs(options.logOutputs));
     return problems;
   },
@@ -205,18 +202,6 @@ function finish(
     choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
     warnings: [...warnings, ...translated.warnings, ...unusedCertificates(options)],
   };
-}
-
-function requestedRoleOf({
-  join,
-  spare,
-  standby,
-  memberFiles,
-  autoHeal,
-}: ReturnType<typeof parse>): RequestedRole {
-  if (spare) return "spare";
-  if (standby) return "standby";
-  return join !== undefined || (autoHeal && memberFiles !== undefined) ? "voter" : "return";
 }
 
 /** Asks DNS for the founding members if `--discovery-srv` is given and counts. */

@@ -13,15 +13,8 @@ import { fanoutOptionsOf, gatewayOptionsOf, memberSettingsOf, nodeOptionsOf } fr
 function servicesOf(argv: string[]) {
   const { options } = parseMemberOptions(argv, {});
   const settings = memberSettingsOf(options);
-  const identity = { name: "a", cluster: "c", memberId: 1n, clusterId: 1n, hasRun: true, peers: [] };
   return {
-    node: nodeOptionsOf(options, settings, {
-      kind: "run",
-      identity: { ...identity, origin: "founder" },
-      lineage: { clusterId: 1n, ancestors: [] },
-      data: "open",
-      warnings: [],
-    }),
+    node: nodeOptionsOf(options, settings),
     gateway: gatewayOptionsOf(options, settings, 1n),
     fanout: fanoutOptionsOf(options, settings),
   };

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import { GATEWAY_SETTINGS, KEEPALIVE_MS_MAX, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import type { MemberId } from "@quorate/raft";
-import { decidedOptions, NODE_SETTINGS, storeOptionsOf, type NodeOptions } from "@quorate/raft-node";
+import { NODE_SETTINGS, storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";
 import {
   NO_PROBES,
   SERVICE_OPTIONS,
@@ -18,7 +18,6 @@ import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanou
 import { encryptsPlainUrls } from "@quorate/broker";
 import { hasSelfSignedFiles } from "@quorate/tls";
 import { brokerCredentialsPath } from "../folder/broker-files";
-import type { Run } from "@quorate/lifecycle";
 import {
   memberDirectory,
   givenDirectory,
@@ -54,8 +53,6 @@ const PROBE_MS_UNLESS_SET = 7_200_000;
 const PROBE_TIMEOUT_MS_UNLESS_SET = 20_000;
 /** The smallest interval of pings that a gateway accepts. */
 const PROBE_MS_MIN = 1000;
-/** The smallest interval of checks that a raft-node accepts. */
-const CHECK_MS_MIN = 1000;
 
 export function memberSettingsOf(options: MemberOptions): MemberSettings {
   const { name, initialCluster } = options;
@@ -97,20 +94,18 @@ export function autoTlsDirectoryOf(options: MemberOptions): string {
   return !existsSync(join(own, "cert.pem")) && hasSelfSignedFiles(etcds) ? etcds : own;
 }
 
-export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings, run: Run): NodeOptions {
+export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings): GivenNodeOptions {
   const founders = settings.founders.map((founder) => ({ ...founder, id: founder.id as MemberId }));
-  const { cluster, clusterId, memberId } = run.identity;
-  const given: NodeOptions = {
+  return {
     ...commonOptions(options, settings),
     ...NO_PROBES,
     ...valuesOf(NODE_SETTINGS, options),
     ...storeOptionsOf(options),
-    cluster: parseClusterName(cluster),
-    clusterId,
-    memberId: memberId as MemberId,
+    cluster: parseClusterName(options.cluster),
     dataDir: settings.nodeDir,
     initialCluster: founders,
-    initialClusterState: "existing",
+    initialClusterState: options.initialClusterState,
+    mustJoin: options.join !== undefined,
     forceNewCluster: options.forceNewCluster,
     isInMember: true,
     requestedRole: options.requestedRole,
@@ -118,12 +113,7 @@ export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings, 
     peerUrls: advertisedPeerUrls(options),
     listenMetricsUrl: [],
     electionTimeoutMs: options.electionTimeout,
-    logKeepEntries: options.snapshotCatchupEntries,
-    corruptCheckMs: intervalMs(options.corruptCheckTime),
-    initialCorruptCheck: ["on", "true"].includes(options.initialCorruptCheck) ? "on" : "off",
-    scrubIntervalMs: intervalMs(options.scrubInterval),
   };
-  return decidedOptions(given, run);
 }
 
 export function gatewayOptionsOf(
@@ -176,12 +166,6 @@ function commonOptions(
 /** Returns a duration of etcd's flags for pings, in milliseconds. */
 function pingMs(given: string, unlessSet: number, min = 1): number {
   return Math.min(KEEPALIVE_MS_MAX, Math.max(min, Math.round(durationMs(given) || unlessSet)));
-}
-
-/** Returns an interval of checks, or `undefined` for 0, which means never. */
-function intervalMs(given: string): number | undefined {
-  const milliseconds = durationMs(given);
-  return milliseconds === 0 ? undefined : Math.max(CHECK_MS_MIN, milliseconds);
 }
 
 /** Returns the hosts of the peer URLs, because other members can reach this one there. `undefined` without such a host. */

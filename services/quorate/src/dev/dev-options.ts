@@ -89,8 +89,7 @@ const GATEWAYS_MAX = 16;
 const FANOUTS_DEFAULT = 1;
 const FANOUTS_MAX = 16;
 /** The raft-node's parser requires these flags. The real ones are chosen later. */
-const ANY_MEMBER =
-  "--name=n --member-id=1 --cluster=c --cluster-id=1 --data-dir=. --initial-cluster=n=1".split(" ");
+const ANY_MEMBER = "--name=n --cluster=c --data-dir=.".split(" ");
 /** An eighth of a raft-node's default, because all members share the disk of a developer's machine. */
 const BALLAST_BYTES_DEFAULT = 8 * 1024 * 1024;
 

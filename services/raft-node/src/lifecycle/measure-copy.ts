@@ -34,7 +34,8 @@ export async function readLogEnd(path: string): Promise<Answers["log"]> {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
     const { term, index } = endOf(log.start).at;
     const isRemoved = await isRemovedByLog(path, log.start);
-    return { clusterId: log.start.identity.clusterId, last: { term, index }, readAt: Date.now(), isRemoved };
+    const { memberId, clusterId, clusterName: cluster } = log.start.identity;
+    return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now(), isRemoved };
   } catch {
     return "unreadable";
   }

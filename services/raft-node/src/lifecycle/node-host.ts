@@ -1,33 +1,80 @@
-import { systemClock } from "@quorate/base";
-import type { Flags, Folder, Network, Run, TakeoverOutcome, UnfinishedWork } from "@quorate/lifecycle";
-import { anchorOf, readNodeFolder } from "@quorate/member-folder";
+import { randomBytes, randomUUID } from "node:crypto";
+import { join } from "node:path";
+import { pause, systemClock, hexId } from "@quorate/base";
+import {
+  founderAnswer,
+  afterSuccession,
+  type Answers,
+  type Application,
+  type Drawn,
+  type Flags,
+  type Folder,
+  type MemberRecord,
+  type Network,
+  type Question,
+  type Run,
+  type Step,
+  type TakeoverOutcome,
+  type UnfinishedWork,
+  type Wait,
+} from "@quorate/lifecycle";
+import {
+  anchorOf,
+  hasBegun,
+  isPlacingData,
+  placeStagedData,
+  readNodeFolder,
+  STAGED_DATA,
+  recoverMember,
+  readRecord,
+  writeRecord,
+  hindranceOnDisk,
+  setDataAside,
+} from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
+import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
-import type { PeerAccess } from "../healing/ask-leader";
-import { shownPeerUrls, type NodeOptions } from "../options";
+import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../healing/ask-leader";
+import type { Applicant } from "../healing/heal-messages";
+import { shownPeerUrls, type GivenNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
+import { continueLog } from "../startup/force-new-cluster/force-new-cluster";
 import { claimMember } from "../startup/member-claim";
-import { BaseHost, type HostOptions } from "./base-host";
+import { stageInitialBackup } from "../startup/restore/initial-backup";
+import { Founders } from "./founders";
+import { measureCopy, storedVoters, readLogEnd } from "./measure-copy";
+import { askForReports } from "./member-reports";
+import { nodeFlagsOf } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 
 export interface NodeHostDependencies {
   readonly logger: Logger;
-  readonly denied: (error: BrokerDeniedError) => void;
+  readonly denied?: (error: BrokerDeniedError) => void;
 }
 
-const WHEN_EMPTY = { new: "found", join: "added", existing: "lost" } as const;
+const RETRY_MS = 200;
 
-/** The disk and the brokers of a raft-node that runs by itself. */
-export class NodeHost extends BaseHost implements LifecycleHost {
-  #hasReachedBroker = false;
+/**
+ * Does the work of the steps of `runLifecycle`: reads and changes the raft-node's directory, and asks the other raft-nodes.
+ * `quorate member` extends it by its broker, and by the folder around that directory, which may have been etcd's.
+ */
+export class NodeHost implements LifecycleHost, AsyncDisposable {
+  network: Network | undefined;
+  readonly #given: GivenNodeOptions;
+  readonly #dependencies: NodeHostDependencies;
+  /** By the member id under which they have logged in. */
+  readonly #connections = new Map<bigint | undefined, PeerAccess>();
+  #founders: Founders | undefined;
 
-  constructor(
-    private readonly given: NodeOptions,
-    private readonly dependencies: NodeHostDependencies,
-  ) {
-    super();
+  constructor(given: GivenNodeOptions, dependencies: NodeHostDependencies) {
+    this.#given = given;
+    this.#dependencies = dependencies;
+  }
+
+  get options(): GivenNodeOptions {
+    return this.#given;
   }
 
   /**
@@ -38,52 +85,100 @@ export class NodeHost extends BaseHost implements LifecycleHost {
    */
   async start(): Promise<Run> {
     try {
-      return await runLifecycle(this, { ...this.dependencies, clock: systemClock });
+      return await runLifecycle(this, { logger: this.#dependencies.logger, clock: systemClock });
     } catch (error) {
-      if (!(error instanceof StartRefusedError) || !this.#hasReachedBroker) throw error;
-      const access = await this.logIn(undefined);
-      await using _connection = access.transport;
-      await claimMember(this.given.memberId, access);
+      const { isApart, givenIds, founders, name } = this.flags();
+      const id = givenIds?.memberId ?? founders.find((founder) => founder.name === name)?.id;
+      const access = this.#connections.get(undefined);
+      if (error instanceof StartRefusedError && isApart && access !== undefined && id !== undefined)
+        await claimMember(id as MemberId, access);
       throw error;
     }
   }
 
+  /** Notes that the member runs, so that missing data count as lost from now on. Ids from the flags are not stored. */
+  async noteRunning({ identity }: Run): Promise<void> {
+    const { givenIds, peerUrls } = this.flags();
+    if (givenIds !== undefined) return;
+    await this.write({
+      ...this.record(),
+      identity: { ...identity, hasRun: true },
+      peerUrls,
+      rejoin: undefined,
+    });
+  }
+
   flags(): Flags {
-    const {
-      name,
-      cluster,
-      memberId,
-      clusterId,
-      initialCluster,
-      initialClusterState,
-      autoHeal,
-      forceNewCluster,
-    } = this.given;
-    return {
-      ...{ name, cluster, autoHeal, forceNewCluster, founders: initialCluster },
-      ...{ givenIds: { memberId, clusterId }, whenEmpty: WHEN_EMPTY[initialClusterState] },
-      ...{ peerUrls: [], givenPeers: [], without: [], givenCluster: undefined },
-      ...{ mustJoin: false, requestedRole: "return", hasOwnBroker: false, loneWaitMs: 0, joinWaitMs: 0 },
-      clusterIdOf: () => clusterId,
-      brokersOf: () => cluster,
-    };
+    return nodeFlagsOf(this.options);
   }
 
   folder(): Folder {
-    const { dataDir, forceNewCluster } = this.given;
-    return {
-      ...readNodeFolder(dataDir),
-      ...(forceNewCluster && { clusterId: anchorOf(dataDir)?.clusterId }),
-    };
+    const { dataDir } = this.options;
+    return { ...readNodeFolder(dataDir), anchor: anchorOf(dataDir) };
   }
 
-  /** A raft-node's directory has no other unfinished work. */
+  draw(): Drawn {
+    const id = (): bigint => randomBytes(8).readBigUInt64BE();
+    return { directoryId: randomUUID(), memberId: id() | 1n, clusterId: { renamed: id(), separated: id() } };
+  }
+
+  async ask(question: Question): Promise<Partial<Answers>> {
+    const { dataDir, autoHealLimit: perHourMax } = this.options;
+    switch (question.about) {
+      case "founders":
+        return { founders: await (await this.#foundersAs(question.self)).ask() };
+      case "notices":
+        return { notices: await collectNotices(await this.#access(undefined)) };
+      case "past":
+        return { past: await askForPast(question, await this.#access(undefined)) };
+      case "trial":
+      case "verdict": {
+        const { about, leader, application } = question;
+        const request = {
+          kind: "admit",
+          applicant: applicantOf(this.options, application),
+          isTrial: about === "trial",
+        } as const;
+        // A broker that forbids the new id says so now, before the leader has admitted it.
+        const verdict = await askLeaderAt(leader, request, await this.#access(application.id));
+        return about === "trial" ? { trial: verdict } : { verdict: { ...verdict, askedId: application.id } };
+      }
+      case "copy":
+        return { copy: await measureCopy(dataDir, question.fromIndex) };
+      case "log":
+        return { log: await readLogEnd(dataDir) };
+      case "voters":
+        return { voters: await storedVoters(dataDir) };
+      case "room":
+        return {
+          room: { hindrance: hindranceOnDisk(dataDir, question.part, { perHourMax, now: Date.now() }) },
+        };
+      case "reports":
+        return { reports: await askForReports(await this.#access(undefined), question.known) };
+      case "greetings":
+      case "callers":
+      case "members":
+        throw new TypeError(`only quorate member can ask for ${question.about}`);
+    }
+  }
+
   async finish(work: UnfinishedWork): Promise<void> {
-    if (work === "succession")
-      return await this.finishSuccession(this.given.dataDir, this.dependencies.logger);
-    this.dependencies.logger.warn("healing: the old data are set aside", {
-      path: await this.setAside("data"),
-    });
+    const { dataDir } = this.options;
+    switch (work) {
+      case "succession":
+        return await this.finishSuccession(dataDir);
+      case "set-aside":
+        return this.#dependencies.logger.warn("healing: the old data are set aside", {
+          path: await this.setAside("data"),
+        });
+      case "initial-backup":
+        if (isPlacingData(dataDir) || (await this.stageBackup(join(dataDir, STAGED_DATA))))
+          placeStagedData(dataDir);
+        return;
+      case "recovery":
+      case "settling":
+        throw new TypeError(`only the folder of quorate member needs ${work}`);
+    }
   }
 
   /** The flags name the brokers, and a question opens its connection. */
@@ -92,35 +187,108 @@ export class NodeHost extends BaseHost implements LifecycleHost {
     return Promise.resolve();
   }
 
-  takeOver(): Promise<TakeoverOutcome> {
+  takeOver(_step: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome> {
     throw new TypeError("only quorate member takes over the data of etcd");
   }
 
-  protected get options(): HostOptions {
-    return { ...this.given, peerUrls: shownPeerUrls(this.given) };
+  record(): MemberRecord {
+    return readRecord(this.options.dataDir);
   }
 
-  protected async logIn(as: bigint | undefined): Promise<PeerAccess> {
-    const { given } = this;
-    const waiting = { ...this.dependencies, waitMs: given.brokerWaitMs, purpose: "start" };
-    const transport = await connectToBroker(
-      { ...given, memberId: (as ?? given.memberId) as MemberId },
-      waiting,
+  async write(record: MemberRecord): Promise<void> {
+    await this.store(record);
+    if (record.agreement !== undefined) void this.#founders?.ask(); // tells the others at once that this founder has agreed
+  }
+
+  setAside(part: "state" | "data" | "member"): Promise<string | undefined> {
+    const { dataDir } = this.options;
+    return Promise.resolve(part === "state" ? recoverMember(dataDir) : setDataAside(dataDir));
+  }
+
+  pause({ ms }: Wait): Promise<void> {
+    return ms === undefined && this.#founders !== undefined
+      ? this.#founders.pause()
+      : pause(ms ?? RETRY_MS, systemClock);
+  }
+
+  /** Closes the connections. Until then this process answers the other founders, so call it once the raft-node does. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#founders?.[Symbol.dispose]();
+    this.#founders = undefined;
+    const connections = [...this.#connections.values()];
+    this.#connections.clear();
+    for (const { transport } of connections) await transport[Symbol.asyncDispose]();
+  }
+
+  /** Connects with the permissions of a raft-node. @param as `undefined`: under the id that it knows so far, if any. */
+  protected async logIn(as?: bigint): Promise<PeerAccess> {
+    const { options } = this;
+    const memberId = as ?? (options.givenIds ?? this.record().identity)?.memberId;
+    const waiting = { ...this.#dependencies, waitMs: options.brokerWaitMs, purpose: "start" };
+    const transport = await connectToBroker({ ...options, memberId }, waiting);
+    return { transport, subjects: new Subjects(options.cluster), clock: systemClock };
+  }
+
+  /** Restores `--initial-backup` into `directory`. @returns False if a volume with data has been mounted meanwhile. */
+  protected async stageBackup(directory: string): Promise<boolean> {
+    const options = { ...this.options, givenPeers: this.flags().givenPeers };
+    await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
+    return !hasBegun(options.dataDir);
+  }
+
+  /** Each step may be repeated, and the record names the succession until all are on disk. */
+  protected async finishSuccession(dataDir: string): Promise<void> {
+    const succession = this.record().succession!;
+    const { lineage, isSource } = succession;
+    await continueLog(dataDir, succession);
+    const record = afterSuccession(this.record(), lineage);
+    await this.store(record);
+    await this.store({ ...record, succession: undefined });
+    this.#dependencies.logger.warn(
+      `failover: this member ${isSource ? "begins" : "follows"} the new cluster with its data`,
+      {
+        clusterId: hexId(lineage.clusterId),
+      },
     );
-    this.#hasReachedBroker = true;
-    return { transport, subjects: new Subjects(given.cluster), clock: systemClock };
+  }
+
+  protected store(record: MemberRecord): Promise<void> {
+    return Promise.resolve(writeRecord(this.options.dataDir, record));
+  }
+
+  async #access(id: bigint | undefined): Promise<PeerAccess> {
+    // Only the user of a raft-node may be limited to one id.
+    const as = this.flags().isApart ? id : undefined;
+    const access = this.#connections.get(as) ?? (await this.logIn(as));
+    this.#connections.set(as, access);
+    return access;
+  }
+
+  async #foundersAs(self: bigint): Promise<Founders> {
+    const { founders } = this.flags();
+    const others = founders.filter(({ id }) => id !== self);
+    const answer = (): ReturnType<typeof founderAnswer> => founderAnswer(this.record(), this.flags());
+    return (this.#founders ??= new Founders(
+      { self, others: () => others, answer },
+      await this.#access(undefined),
+    ));
   }
 }
 
-/** Returns the options of the raft-node, as the lifecycle has decided them. */
-export function decidedOptions(options: NodeOptions, { identity, lineage, data }: Run): NodeOptions {
-  const { clusterId, origin } = identity;
-  const memberId = identity.memberId as MemberId;
-  const isFounder = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
+/** Returns this process as an applicant to the leader. */
+export function applicantOf(
+  options: Pick<GivenNodeOptions, "name" | "peerUrls" | "clientUrls" | "natsUrl" | "memberFiles">,
+  { id, formerId, requestedRole, clusterId, committed }: Application,
+): Applicant {
+  const ids = { id: id as MemberId, formerId: formerId as MemberId | undefined, clusterId };
   return {
-    ...options,
-    ...{ clusterId, memberId, lineage, forceNewCluster: data === "force" },
-    initialCluster: isFounder ? options.initialCluster : [],
-    initialClusterState: data !== "create" ? "existing" : isFounder ? "new" : "join",
+    ...ids,
+    name: options.name,
+    peerUrls: shownPeerUrls(options),
+    clientUrls: options.clientUrls,
+    wish: requestedRole,
+    onlyAdds: options.memberFiles !== undefined,
+    committed,
+    clusterVersionMax: CLUSTER_VERSION_MAX,
   };
 }

@@ -19,7 +19,7 @@ import {
 } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 
-/** The disk and the network of a starting member. `quorate member`, a raft-node and the simulation each have one. */
+/** The disk and the network of a starting member. `NodeHost` is the real one, and the simulation has another. */
 export interface LifecycleHost {
   flags(): Flags;
   /** Reads the disk, and changes nothing. */

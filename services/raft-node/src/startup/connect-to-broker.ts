@@ -5,7 +5,7 @@ import type { ShortWay, Transport } from "@quorate/transport";
 import type { ConnectRetryOptions } from "@quorate/transport-nats";
 import type { LogStart } from "@quorate/storage";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
-import type { NodeOptions } from "../options";
+import type { GivenNodeOptions, NodeOptions } from "../options";
 
 export interface BrokerConnectionOptions
   extends ConnectRetryOptions, Pick<ServiceConnection, "purpose" | "beforeMove" | "moveWithinMs" | "scope"> {
@@ -13,14 +13,19 @@ export interface BrokerConnectionOptions
   readonly shortWay?: ShortWay | undefined;
 }
 
-/** Connects as this member. @throws As {@link connectService} does. */
+/** Connects as this member, or as any while it has no id. @throws As {@link connectService} does. */
 export function connectToBroker(
-  options: NodeOptions,
+  { memberId, ...options }: GivenNodeOptions & { readonly memberId: bigint | undefined },
   { waitMs, logger, denied, shortWay, ...connection }: BrokerConnectionOptions,
 ): Promise<Transport> {
   return connectService(
     { ...options, brokerWaitMs: waitMs },
-    { service: "raft-node", role: "node", member: hexId(options.memberId), ...connection },
+    {
+      service: "raft-node",
+      role: "node",
+      member: memberId === undefined ? undefined : hexId(memberId),
+      ...connection,
+    },
     { logger, failed: denied, shortWay },
   );
 }

@@ -130,7 +130,9 @@ export function renderAddition(name: string, added: NamedAddition, format: Outpu
 
 /** The peers of a raft-node are reached through a broker. */
 export function areRaftNodes(members: readonly Member[]): boolean {
-  return members.some(({ peerUrls }) => peerUrls.some((url) => !url.startsWith("http")));
+  return members.some(
+    ({ peerUrls }) => peerUrls.length === 0 || peerUrls.some((url) => !url.startsWith("http")),
+  );
 }
 
 /** Returns the command that starts an added member. */

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { withoutZone } from "@quorate/service";
-import type { RestoredMember } from "@quorate/raft-node";
+import { initialMembersOf, type RestoredMember } from "@quorate/raft-node";
 import { usageError } from "../../terminal/command-error";
 import { shellWord, commandName, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
@@ -120,28 +120,31 @@ function advertisedBy(name: string, { initialAdvertisePeerUrls, initialCluster }
   return [...(own?.peerUrls ?? [])];
 }
 
+/** Unless the flags give the ids, they are derived from the names, as in a new cluster. */
 function raftNodeLayout(flags: RestoreFlags): Layout {
   const cluster = clusterName("--cluster", needed(flags, "cluster"));
-  const clusterId = idOf("--cluster-id", needed(flags, "clusterId"));
-  const memberId = idOf("--member-id", needed(flags, "memberId"));
   const name = needed(flags, "name");
-  const members = needed(flags, "initialCluster")
-    .split(",")
-    .map((part) => {
-      const [memberName = "", id = ""] = part.split("=");
-      return { name: memberName.trim(), id: idOf("--initial-cluster", id.trim()), peerUrls: [] };
-    });
-  if (!members.some((member) => member.id === memberId && member.name === name))
+  const parts = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
+  for (const part of parts.filter((one) => !one.includes("://") && one.includes("=")))
+    idOf("--initial-cluster", part.slice(part.indexOf("=") + 1));
+  const members = initialMembersOf(parts, cluster).map((member) => ({ peerUrls: [], ...member }));
+  const own = members.find((member) => member.name === name);
+  if (flags.memberId !== undefined && own?.id !== idOf("--member-id", flags.memberId))
     throw usageError(
-      `--initial-cluster does not name ${name}=${hexId(memberId)}, which is --name and --member-id`,
+      `--initial-cluster does not name ${name}=${flags.memberId}, which is --name and --member-id`,
     );
+  if (own === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
+  const start = `--name ${shellWord(name)} --cluster ${cluster} --initial-cluster-state existing`;
   return {
     cluster,
-    clusterId,
+    clusterId:
+      flags.clusterId === undefined
+        ? foundedClusterId(members.map(({ id }) => id))
+        : idOf("--cluster-id", flags.clusterId),
     members: distinct(members),
-    places: [{ memberId, directory: "." }],
+    places: [{ memberId: own.id, directory: "." }],
     finish: () => undefined,
-    next: `${commandName()} raft-node --name ${shellWord(name)} --member-id ${hexId(memberId)} --initial-cluster-state existing --data-dir ${shellWord(flags.dataDir)} with the cluster given here`,
+    next: `${commandName()} raft-node ${start} --data-dir ${shellWord(flags.dataDir)} (and the flags for its brokers)`,
   };
 }
 

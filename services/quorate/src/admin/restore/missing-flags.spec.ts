@@ -9,7 +9,7 @@ describe("missing flags of restore", () => {
     ],
     [
       { layout: "raft-node", from: "/backups" },
-      "also needs --data-dir, --name, --member-id, --cluster, --cluster-id, --initial-cluster.",
+      "also needs --data-dir, --name, --cluster, --initial-cluster.",
     ],
   ])("are named all at once: %j", (given, expected) => {
     expect(() => completed(given)).toThrow(expected);

@@ -8,7 +8,7 @@ export type GivenRestoreFlags = Partial<RestoreFlags> & Pick<RestoreFlags, "layo
 
 /** For each layout, the flags that nothing can stand in for. */
 const NEEDED: Readonly<Record<string, readonly (keyof RestoreFlags)[]>> = {
-  "raft-node": ["from", "dataDir", "name", "memberId", "cluster", "clusterId", "initialCluster"],
+  "raft-node": ["from", "dataDir", "name", "cluster", "initialCluster"],
 };
 
 /**

@@ -36,7 +36,7 @@ export function restoreCommand(): Command {
       "member",
     )
     .option("--name <name>", "name of the member")
-    .option("--initial-cluster <list>", "all members: NAME=PEER_URL,… (member), NAME=ID,… (raft-node)")
+    .option("--initial-cluster <list>", "all members: NAME=PEER_URL,… (member), NAME,… (raft-node)")
     .option(
       "--same-members",
       "in place of --initial-cluster: the names and peer URLs that the members had at the time of the backup (member)",
@@ -46,9 +46,12 @@ export function restoreCommand(): Command {
       "--initial-advertise-peer-urls <urls>",
       "addresses at which the others reach this member (member)",
     )
-    .option("--member-id <id>", "id of the member (raft-node)")
+    .option(
+      "--member-id <id>",
+      "id of the member, with NAME=ID in --initial-cluster; derived from its name unless given (raft-node)",
+    )
     .option("--cluster <name>", "name of the new cluster (raft-node, dev)")
-    .option("--cluster-id <id>", "id of the new cluster (raft-node)")
+    .option("--cluster-id <id>", "id of the new cluster; derived from the names unless given (raft-node)")
     .option("--members <count>", "number of members (dev)")
     .option(
       "--bump-revision <count>",

@@ -1,0 +1,19 @@
+import { rename, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { syncDirectory } from "@quorate/files";
+import { FOUNDING_FILE, freeFormerName, RECORD_FILE, moveInto } from "@quorate/member-folder";
+import { namesIn, type Logger } from "@quorate/service";
+
+/** Puts a founder's first data in place of `member/`. A founder that is killed before the rename is like one that has lost its disk. */
+export async function replaceNodeDirectory(nodeDir: string, staged: string, logger: Logger): Promise<void> {
+  const dataDir = dirname(nodeDir);
+  if (namesIn(nodeDir).every((file) => [RECORD_FILE, FOUNDING_FILE].includes(file)))
+    await rm(nodeDir, { recursive: true });
+  else {
+    const path = join(dataDir, freeFormerName(dataDir));
+    moveInto(path, dataDir, ["member"]);
+    logger.warn("the other files in member/ are set aside", { path });
+  }
+  await rename(staged, nodeDir);
+  syncDirectory(dataDir);
+}

@@ -1,0 +1,44 @@
+import type { Flags, Run } from "@quorate/lifecycle";
+import { foundedClusterId } from "@quorate/member-folder";
+import { parseClusterName } from "@quorate/protocol";
+import type { MemberId } from "@quorate/raft";
+import type { GivenNodeOptions, NodeOptions } from "../options";
+
+/** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */
+export function nodeFlagsOf(options: GivenNodeOptions): Flags {
+  const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
+  const { initialCluster: founders, initialClusterWithout: without = [] } = options;
+  const ids = founders.map(({ id }) => id);
+  return {
+    ...{ name, cluster, givenIds, founders, autoHeal, forceNewCluster, mustJoin, requestedRole },
+    ...{ givenCluster: cluster, givenPeers: [], hasOwnBroker: false, loneWaitMs: 0 },
+    isApart: options.isInMember !== true,
+    peerUrls: givenIds === undefined ? peerUrls : [],
+    whenEmpty: meaningOfEmpty(options),
+    without: founders.filter((founder) => without.includes(founder.name)).map(({ id }) => id),
+    hasInitialBackup: options.initialBackup !== undefined,
+    joinWaitMs: options.brokerWaitMs,
+    clusterIdOf: (directories) => givenIds?.clusterId ?? foundedClusterId(ids, directories),
+    brokersOf: (clusterName) => clusterName,
+  };
+}
+
+/** Returns the options of the raft-node, as the lifecycle has decided them. */
+export function decidedOptions(options: GivenNodeOptions, { identity, lineage, data }: Run): NodeOptions {
+  const { clusterId, origin } = identity;
+  const memberId = identity.memberId as MemberId;
+  const isFounder = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
+  return {
+    ...options,
+    ...{ clusterId, memberId, lineage, forceNewCluster: data === "force" },
+    cluster: parseClusterName(identity.cluster),
+    initialCluster: isFounder ? options.initialCluster : [],
+    initialClusterState: data !== "create" ? "existing" : isFounder ? "new" : "join",
+  };
+}
+
+/** "existing" is etcd's word for a member that was just added. Beside `--member-id` it has always meant one that has run. */
+function meaningOfEmpty({ initialClusterState: state, givenIds }: GivenNodeOptions): Flags["whenEmpty"] {
+  if (state === "new") return "found";
+  return state === "existing" && givenIds !== undefined ? "lost" : "added";
+}

@@ -1,0 +1,113 @@
+import { parseHexId } from "@quorate/base";
+import type { RequestedRole } from "@quorate/lifecycle";
+import { founderId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
+import { isMajority } from "@quorate/quorum";
+import type { MemberId } from "@quorate/raft";
+import { listOf, onOrOff, text, type OptionsOf } from "@quorate/service";
+
+export interface InitialMember {
+  readonly name: string;
+  readonly id: MemberId;
+  /** The URLs that the member list shows. Default: those of the brokers. */
+  readonly peerUrls?: readonly string[];
+}
+
+/** The options that say how a raft-node or a member becomes part of a cluster. */
+export const START_SETTINGS = {
+  spare: {
+    schema: onOrOff(),
+    description:
+      "With --join: stay a learner until a voter has been silent for --auto-heal-after, and then take its place",
+    default: false,
+  },
+  memberFiles: {
+    schema: text().optional(),
+    description:
+      "For a StatefulSet with --auto-heal: directory with a file NAME.yaml for each pod. A pod with a file adds itself to the cluster, and a silent member whose file is gone is removed",
+  },
+  kubernetesAccount: {
+    schema: text().optional(),
+    description:
+      "With --member-files: directory with token, ca.crt and namespace of a service account that may read the scale of the StatefulSet. The scale then counts in place of the files, and a member leaves the cluster before its pod ends for good",
+  },
+  initialBackup: {
+    schema: text().optional(),
+    description:
+      "Id of the backup with which a new cluster begins, the same for all founders. It never replaces data",
+  },
+  initialBackupFrom: {
+    schema: text().optional(),
+    description: "Store that has --initial-backup: a directory, or s3://BUCKET/PREFIX?endpoint=…&region=…",
+  },
+  initialBackupKeyFile: {
+    schema: text().optional(),
+    description: "File with the encryption key of --initial-backup",
+  },
+  initialClusterWithout: {
+    schema: listOf(text()).optional(),
+    description:
+      "Names of founders that the others don't wait for: a minority that never ran or is lost for good. Their data never becomes part of this cluster",
+  },
+} as const;
+
+export type StartSettings = OptionsOf<typeof START_SETTINGS>;
+
+interface JoinSettings extends StartSettings {
+  readonly join: boolean | readonly string[] | undefined;
+  readonly standby: boolean;
+  readonly autoHeal: boolean;
+}
+
+/** Returns one sentence for each broken rule. */
+export function checkStartSettings(settings: JoinSettings): string[] {
+  const problems: string[] = [];
+  if (settings.spare && !settings.join) problems.push("--spare needs --join");
+  if (settings.spare && settings.standby) problems.push("a member can't be both --spare and --standby");
+  if ((settings.initialBackup === undefined) !== (settings.initialBackupFrom === undefined))
+    problems.push("--initial-backup and --initial-backup-from need each other");
+  return problems;
+}
+
+/** Checks `--initial-cluster-without`. */
+export function checkLeftOut(
+  without: readonly string[] | undefined,
+  founders: readonly Pick<InitialMember, "name">[],
+): string[] {
+  if (without === undefined) return [];
+  const unknown = without.filter((name) => !founders.some((founder) => founder.name === name));
+  if (unknown.length > 0)
+    return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
+  if (isMajority(founders.length - new Set(without).size, founders.length)) return [];
+  return ["--initial-cluster-without leaves no majority of the founders"];
+}
+
+/** Returns what a process asks to be if the cluster has no member of its name. */
+export function requestedRoleOf({
+  join,
+  spare,
+  standby,
+  memberFiles,
+  autoHeal,
+}: JoinSettings): RequestedRole {
+  if (spare) return "spare";
+  if (standby) return "standby";
+  return join || (autoHeal && memberFiles !== undefined) ? "voter" : "return";
+}
+
+/** Whether a part of `--initial-cluster` is NAME=ID. */
+export function hasGivenId(part: string): boolean {
+  return /=[0-9a-fA-F]+$/.test(part);
+}
+
+/** Reads the `--initial-cluster` of a raft-node. A founder with peer URLs gets the id that `quorate member` would give it. */
+export function initialMembersOf(parts: readonly string[], cluster: string): InitialMember[] {
+  const withUrls = parts.filter((part) => part.includes("://"));
+  const others = parts
+    .filter((part) => !withUrls.includes(part))
+    .map((part) => {
+      const [name = "", id] = part.split("=");
+      return { name, id: id === undefined ? founderId([`${name}=`], cluster) : parseHexId(id) };
+    });
+  const founders = withUrls.length === 0 ? [] : foundersOf(parseInitialCluster(withUrls.join()), cluster);
+  return [...others, ...founders].map((founder) => ({ ...founder, id: founder.id as MemberId }));
+}

@@ -1,0 +1,44 @@
+import { rm } from "node:fs/promises";
+import { lineageMarkOf, type Flags, type Identity, type MemberRecord } from "@quorate/lifecycle";
+import { foundedClusterId } from "@quorate/member-folder";
+import type { Logger } from "@quorate/service";
+import type { GivenNodeOptions } from "../../options";
+import { openBackup } from "./open-backup";
+import { restoreMembers } from "./restore-members";
+
+/** Clients may have seen revisions after the backup. The new cluster begins above those, so their watches end as compacted. */
+const REVISION_BUMP = 1_000_000_000;
+
+/**
+ * Restores `--initial-backup` for a founder, into a directory that is emptied first.
+ *
+ * @param record Has the agreement of the founders.
+ */
+export async function stageInitialBackup(
+  directory: string,
+  options: GivenNodeOptions & Pick<Flags, "givenPeers">,
+  { directoryId, agreement }: MemberRecord,
+  logger: Logger,
+): Promise<void> {
+  const { name, cluster, givenIds, givenPeers: peers } = options;
+  const { initialBackup: id = "", initialBackupFrom: from = "", initialBackupKeyFile: keyFile } = options;
+  // The brokers' addresses may differ between founders, but all must restore the same list.
+  const members = options.initialCluster.map((founder) => ({ peerUrls: [], ...founder }));
+  // Founders with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give
+  // the id, the cluster's mark does that, which comes from `source`.
+  const clusterId = givenIds?.clusterId ?? foundedClusterId([agreement!.clusterId], new Map([[0n, id]]));
+  const source = givenIds === undefined ? id : `${id} ${lineageMarkOf(agreement!.directories)}`;
+  const memberId = givenIds?.memberId ?? members.find((founder) => founder.name === name)!.id;
+  const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
+  logger.warn("the new cluster begins with a backup, which this member restores now", { backup: id });
+  await using backup = await openBackup({ id, from, keyFile }, (text) => logger.warn(text));
+  await rm(directory, { recursive: true, force: true });
+  const { hash } = await restoreMembers({
+    // Members may have their former ids, because the cluster is another one.
+    cluster: { cluster, clusterId, members, source, formerIds: [], bumpRevision: REVISION_BUMP },
+    places: [{ memberId, directory }],
+    record: { directoryId, agreement, identity },
+    ...backup,
+  });
+  logger.info("restored the backup", { backup: id, revision: backup.revision, hash });
+}
