@@ -134,12 +134,15 @@ function optionsPage() {
 # Options
 
 Every option can be given as a flag or as an environment variable. A flag wins over its variable, and an empty variable counts
-as unset. A list has commas between its items. An option without a value is a switch: \`--name\` or \`--no-name\`, and \`true\` or
+as unset. A list has commas between its items. An option without a value is a switch: \`--name\`, \`--no-name\` or \`--name=false\`, and \`true\` or
 \`false\` in its variable. \`--help\` prints the same texts.
+
+An option has the same name in \`quorate member\` and in each service. An alias has a variable too, and an alias that ends in \`-ms\` takes
+milliseconds. If both variables are set, that of the alias wins, but \`QUORATE_CLUSTER\` wins over \`QUORATE_INITIAL_CLUSTER_TOKEN\`.
 
 \`quorate member\` also takes etcd's flags, \`ETCD_*\` variables and configuration file: see
 [etcd's flags](etcd-flags.md). It ignores \`QUORATE_NATS_URL\`, which is for client commands such as
-\`quorate get\`: use \`--nats-url\` or \`ETCD_NATS_URL\`.
+\`quorate get\`: use \`--nats-url\` or \`ETCD_NATS_URL\`. It also ignores \`QUORATE_CLUSTER\`: use \`--cluster\`.
 
 ${programs
   .map(([name, purpose, parse]) => `## ${name}\n\n${purpose}\n\n${optionsTable(optionsOf(parse))}`)

@@ -92,7 +92,7 @@ describe("the static pod of kubeadm", () => {
       clientCertAuth: true,
       peerCertFile: "/etc/kubernetes/pki/etcd/peer.crt",
       initialCorruptCheck: expect.stringMatching(/on|true/) as string,
-      watchProgressNotifyInterval: "5s",
+      watchProgressNotifyMs: 5000,
     });
   });
 

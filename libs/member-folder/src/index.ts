@@ -2,7 +2,6 @@ export { hasData, storedCluster } from "./data-directory";
 export { StoredMemberError } from "./errors";
 export { drawClusterId, isSeparated } from "./ids/cluster-id";
 export {
-  clusterNameOf,
   foundedClusterId,
   type Founder,
   founderId,

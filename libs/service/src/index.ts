@@ -15,11 +15,14 @@ export {
   flagName,
   optionsOfProcess,
   valuesOf,
+  withoutAliases,
   type Environment,
   type OptionDefinition,
   type OptionsOf,
   type OptionsParser,
 } from "./options/define-options";
+export { clusterNameOf } from "./options/cluster-token";
+export { checkLogOutputs, LOG_OPTIONS, loggerOptionsOf } from "./options/log-options";
 export { parseDurationMs } from "./options/duration";
 export { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, namesIn } from "./options/file-system";
 export {
@@ -32,7 +35,17 @@ export {
   withPort,
   withZoneSign,
 } from "./options/listen-url";
-export { bytesOfSize, integer, listOf, matching, onOrOff, oneOf, port, text } from "./options/schemas";
+export {
+  bytesOfSize,
+  duration,
+  integer,
+  listOf,
+  matching,
+  onOrOff,
+  oneOf,
+  port,
+  text,
+} from "./options/schemas";
 export {
   BROKER_OPTIONS,
   checkProbeOptions,

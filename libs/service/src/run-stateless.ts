@@ -2,10 +2,11 @@ import { isDiskFull, messageOf, asError } from "@quorate/base";
 import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
 import { optionsOfProcess, type Environment } from "./options/define-options";
+import { loggerOptionsOf, type LogSettings } from "./options/log-options";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 import { keepMemoryLimit } from "./memory/process-memory";
 import { tuneV8 } from "./memory/tune-v8";
-import { startLog, type Logger, type LogLevel } from "./telemetry/logger";
+import { startLog, type Logger } from "./telemetry/logger";
 import { startTracing } from "./telemetry/start-tracing";
 import type { Tracer } from "./telemetry/tracer";
 
@@ -23,10 +24,8 @@ export const STATELESS_EXIT = {
 } as const;
 
 /** The options that every stateless service has. */
-export interface StatelessOptions {
-  readonly name: string;
+export interface StatelessOptions extends LogSettings {
   readonly cluster: string;
-  readonly logLevel: LogLevel;
   readonly memoryLimit?: number | undefined;
 }
 
@@ -59,8 +58,8 @@ export function runStateless<Options extends StatelessOptions>(
   start: (options: Options, environment: ProcessEnvironment) => Promise<RunningService>,
 ): void {
   const options = optionsOfProcess(parse);
-  const { name, cluster, logLevel } = options;
-  const logger = startLog({ service, name, level: logLevel });
+  const { name, cluster } = options;
+  const logger = startLog(loggerOptionsOf(service, options));
   keepMemoryLimit(options.memoryLimit, logger);
   tuneV8(options.memoryLimit);
   onUnexpectedError((error) => crash(logger, error));

@@ -1,3 +1,3 @@
 export { callerOfToken, drawTokenKey, tokenOf, type TokenProvider } from "./token-provider";
-export { TOKEN_KIND_SETTING, newTokenProvider, checkTokenSettings, TOKEN_SETTINGS } from "./token-settings";
+export { newTokenProvider, checkTokenSettings, TOKEN_SETTINGS } from "./token-settings";
 export { WatcherQuotas } from "./watcher-quotas";

@@ -4,25 +4,23 @@ import { SimpleTokens } from "./simple-tokens";
 import type { TokenDependencies, TokenProvider } from "./token-provider";
 
 const TTL_MS_MAX = 2 ** 31 - 1;
+const TTL_SECONDS_MAX = 2_000_000;
 
-/** The kind of tokens. All gateways and fan-outs of a cluster need the same. */
-export const TOKEN_KIND_SETTING = {
+/** The settings of services that check tokens. All gateways and fan-outs of a cluster need the same. */
+export const TOKEN_SETTINGS = {
   authToken: {
     schema: matching(/simple|jwt,.+/, "simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m"),
     description:
       "Tokens of users who have logged in: simple ones, or JSON Web Tokens with this method, these files and this lifetime",
     default: "simple",
   },
-} as const;
-
-/** The settings of services that check tokens. */
-export const TOKEN_SETTINGS = {
-  ...TOKEN_KIND_SETTING,
   tokenTtlMs: {
-    schema: integer(1000, TTL_MS_MAX),
-    description: "How long a simple token holds after its last use",
-    unit: "ms",
-    default: 300_000,
+    flag: "auth-token-ttl",
+    aliases: [{ flag: "token-ttl-ms", schema: integer(1000, TTL_MS_MAX) }],
+    schema: integer(1, TTL_SECONDS_MAX).transform((seconds) => 1000 * seconds),
+    description: "How long a simple token stays valid after its last use",
+    unit: "s",
+    default: 300,
   },
 } as const;
 

@@ -1,5 +1,6 @@
 import {
   checkProbeOptions,
+  checkLogOutputs,
   defineOptions,
   integer,
   matching,
@@ -101,6 +102,7 @@ export const parseAgentOptions = defineOptions({
       return fault === undefined ? [] : [`${name} "${given}" in ${timeZone} is no schedule: ${fault}`];
     }),
     ...checkProbeOptions(others),
+    ...checkLogOutputs(others.logOutputs),
   ],
 });
 

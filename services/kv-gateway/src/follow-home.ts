@@ -22,7 +22,7 @@ export async function startFollowingHome(
   const follow = async (home: bigint): Promise<void> => {
     for (; !isStopped; await pause(CHECK_MS)) {
       const gateway = await running;
-      const next = await successorOf(home, options.advertiseClientUrl, gateway.routing);
+      const next = await successorOf(home, options.advertiseClientUrls, gateway.routing);
       if (next === undefined || isStopped) continue;
       environment.logger.info("the home member was replaced: starting again", { homeMember: hexId(next) });
       running = gateway.stop().then(() => startGateway({ ...options, homeMember: hexId(next) }, environment));

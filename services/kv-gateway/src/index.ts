@@ -8,7 +8,6 @@ export { Gateway, type GatewayDependencies, type GatewayOptions } from "./gatewa
 export {
   checkGatewaySettings,
   GATEWAY_SETTINGS,
-  KEEPALIVE_MS_MAX,
   parseGatewayOptions,
   type GatewayProcessOptions,
 } from "./options";

@@ -1,12 +1,14 @@
 import { tmpdir } from "node:os";
-import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
+import { checkTokenSettings } from "@quorate/tokens";
 import {
+  checkLogOutputs,
   defineOptions,
   integer,
   listenUrl,
   listOf,
   matching,
   oneOf,
+  onOrOff,
   type BrokenRule,
   type OptionsOf,
   processName,
@@ -22,6 +24,7 @@ import { AUDIT_SETTINGS, checkAuditSettings } from "./settings/audit-settings";
 import { AUTH_SETTINGS } from "./settings/auth-settings";
 import { ACCESS_SETTINGS } from "./settings/access-settings";
 import { checkInspectionSettings, INSPECTION_SETTINGS } from "./settings/inspection-settings";
+import { INTERVAL_SETTINGS } from "./settings/interval-settings";
 import { LIMIT_SETTINGS } from "./settings/limit-settings";
 
 /** The default of `--max-request-bytes`, as in etcd. */
@@ -31,11 +34,26 @@ const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 const TXN_OPS_LIMIT = 100_000;
 /** etcd's default. */
 const TXN_OPS_MAX = 128;
-/** The largest value of the `--grpc-keepalive-*` options: 24 days. */
-export const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
 
 /** The options that `quorate member` has under the same names. */
 export const GATEWAY_SETTINGS = {
+  listenClientUrls: {
+    aliases: ["listen-client-url"],
+    schema: listOf(listenUrl),
+    description: "Addresses for etcd clients; gRPC and HTTP/JSON share them",
+    default: ["http://127.0.0.1:2379"],
+  },
+  listenClientHttpUrls: {
+    aliases: ["listen-client-http-url"],
+    schema: listOf(listenUrl).optional(),
+    description:
+      "Addresses for HTTP clients alone. With them, --listen-client-urls serves only gRPC, as in etcd",
+  },
+  listenMetricsUrls: {
+    aliases: ["listen-metrics-url"],
+    schema: listOf(listenUrl).optional(),
+    description: "Further addresses that serve only the metrics and health pages",
+  },
   ...TLS_SETTINGS,
   ...MEMORY_SETTINGS,
   requestTimeoutMs: {
@@ -61,6 +79,13 @@ export const GATEWAY_SETTINGS = {
     description: "Largest number of learners in the cluster; MemberAdd refuses more",
     default: 1,
   },
+  strictReconfigCheck: {
+    schema: onOrOff(),
+    description:
+      "Refuse to add or remove a member if too few members would answer afterwards. Without it, such a change can stop the cluster",
+    default: true,
+  },
+  ...INTERVAL_SETTINGS,
   ...AUTH_SETTINGS,
   ...AUDIT_SETTINGS,
   ...ACCESS_SETTINGS,
@@ -112,6 +137,13 @@ export const GATEWAY_SETTINGS = {
       "Largest number of watchers on one watch stream. A client process usually has one stream for all its watchers",
     default: 100_000,
   },
+  shutdownDelayMs: {
+    schema: integer(0, 600_000),
+    description:
+      "How long requests are still served after SIGTERM, while /readyz and grpc.health.v1 already fail. Load balancers use this time to move clients to other gateways",
+    unit: "ms",
+    default: 1000,
+  },
   shutdownGraceMs: {
     schema: integer(0, 600_000),
     description: "How long running requests may still take after --shutdown-delay-ms",
@@ -120,13 +152,22 @@ export const GATEWAY_SETTINGS = {
   },
 } as const;
 
-/** Returns one sentence for each of {@link GATEWAY_SETTINGS} that can't be used with the given listen addresses. */
+/** Returns one sentence for each of {@link GATEWAY_SETTINGS} that can't be used. @param otherUrls Further addresses with the same certificate. */
 export function checkGatewaySettings(
   settings: OptionsOf<typeof GATEWAY_SETTINGS>,
-  urls: readonly string[],
+  otherUrls: readonly string[] = [],
 ): BrokenRule[] {
+  const {
+    listenClientUrls,
+    listenClientHttpUrls = [],
+    listenMetricsUrls = [],
+    listenPageUrls = [],
+  } = settings;
   return [
-    ...checkTlsSettings(settings, [...urls, ...(settings.listenPageUrls ?? [])]),
+    ...checkTlsSettings(
+      settings,
+      [listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPageUrls, otherUrls].flat(),
+    ),
     ...checkTokenSettings(settings),
     ...checkInspectionSettings(settings),
     ...checkAuditSettings(settings),
@@ -141,27 +182,14 @@ export const parseGatewayOptions = defineOptions({
   options: {
     name: processName("kv-gateway"),
     ...SERVICE_OPTIONS,
-    listenClientUrl: {
-      schema: listOf(listenUrl),
-      description: "Addresses for etcd clients; gRPC and HTTP/JSON share them",
-      default: ["http://127.0.0.1:2379"],
-    },
-    listenClientHttpUrl: {
-      schema: listOf(listenUrl).optional(),
-      description:
-        "Addresses for HTTP clients alone. With them, --listen-client-url serves only gRPC, as in etcd",
-    },
-    listenMetricsUrl: {
-      schema: listOf(listenUrl).optional(),
-      description: "Further addresses that serve only the metrics and health pages",
-    },
     ...GATEWAY_SETTINGS,
     autoTlsDirectory: {
       schema: text().optional(),
       description:
         "Directory in which the certificate of --auto-tls is kept. Unless given, each start makes a new certificate",
     },
-    advertiseClientUrl: {
+    advertiseClientUrls: {
+      aliases: ["advertise-client-url"],
       schema: listOf(matching(/(?:https?|unixs?):\/\/\S+/, "a URL such as http://10.0.0.1:2379")),
       description: "Client URLs that are reported for the home member if its raft-node reports none",
       default: ["http://127.0.0.1:2379"],
@@ -169,52 +197,15 @@ export const parseGatewayOptions = defineOptions({
     homeMember: {
       schema: matching(/[0-9a-fA-F]{0,16}/, "up to 16 hexadecimal digits"),
       description:
-        "Id of the home member: Status describes it, and serializable reads ask it first. If that member leaves the cluster, the voter with this gateway's --advertise-client-url becomes the home member. Empty: the leader",
+        "Id of the home member: Status describes it, and serializable reads ask it first. If that member leaves the cluster, the voter with this gateway's --advertise-client-urls becomes the home member. Empty: the leader",
       default: "",
     },
-    tokenTtlMs: TOKEN_SETTINGS.tokenTtlMs,
-    grpcKeepaliveMinTimeMs: {
-      schema: integer(0, KEEPALIVE_MS_MAX),
-      description:
-        "Shortest time between the pings of an HTTP/2 client. A client that sends them faster is disconnected",
-      unit: "ms",
-      default: 5000,
-    },
-    grpcKeepaliveIntervalMs: {
-      schema: integer(1000, KEEPALIVE_MS_MAX),
-      description: "How long an HTTP/2 connection may be silent before the gateway sends a ping",
-      unit: "ms",
-      default: 7_200_000,
-    },
-    grpcKeepaliveTimeoutMs: {
-      schema: integer(1, KEEPALIVE_MS_MAX),
-      description: "How long the gateway waits for the answer to its ping before it closes the connection",
-      unit: "ms",
-      default: 20_000,
-    },
-    strictReconfigCheck: {
-      schema: oneOf("on", "off"),
-      description:
-        "Refuse changes of members after which too few reachable members would be left for a majority",
-      default: "on",
-    },
     electionTimeoutMs: {
+      flag: "election-timeout",
+      aliases: ["election-timeout-ms"],
       schema: integer(10, 60_000),
       description:
-        "The raft-nodes' --election-timeout-ms. The shortest lease TTL is 1.5 times as long. After a change of leader, the old leader has this long to answer",
-      unit: "ms",
-      default: 1000,
-    },
-    watchProgressNotifyMs: {
-      schema: integer(100, 86_400_000),
-      description: "Interval of progress notifications to watchers that asked for them",
-      unit: "ms",
-      default: 600_000,
-    },
-    shutdownDelayMs: {
-      schema: integer(0, 600_000),
-      description:
-        "How long requests are still served after SIGTERM, while /readyz and grpc.health.v1 already fail. Load balancers use this time to move clients to other gateways",
+        "The raft-nodes' --election-timeout. The shortest lease TTL is 1.5 times as long. After a change of leader, the old leader has this long to answer",
       unit: "ms",
       default: 1000,
     },
@@ -225,12 +216,7 @@ export const parseGatewayOptions = defineOptions({
       default: tmpdir(),
     },
   },
-  check: (options) =>
-    checkGatewaySettings(options, [
-      ...options.listenClientUrl,
-      ...(options.listenClientHttpUrl ?? []),
-      ...(options.listenMetricsUrl ?? []),
-    ]),
+  check: (options) => [...checkGatewaySettings(options), ...checkLogOutputs(options.logOutputs)],
 });
 
 export type GatewayProcessOptions = ReturnType<typeof parseGatewayOptions>;

@@ -143,10 +143,10 @@ async function startAudited(
   const { logger, tracer } = environment;
   // A taken address is an error at once, not after the wait for a broker.
   await ensureFree([
-    ...options.listenClientUrl,
-    ...(options.listenClientHttpUrl ?? []),
+    ...options.listenClientUrls,
+    ...(options.listenClientHttpUrls ?? []),
     ...(options.listenPageUrls ?? []),
-    ...(options.listenMetricsUrl ?? []),
+    ...(options.listenMetricsUrls ?? []),
   ]);
   const {
     clusterIdentity,
@@ -383,10 +383,10 @@ function identity(options: GatewayProcessOptions): {
   readonly homeMember: MemberId | undefined;
   readonly advertiseClientUrls: readonly string[];
 } {
-  const { homeMember, advertiseClientUrl } = options;
+  const { homeMember, advertiseClientUrls } = options;
   return {
     homeMember: homeMember === "" ? undefined : (parseHexId(homeMember) as MemberId),
-    advertiseClientUrls: advertiseClientUrl,
+    advertiseClientUrls: advertiseClientUrls,
   };
 }
 

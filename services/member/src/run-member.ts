@@ -1,5 +1,6 @@
 import { asError } from "@quorate/base";
 import {
+  loggerOptionsOf,
   startLog,
   onUnexpectedError,
   optionsOfProcess,
@@ -17,14 +18,8 @@ import { ServiceNotices } from "./status/service-notices";
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
   const parse = (): ParsedMemberOptions => optionsOfProcess(() => parseMemberOptions(argv, env));
   const given = parse();
-  const {
-    name,
-    logLevel,
-    logOutputs,
-    logFormat = given.options.logger === "zap" ? "json" : undefined,
-  } = given.options;
-  const pretty = logFormat === undefined ? undefined : logFormat === "console";
-  const logger = startLog({ service: "quorate", name, level: logLevel, outputs: logOutputs, pretty });
+  const { logFormat = given.options.logger === "zap" ? "json" : undefined } = given.options;
+  const logger = startLog(loggerOptionsOf("quorate", { ...given.options, logFormat }));
   keepMemoryLimit(given.options.memoryLimit, logger);
   try {
     loadEngine(); // now, because it may have to be compiled, and a handler of a signal would have to wait for that

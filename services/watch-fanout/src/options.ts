@@ -1,6 +1,7 @@
 import { EVENT_PREFIX, EVENT_PREFIX_FORM } from "@quorate/protocol";
 import {
   checkProbeOptions,
+  checkLogOutputs,
   defineOptions,
   integer,
   listOf,
@@ -17,6 +18,7 @@ import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
 /** The options that `quorate member` has under the same names. */
 export const FANOUT_SETTINGS = {
   ...MEMORY_SETTINGS,
+  ...TOKEN_SETTINGS,
   windowBytesMax: {
     schema: integer(64 * 1024, Number.MAX_SAFE_INTEGER).optional(),
     description:
@@ -51,9 +53,12 @@ export const parseFanoutOptions = defineOptions({
     ...SERVICE_OPTIONS,
     ...PROBE_OPTIONS,
     ...FANOUT_SETTINGS,
-    ...TOKEN_SETTINGS,
   },
-  check: (options) => [...checkTokenSettings(options), ...checkProbeOptions(options)],
+  check: (options) => [
+    ...checkTokenSettings(options),
+    ...checkProbeOptions(options),
+    ...checkLogOutputs(options.logOutputs),
+  ],
 });
 
 export type FanoutProcessOptions = ReturnType<typeof parseFanoutOptions>;

@@ -1,5 +1,5 @@
 import { parseClusterName } from "@quorate/protocol";
-import { foundedClusterId, founderId, parseInitialCluster, clusterNameOf } from "./member-ids";
+import { foundedClusterId, founderId, parseInitialCluster } from "./member-ids";
 
 describe("the ids of founders", () => {
   it("are the same as in etcd", () => {
@@ -25,19 +25,5 @@ describe("parseInitialCluster", () => {
       { name: "b", peerUrls: ["http://b:1", "http://b:2"] },
       { name: "a", peerUrls: ["http://a:1"] },
     ]);
-  });
-});
-
-describe("clusterNameOf", () => {
-  it("keeps a token that is a valid name", () => {
-    for (const token of ["etcd-cluster", "A_1", "x".repeat(64)]) expect(clusterNameOf(token)).toBe(token);
-  });
-
-  it("makes a different valid name of every other token", () => {
-    const tokens = ["", " ", "a.b", "a b", "a/b", "a-b", "ä", "x".repeat(65), "x".repeat(66)];
-    const names = tokens.map((token) => clusterNameOf(token));
-    expect(new Set(names).size).toBe(tokens.length);
-    for (const name of names) expect(parseClusterName(name)).toBe(name);
-    expect(clusterNameOf("prod.eu-1")).toMatch(/^prod-eu-1-[0-9a-f]{16}$/);
   });
 });

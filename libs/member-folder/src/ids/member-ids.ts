@@ -48,17 +48,3 @@ export function parseInitialCluster(text: string): Founder[] {
 function firstEight(content: string | Buffer): bigint {
   return createHash("sha1").update(content).digest().readBigUInt64BE(0);
 }
-
-const NAME_LENGTH_MAX = 64;
-const HASH_LENGTH = 16;
-
-/**
- * Returns the name of the cluster in subjects and on the brokers, which allow few characters. It is the token itself wherever possible.
- * Any other token gets a name that is as readable as possible, with a hash that keeps clusters apart.
- */
-export function clusterNameOf(token: string): string {
-  if (new RegExp(`^[A-Za-z0-9_-]{1,${NAME_LENGTH_MAX}}$`).test(token)) return token;
-  const readable = token.replace(/[^A-Za-z0-9_-]+/g, "-").slice(0, NAME_LENGTH_MAX - HASH_LENGTH - 1);
-  const hash = createHash("sha256").update(token).digest("hex").slice(0, HASH_LENGTH);
-  return `${/[A-Za-z0-9]/.test(readable) ? readable : "cluster"}-${hash}`;
-}

@@ -17,7 +17,7 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly description: string;
   /** Unit of a number: `ms`, `bytes`. */
   readonly unit?: string;
-  /** An option without a default is required, unless its schema is optional. The schema checks the default too. */
+  /** An option without a default is required, unless its schema is optional. The schema checks and converts the default too. */
   readonly default?: z.output<Schema>;
   /** Name of the flag without the dashes. Default: the option's name in kebab-case. */
   readonly flag?: string;
@@ -50,6 +50,12 @@ export type OptionsOf<D extends OptionDefinitions> = {
 /** Returns those of `options` that `definitions` defines. */
 export function valuesOf<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
   return Object.fromEntries(Object.keys(definitions).map((name) => [name, options[name]])) as OptionsOf<D>;
+}
+
+/** Returns the definitions for a program that never had their aliases, and so must go on ignoring those variables. */
+export function withoutAliases<D extends OptionDefinitions>(definitions: D): D {
+  const entries = Object.entries(definitions).map(([name, option]) => [name, { ...option, aliases: [] }]);
+  return Object.fromEntries(entries) as D;
 }
 
 interface ProgramIdentity {

@@ -10,12 +10,6 @@ export const listenUrl = matching(
   "http://HOST:PORT, https://HOST:PORT, unix://PATH or unixs://PATH",
 );
 
-/** Address that serves only health and metrics pages. */
-export const pageUrl = matching(
-  new RegExp(`https?://${HOST_AND_PORT}`),
-  "http://HOST:PORT or https://HOST:PORT",
-);
-
 export interface ListenAddress {
   readonly host: string;
   readonly port: number;

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { parseDurationMs } from "./duration";
 
 // Schemas for values that are text in a flag or a variable. The description appears in the help text and in errors, where it
 // completes "needs …".
@@ -33,6 +34,11 @@ export function size(min: number): z.ZodType<number> {
     (value) => Number.isSafeInteger(value) && value >= min,
     `a size such as 512MiB or 2GiB, at least ${min / 2 ** 20}MiB`,
   );
+}
+
+/** A time in etcd's notation, as milliseconds. See {@link parseDurationMs}. */
+export function duration(example: string): z.ZodType<number> {
+  return fromText(parseDurationMs, (milliseconds) => milliseconds >= 0, `a time such as ${example}`);
 }
 
 /** A TCP port; 0 lets the system choose. */

@@ -1,8 +1,10 @@
 import type * as z from "zod";
 import type { OptionDefinition, OptionsOf } from "./define-options";
-import { pageUrl } from "./listen-url";
+import { clusterNameOf } from "./cluster-token";
+import { listenUrl } from "./listen-url";
+import { LOG_OPTIONS } from "./log-options";
 import { checkTlsSettings, PAGE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
-import { integer, listOf, matching, oneOf, text } from "./schemas";
+import { integer, listOf, matching, text } from "./schemas";
 
 /** Options for the login to the brokers. A broker's URL can have a user and a password instead. */
 export const BROKER_OPTIONS = {
@@ -32,6 +34,13 @@ export const SERVICE_OPTIONS = {
     schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, '_' or '-'"),
     description: "Name of the cluster; part of every NATS subject",
     default: "default",
+    aliases: [
+      {
+        flag: "initial-cluster-token",
+        schema: matching(/.*/s, "any text").transform(clusterNameOf),
+        isNewer: true,
+      },
+    ],
   },
   natsUrl: {
     schema: listOf(
@@ -47,17 +56,15 @@ export const SERVICE_OPTIONS = {
     unit: "ms",
     default: 30_000,
   },
-  logLevel: {
-    schema: oneOf("trace", "debug", "info", "warn", "error"),
-    description: "Least severe level that is logged",
-    default: "info",
-  },
+  ...LOG_OPTIONS,
 } as const;
 
 /** Options of services that serve only health and metrics pages over HTTP. */
 export const PROBE_OPTIONS = {
   listenMetricsUrl: {
-    schema: listOf(pageUrl).optional(),
+    flag: "listen-metrics-urls",
+    aliases: ["listen-metrics-url"],
+    schema: listOf(listenUrl).optional(),
     description:
       "Addresses that serve /livez, /readyz, /health and /metrics. Unless given, these pages are not served",
   },
@@ -79,7 +86,7 @@ export function checkProbeOptions(
 /** Option for the name of the process. @param byDefault Name of the service. */
 export function processName(byDefault: string): OptionDefinition<z.ZodType<string>> {
   return {
-    schema: matching(/[A-Za-z0-9_.-]{1,64}/, "1 to 64 letters, digits, '_', '.' or '-'"),
+    schema: matching(/[^,=\p{Cc}]{1,255}/u, "up to 255 characters without , and ="),
     description: "Name of this process in its logs and on the broker",
     default: byDefault,
   };

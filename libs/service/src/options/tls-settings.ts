@@ -106,9 +106,9 @@ export interface AutoTlsSettings {
   /** Where the certificate is kept over restarts. Without it, there is a new one at each start. */
   readonly autoTlsDirectory?: string | undefined;
   /** The URLs whose hosts the certificate names. */
-  readonly listenClientUrl?: readonly string[];
-  readonly listenClientHttpUrl?: readonly string[] | undefined;
-  readonly advertiseClientUrl?: readonly string[];
+  readonly listenClientUrls?: readonly string[];
+  readonly listenClientHttpUrls?: readonly string[] | undefined;
+  readonly advertiseClientUrls?: readonly string[];
 }
 
 /** @returns One sentence for each invalid combination. As in etcd, files don't matter if no URL is encrypted. */
@@ -177,9 +177,9 @@ function certificateOf(settings: TlsSettings & AutoTlsSettings): Partial<TlsOpti
   if (cert !== undefined && key !== undefined) return { files: { cert, key } };
   if (autoTls !== true) return undefined;
   const urls = [
-    ...(settings.listenClientUrl ?? []),
-    ...(settings.listenClientHttpUrl ?? []),
-    ...(settings.advertiseClientUrl ?? []),
+    ...(settings.listenClientUrls ?? []),
+    ...(settings.listenClientHttpUrls ?? []),
+    ...(settings.advertiseClientUrls ?? []),
   ];
   const hosts = urls
     .filter((url) => /^(?:https?|tls):/.test(url))

@@ -56,7 +56,7 @@ export async function startInspection(
   const id =
     homeMember === undefined
       ? randomBytes(8).toString("hex")
-      : [homeMember, options.name, options.advertiseClientUrl].join();
+      : [homeMember, options.name, options.advertiseClientUrls].join();
   const reporter = new GatewayReporter(
     { name: options.name, id, homeMember, offerNote: dependencies.offerNote },
     gateway,
@@ -64,7 +64,7 @@ export async function startInspection(
     () => ({
       security: security(),
       process: processFacts(transport),
-      clientUrls: options.listenClientUrl,
+      clientUrls: options.listenClientUrls,
       ownBrokerUrls,
     }),
     clock,
@@ -92,12 +92,17 @@ function openAddressesOf(
   options: GatewayProcessOptions,
   { otherAddresses = [], openPeerAddresses = [] }: InspectionDependencies,
 ): OpenAddressFacts[] {
-  const { listenClientUrl, listenClientHttpUrl = [], listenPageUrls = [], listenMetricsUrl = [] } = options;
-  const forClients = [...listenClientUrl, ...listenClientHttpUrl, ...listenPageUrls, ...otherAddresses];
+  const {
+    listenClientUrls,
+    listenClientHttpUrls = [],
+    listenPageUrls = [],
+    listenMetricsUrls = [],
+  } = options;
+  const forClients = [...listenClientUrls, ...listenClientHttpUrls, ...listenPageUrls, ...otherAddresses];
   return [
     ...withoutCertificates(forClients, options).map((url) => ({ url, isFor: "clients" as const })),
     ...openPeerAddresses.map((url) => ({ url, isFor: "members" as const })),
-    ...withoutCertificates(listenMetricsUrl, options).map((url) => ({ url, isFor: "metrics" as const })),
+    ...withoutCertificates(listenMetricsUrls, options).map((url) => ({ url, isFor: "metrics" as const })),
   ];
 }
 

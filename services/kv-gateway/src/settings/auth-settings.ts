@@ -1,9 +1,9 @@
 import { integer } from "@quorate/service";
-import { TOKEN_KIND_SETTING } from "@quorate/tokens";
+import { TOKEN_SETTINGS } from "@quorate/tokens";
 
 /** The settings of logins that gateways and members share. */
 export const AUTH_SETTINGS = {
-  ...TOKEN_KIND_SETTING,
+  ...TOKEN_SETTINGS,
   bcryptCost: {
     schema: integer(4, 31),
     description: "bcrypt's cost of hashing a password. Raising the cost by 1 doubles the time",

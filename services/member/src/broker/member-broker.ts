@@ -179,9 +179,8 @@ function natsEntranceOf(
     ...options,
     // The gateway then finds this certificate.
     autoTlsDirectory: autoTlsDirectoryOf(options),
-    listenClientUrl: [...options.listenClientUrls, url],
-    listenClientHttpUrl: options.listenClientHttpUrls,
-    advertiseClientUrl: options.advertiseClientUrls ?? [],
+    listenClientUrls: [...options.listenClientUrls, url],
+    advertiseClientUrls: options.advertiseClientUrls ?? [],
   });
   if (tls === undefined) throw new TypeError("the checks of the options demand a certificate for tls://");
   return new NatsEntrance({ ...entrance, tls }, { logger, revoked });

@@ -148,20 +148,20 @@ export function planOfGateway(options: GatewayProcessOptions): CheckPlan {
   return {
     ...planOfService("kv-gateway", options),
     listens: [
-      ...addresses("--listen-client-url", options.listenClientUrl),
-      ...addresses("--listen-client-http-url", options.listenClientHttpUrl),
+      ...addresses("--listen-client-urls", options.listenClientUrls),
+      ...addresses("--listen-client-http-urls", options.listenClientHttpUrls),
       ...addresses("--listen-page-urls", options.listenPageUrls),
-      ...addresses("--listen-metrics-url", options.listenMetricsUrl),
+      ...addresses("--listen-metrics-urls", options.listenMetricsUrls),
     ],
-    certificates: certificates(options, options.advertiseClientUrl, [
-      options.listenClientUrl,
-      options.listenClientHttpUrl,
+    certificates: certificates(options, options.advertiseClientUrls, [
+      options.listenClientUrls,
+      options.listenClientHttpUrls,
       options.listenPageUrls,
-      options.listenMetricsUrl,
+      options.listenMetricsUrls,
     ]),
     open: [
-      ...openToClients("--listen-client-url", options.listenClientUrl, options),
-      ...openToClients("--listen-client-http-url", options.listenClientHttpUrl, options),
+      ...openToClients("--listen-client-urls", options.listenClientUrls, options),
+      ...openToClients("--listen-client-http-urls", options.listenClientHttpUrls, options),
       ...openToClients("--listen-page-urls", options.listenPageUrls, options),
     ],
   };
@@ -177,7 +177,7 @@ export function planOfService(
   return {
     service,
     data: undefined,
-    listens: addresses("--listen-metrics-url", options.listenMetricsUrl),
+    listens: addresses("--listen-metrics-urls", options.listenMetricsUrl),
     certificates: certificates(options, [], [options.listenMetricsUrl]),
     open: [],
     brokers: options.natsUrl,

@@ -39,10 +39,6 @@ const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
 
 /** Texts that have more forms in etcd than here. */
 const TEXTS: Readonly<Record<string, ((text: string) => string) | undefined>> = {
-  "log-level": (text) => {
-    const level = text.toLowerCase();
-    return { fatal: "error", panic: "error", dpanic: "error", warning: "warn" }[level] ?? level;
-  },
   "initial-cluster": itemsOf,
   "listen-client-urls": itemsOf,
   "listen-client-http-urls": itemsOf,

@@ -3,6 +3,7 @@ import {
   integer,
   listenUrl,
   listOf,
+  LOG_OPTIONS,
   matching,
   oneOf,
   onOrOff,
@@ -13,7 +14,6 @@ import { GATEWAY_SETTINGS } from "@quorate/kv-gateway";
 import { NODE_SETTINGS } from "@quorate/raft-node";
 import { FANOUT_SETTINGS } from "@quorate/watch-fanout";
 
-const DURATION = /(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+|0/;
 const NAMED_URL = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
 
 /** The options of `quorate member`. Those of etcd have its names. What a service lists in its `…_SETTINGS` needs no entry here. */
@@ -32,23 +32,9 @@ export const MEMBER_OPTIONS = {
     description:
       "Directory of an etcd's log, for a member that takes over the data of that etcd. Quorate's own log is in --data-dir",
   },
-  listenClientUrls: {
-    schema: listOf(listenUrl),
-    description: "Addresses for etcd clients; gRPC and HTTP/JSON share them",
-    default: ["http://localhost:2379"],
-  },
-  listenClientHttpUrls: {
-    schema: listOf(listenUrl).optional(),
-    description:
-      "Addresses for HTTP clients alone. With them, --listen-client-urls serves only gRPC, as in etcd",
-  },
   advertiseClientUrls: {
     schema: listOf(listenUrl).optional(),
     description: "Client URLs of this member in the list of members; --listen-client-urls unless given",
-  },
-  listenMetricsUrls: {
-    schema: listOf(listenUrl).optional(),
-    description: "Further addresses that serve only the metrics and health pages",
   },
   listenPeerUrls: {
     schema: listOf(listenUrl),
@@ -91,7 +77,7 @@ export const MEMBER_OPTIONS = {
   initialClusterToken: {
     schema: matching(/.*/s, "any text"),
     description:
-      "Names a new cluster, and keeps clusters apart. It is part of every NATS subject; a token with more than 64 characters, or others than letters, digits, _ and -, is turned into a name that the log shows",
+      "Names a new cluster, and keeps clusters apart. It is part of every NATS subject; a token with more than 64 characters, or others than letters, digits, _ and -, is turned into a name that the log shows. On the command line also --cluster",
     default: "etcd-cluster",
   },
   forceNewCluster: {
@@ -142,39 +128,8 @@ export const MEMBER_OPTIONS = {
   },
   ...NODE_SETTINGS,
   ...GATEWAY_SETTINGS,
-  authTokenTtl: {
-    schema: integer(1, 2_000_000),
-    description: "How long a simple token stays valid after its last use",
-    unit: "s",
-    default: 300,
-  },
-  strictReconfigCheck: {
-    schema: onOrOff(),
-    description:
-      "Refuse to add or remove a member if too few members would answer afterwards. Without it, such a change can stop the cluster",
-    default: true,
-  },
-  grpcKeepaliveMinTime: {
-    schema: matching(DURATION, "a time such as 5s"),
-    description:
-      "Shortest time between the pings of an HTTP/2 client. A client that sends them faster is disconnected",
-    default: "5s",
-  },
-  grpcKeepaliveInterval: {
-    schema: matching(DURATION, "a time such as 2h"),
-    description: "How long an HTTP/2 connection may be silent before the member sends a ping",
-    default: "2h",
-  },
-  grpcKeepaliveTimeout: {
-    schema: matching(DURATION, "a time such as 20s"),
-    description: "How long the member waits for the answer to its ping before it closes the connection",
-    default: "20s",
-  },
-  watchProgressNotifyInterval: {
-    schema: matching(DURATION, "a time such as 10m"),
-    description: "Interval of progress notifications to watchers that asked for them",
-    default: "10m",
-  },
+  listenClientUrls: { ...GATEWAY_SETTINGS.listenClientUrls, default: ["http://localhost:2379"] },
+  shutdownDelayMs: { ...GATEWAY_SETTINGS.shutdownDelayMs, default: 0 },
   ...FANOUT_SETTINGS,
   peerAutoTls: {
     schema: onOrOff(),
@@ -220,31 +175,14 @@ export const MEMBER_OPTIONS = {
     description: "Require certificates of brokers that connect; --peer-trusted-ca-file alone already does",
     default: false,
   },
-  shutdownDelayMs: {
-    schema: integer(0, 600_000),
-    description:
-      "How long requests are still served after SIGTERM, while /readyz already fails. Give load balancers that ask /readyz this time to move clients to other members",
-    unit: "ms",
-    default: 0,
-  },
   spoolDirectory: {
     schema: text().optional(),
     description:
       "Directory in which a snapshot for a client is built; needs up to twice the size of the state. spool in --data-dir unless given",
   },
-  logLevel: SERVICE_OPTIONS.logLevel,
-  logOutputs: {
-    schema: listOf(text()),
-    description: "Where logs go: stdout, stderr, or paths of files, to which they are appended",
-    default: ["stdout"],
-  },
+  ...LOG_OPTIONS,
   logger: {
     schema: matching(/.*/s, "any text").optional(),
     description: "etcd's choice of a logger: with zap, the logs are JSON in a terminal too",
-  },
-  logFormat: {
-    schema: oneOf("json", "console").optional(),
-    description:
-      "Logs as JSON lines, or as text (console); text in a terminal and JSON elsewhere unless given",
   },
 } as const;

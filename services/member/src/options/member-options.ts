@@ -3,24 +3,27 @@ import {
   ConfigurationError,
   defineOptions,
   isEncryptedUrl,
-  parseDurationMs,
   type Environment,
   valuesOf,
   BROKER_OPTIONS,
   flagName,
+  checkLogOutputs,
+  clusterNameOf,
+  withoutAliases,
+  type OptionDefinition,
 } from "@quorate/service";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
 import type { RequestedRole } from "@quorate/lifecycle";
 import { checkNodeSettings, checkStartSettings, requestedRoleOf } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
-import { clusterNameOf, hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-folder";
+import { hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-folder";
 import { withoutClientVariables } from "./client-variables";
 import { flagsOfFile } from "./config-file";
 import { foundersOfDns } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
 import { checkFounders, foundingPeerUrls } from "./founder-check";
-import { checkLogOutputs, checkPeerTls } from "./option-checks";
+import { checkPeerTls } from "./option-checks";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 import { natsAccessOf, type NatsAccess } from "./nats-access";
 
@@ -33,15 +36,13 @@ const parse = defineOptions({
     "Runs one member of a cluster as one process: raft-node, gateway and watch-fanout, and a broker of its own. It takes etcd's flags, " +
     "ETCD_* and QUORATE_* variables, or a file (--config-file), which then is all that counts.",
   version: ETCD_COMPATIBLE_VERSION,
-  options: MEMBER_OPTIONS,
+  options: withoutAliases(MEMBER_OPTIONS),
   check: (options) => {
     const { natsUrl, listenNatsUrl = "off", electionTimeout, heartbeatInterval } = options;
-    const problems = checkGatewaySettings(options, [
-      ...options.listenClientUrls,
-      ...(options.listenClientHttpUrls ?? []),
-      ...(options.listenMetricsUrls ?? []),
-      ...(natsUrl === undefined && listenNatsUrl !== "off" ? [listenNatsUrl] : []),
-    ]);
+    const problems = checkGatewaySettings(
+      options,
+      natsUrl === undefined && listenNatsUrl !== "off" ? [listenNatsUrl] : [],
+    );
     const both = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
     if (both.length > 0)
       problems.push(`${both.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
@@ -88,7 +89,9 @@ export interface ParsedMemberOptions {
   readonly choosesNatsPort: boolean;
 }
 
-const OWN_FLAGS = new Set(Object.keys(MEMBER_OPTIONS).map(flagName));
+const OWN_FLAGS = new Set(
+  Object.entries<OptionDefinition>(MEMBER_OPTIONS).map(([name, { flag }]) => flag ?? flagName(name)),
+);
 /** Flags without a value. */
 const SWITCHES = new Set(
   Object.entries(MEMBER_OPTIONS)
@@ -137,7 +140,10 @@ export function parseMemberOptions(
         allowed: "is no flag. Give a switch its value with =, as in --switch=false",
       },
     ]);
-  const ofLine = line.given.filter(({ name }) => name !== "config-file");
+  // --cluster is the services' name. It has no variable here, because QUORATE_CLUSTER may be meant for the client commands.
+  const ofLine = line.given
+    .filter(({ name }) => name !== "config-file")
+    .map((flag) => (flag.name === "cluster" ? { ...flag, name: "initial-cluster-token" } : flag));
   const variables = flagsOfEnvironment(env, isFlag);
   const file =
     line.given.findLast(({ name }) => name === "config-file")?.value ||
@@ -232,9 +238,4 @@ function ownVariables(env: Environment): GivenFlag[] {
     const name = /^QUORATE_(.+)$/.exec(source)?.[1]?.toLowerCase().replaceAll("_", "-");
     return value && name !== undefined && OWN_FLAGS.has(name) ? [{ source, name, value }] : [];
   });
-}
-
-/** @param given A duration that the schema has accepted. */
-export function durationMs(given: string): number {
-  return parseDurationMs(given) ?? 0;
 }

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
-import { GATEWAY_SETTINGS, KEEPALIVE_MS_MAX, type GatewayProcessOptions } from "@quorate/kv-gateway";
+import { GATEWAY_SETTINGS, type GatewayProcessOptions } from "@quorate/kv-gateway";
 import type { MemberId } from "@quorate/raft";
 import { NODE_SETTINGS, storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";
 import {
@@ -27,7 +27,7 @@ import {
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
 import { advertisedPeerUrls } from "../options/founder-check";
-import { durationMs, type MemberOptions } from "../options/member-options";
+import type { MemberOptions } from "../options/member-options";
 
 /** Settings of a member that follow from its options. */
 export interface MemberSettings {
@@ -43,16 +43,6 @@ export interface MemberSettings {
   /** The peer URLs of other members that the options name. */
   readonly givenPeers: readonly string[];
 }
-
-/** The smallest interval that a gateway accepts. */
-const PROGRESS_MS_MIN = 100;
-// etcd's defaults, which 0 stands for in these flags.
-const PROGRESS_MS_UNLESS_SET = 600_000;
-const PINGS_MS_UNLESS_SET = 300_000;
-const PROBE_MS_UNLESS_SET = 7_200_000;
-const PROBE_TIMEOUT_MS_UNLESS_SET = 20_000;
-/** The smallest interval of pings that a gateway accepts. */
-const PROBE_MS_MIN = 1000;
 
 export function memberSettingsOf(options: MemberOptions): MemberSettings {
   const { name, initialCluster } = options;
@@ -124,22 +114,9 @@ export function gatewayOptionsOf(
   return {
     ...commonOptions(options, settings),
     ...valuesOf(GATEWAY_SETTINGS, options),
-    listenClientUrl: options.listenClientUrls,
-    listenClientHttpUrl: options.listenClientHttpUrls,
-    listenMetricsUrl: options.listenMetricsUrls,
-    advertiseClientUrl: options.advertiseClientUrls ?? options.listenClientUrls,
+    advertiseClientUrls: options.advertiseClientUrls ?? options.listenClientUrls,
     homeMember: hexId(memberId),
-    tokenTtlMs: 1000 * options.authTokenTtl,
-    strictReconfigCheck: options.strictReconfigCheck ? "on" : "off",
-    grpcKeepaliveMinTimeMs: pingMs(options.grpcKeepaliveMinTime, PINGS_MS_UNLESS_SET),
-    grpcKeepaliveIntervalMs: pingMs(options.grpcKeepaliveInterval, PROBE_MS_UNLESS_SET, PROBE_MS_MIN),
-    grpcKeepaliveTimeoutMs: pingMs(options.grpcKeepaliveTimeout, PROBE_TIMEOUT_MS_UNLESS_SET),
     electionTimeoutMs: options.electionTimeout,
-    watchProgressNotifyMs: Math.max(
-      PROGRESS_MS_MIN,
-      durationMs(options.watchProgressNotifyInterval) || PROGRESS_MS_UNLESS_SET,
-    ),
-    shutdownDelayMs: options.shutdownDelayMs,
     spoolDirectory: options.spoolDirectory ?? join(settings.dataDir, "spool"),
     autoTlsDirectory: autoTlsDirectoryOf(options),
   };
@@ -150,8 +127,6 @@ export function fanoutOptionsOf(options: MemberOptions, settings: MemberSettings
     ...commonOptions(options, settings),
     ...NO_PROBES,
     ...valuesOf(FANOUT_SETTINGS, options),
-    authToken: options.authToken,
-    tokenTtlMs: 1000 * options.authTokenTtl,
   };
 }
 
@@ -161,11 +136,6 @@ function commonOptions(
 ): OptionsOf<typeof SERVICE_OPTIONS> & { readonly name: string; readonly hasOwnBroker: boolean } {
   const values = valuesOf(SERVICE_OPTIONS, { ...options, natsUrl, brokerCredentials });
   return { ...values, name: options.name, hasOwnBroker: options.natsUrl === undefined };
-}
-
-/** Returns a duration of etcd's flags for pings, in milliseconds. */
-function pingMs(given: string, unlessSet: number, min = 1): number {
-  return Math.min(KEEPALIVE_MS_MAX, Math.max(min, Math.round(durationMs(given) || unlessSet)));
 }
 
 /** Returns the hosts of the peer URLs, because other members can reach this one there. `undefined` without such a host. */

@@ -137,7 +137,7 @@ describe("MembershipApi", () => {
     ["memberUpdate", false],
     ["memberPromote", false],
   ] as const)("without the strict check, %s skips the health check: %s", (method, skipHealthCheck) => {
-    build({ strictReconfigCheck: "off" } as Partial<GatewayOptions>);
+    build({ strictReconfigCheck: false });
     expect(call(method, 100)).toMatchObject({ kind: "ok" });
     expect(nodes[0]!.orders).toMatchObject([{ skipHealthCheck }]);
   });

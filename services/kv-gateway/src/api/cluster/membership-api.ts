@@ -21,10 +21,10 @@ export interface MembershipApiOptions extends MemberView {
   /** The most learners that a cluster may have. */
   readonly maxLearners: number;
   /**
-   * "off": members can be added and removed although no majority would answer afterwards, as in etcd. A learner must always have caught up
+   * False: members can be added and removed although no majority would answer afterwards, as in etcd. A learner must always have caught up
    * before it is promoted.
    */
-  readonly strictReconfigCheck: "on" | "off";
+  readonly strictReconfigCheck: boolean;
   /** The longest a call may take, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
@@ -133,7 +133,7 @@ export class MembershipApi {
   ): void {
     const request = { changeId: this.drawId(), change };
     const skipHealthCheck =
-      this.options.strictReconfigCheck === "off" && (change.kind === "add" || change.kind === "remove");
+      !this.options.strictReconfigCheck && (change.kind === "add" || change.kind === "remove");
     this.orders.send(
       { order: { kind: "change", request }, skipHealthCheck },
       this.#terms(context),

@@ -31,7 +31,7 @@ describe("ClientPorts", () => {
   async function listen(options: Partial<ClientPortsOptions>): Promise<ClientPorts> {
     const ports = await ClientPorts.listen(
       {
-        listenClientUrl: [ANY_PORT],
+        listenClientUrls: [ANY_PORT],
         grpcKeepaliveMinTimeMs: 5000,
         grpcKeepaliveIntervalMs: 7_200_000,
         grpcKeepaliveTimeoutMs: 20_000,
@@ -91,7 +91,7 @@ describe("ClientPorts", () => {
     "takes a certificate's name for a user only with --client-cert-auth: %s",
     async (clientCertAuth, name: unknown) => {
       const trustedCaFile = testCertificate("authority");
-      const { urls } = await listen({ listenClientUrl: [ANY_TLS_PORT], trustedCaFile, clientCertAuth });
+      const { urls } = await listen({ listenClientUrls: [ANY_TLS_PORT], trustedCaFile, clientCertAuth });
       const [ca, cert, key] = [trustedCaFile, testCertificate("client"), testKey("client")].map((file) =>
         readFileSync(file),
       );
@@ -111,12 +111,12 @@ describe("ClientPorts", () => {
   it.each([ANY_PORT, ANY_TLS_PORT])(
     "serves everything at %s, until HTTP has an address of its own",
     async (url) => {
-      const [shared] = (await listen({ listenClientUrl: [url] })).urls.client;
+      const [shared] = (await listen({ listenClientUrls: [url] })).urls.client;
       expect(await answersOf(shared!)).toEqual(["200 api", "200 api", 0]);
       const ports = await listen({
-        listenClientUrl: [url],
-        listenClientHttpUrl: [url],
-        listenMetricsUrl: [url],
+        listenClientUrls: [url],
+        listenClientHttpUrls: [url],
+        listenMetricsUrls: [url],
       });
       const refused = "415 This address serves only gRPC. JSON and pages have an address of their own.\n";
       expect(await answersOf(ports.urls.client[0]!)).toEqual([refused, refused, 0]);
@@ -126,7 +126,7 @@ describe("ClientPorts", () => {
   );
 
   it("serves http and https at one address, as etcd does", async () => {
-    const { client: clientUrls } = (await listen({ listenClientUrl: [ANY_PORT, ANY_TLS_PORT] })).urls;
+    const { client: clientUrls } = (await listen({ listenClientUrls: [ANY_PORT, ANY_TLS_PORT] })).urls;
     const ports = clientUrls.map((url) => new URL(url).port);
     expect(ports[0]).toBe(ports[1]);
     for (const url of clientUrls) expect(await answersOf(url)).toEqual(["200 api", "200 api", 0]);
@@ -134,7 +134,7 @@ describe("ClientPorts", () => {
 
   it("serves at a unix socket", async () => {
     const socketPath = join(directory, "localhost:1");
-    const { client: clientUrls } = (await listen({ listenClientUrl: [`unix://${socketPath}`] })).urls;
+    const { client: clientUrls } = (await listen({ listenClientUrls: [`unix://${socketPath}`] })).urls;
     expect(clientUrls).toEqual([`unix://${socketPath}`]);
     const [response] = (await once(request({ socketPath }).end(), "response")) as [IncomingMessage];
     expect(response.resume().statusCode).toBe(200);
@@ -143,7 +143,7 @@ describe("ClientPorts", () => {
   it("closes all its addresses if one is taken", async () => {
     const [taken] = (await listen({})).urls.client;
     const first = join(directory, "first");
-    await expect(listen({ listenClientUrl: [`unix://${first}`, taken!] })).rejects.toThrow(ListenError);
-    await listen({ listenClientUrl: [`unix://${first}`] });
+    await expect(listen({ listenClientUrls: [`unix://${first}`, taken!] })).rejects.toThrow(ListenError);
+    await listen({ listenClientUrls: [`unix://${first}`] });
   });
 });

@@ -23,10 +23,10 @@ import { serveOverHttp2 } from "../http/http2-exchange";
 import { ClientPort, type ProtocolServers } from "./client-port";
 
 export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, AccessOptions {
-  readonly listenClientUrl: readonly string[];
+  readonly listenClientUrls: readonly string[];
   /** If set, HTTP is served here, and the client URLs serve only gRPC. */
-  readonly listenClientHttpUrl?: readonly string[] | undefined;
-  readonly listenMetricsUrl?: readonly string[] | undefined;
+  readonly listenClientHttpUrls?: readonly string[] | undefined;
+  readonly listenMetricsUrls?: readonly string[] | undefined;
   /** If set, the page is served only here. */
   readonly listenPageUrls?: readonly string[] | undefined;
   readonly grpcKeepaliveMinTimeMs: number;
@@ -97,19 +97,24 @@ export class ClientPorts {
     options: ClientPortsOptions,
     dependencies: ClientPortsDependencies,
   ): Promise<ClientPorts> {
-    const { listenClientUrl, listenClientHttpUrl = [], listenMetricsUrl = [], listenPageUrls = [] } = options;
+    const {
+      listenClientUrls,
+      listenClientHttpUrls = [],
+      listenMetricsUrls = [],
+      listenPageUrls = [],
+    } = options;
     const { api, methods, page } = dependencies;
     const withPage = accessControl(options, page ? withLivePage(page, api.everything) : api.everything);
     const everything = listenPageUrls.length === 0 ? withPage : accessControl(options, api.everything);
-    const http = listenClientHttpUrl.length > 0 ? refuseHttp : everything;
+    const http = listenClientHttpUrls.length > 0 ? refuseHttp : everything;
     for (const warning of tlsWarnings(options)) dependencies.logger.warn(warning);
     const ports = new ClientPorts(options, dependencies);
     try {
       ports.#urls = {
-        client: await ports.#open(listenClientUrl, methods, http),
-        http: await ports.#open(listenClientHttpUrl, NO_METHODS, everything),
+        client: await ports.#open(listenClientUrls, methods, http),
+        http: await ports.#open(listenClientHttpUrls, NO_METHODS, everything),
         page: await ports.#open(listenPageUrls, NO_METHODS, withPage),
-        metrics: await ports.#open(listenMetricsUrl, NO_METHODS, api.pages, ports.#metricsLimits),
+        metrics: await ports.#open(listenMetricsUrls, NO_METHODS, api.pages, ports.#metricsLimits),
       };
     } catch (error) {
       ports.close();

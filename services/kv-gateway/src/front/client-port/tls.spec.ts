@@ -207,9 +207,9 @@ describe("tlsOptionsOf with --auto-tls", () => {
 
   it("makes a certificate for the hosts of all URLs", () => {
     const urls = {
-      listenClientUrl: ["https://0.0.0.0:2379", "unixs:///run/x"],
-      listenClientHttpUrl: ["https://[::1]:8080"],
-      advertiseClientUrl: ["https://m1.example:2379"],
+      listenClientUrls: ["https://0.0.0.0:2379", "unixs:///run/x"],
+      listenClientHttpUrls: ["https://[::1]:8080"],
+      advertiseClientUrls: ["https://m1.example:2379"],
     };
     const { pair } = tlsOptionsOf({ ...settings, ...urls })!;
     expect(new X509Certificate(pair!.cert).subjectAltName).toBe(

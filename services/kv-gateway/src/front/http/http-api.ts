@@ -74,7 +74,7 @@ const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
 export interface HttpApi {
   /** Serves etcd's JSON paths and all pages. */
   readonly everything: HttpHandler;
-  /** Serves only the metrics, health and version pages, for `--listen-metrics-url`. */
+  /** Serves only the metrics, health and version pages, for `--listen-metrics-urls`. */
   readonly pages: HttpHandler;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
