@@ -212,7 +212,7 @@ async function metricsPage() {
 # Metrics
 
 Every process serves its metrics for Prometheus at \`/metrics\`: gateways and \`quorate member\` on their client addresses, and all
-processes on the addresses of their \`--listen-metrics-url\` (\`--listen-metrics-urls\` of \`quorate member\`). Metrics that etcd has
+processes on the addresses of their \`--listen-metrics-urls\`. Metrics that etcd has
 too keep etcd's names, so its dashboards and alerts work.
 
 The values of a label are listed where they are fixed.
@@ -257,7 +257,7 @@ async function gatewayMetrics() {
     fullest: [{ kind: "prefix", name: "a/", resource: "keys", limit: 1, used: 1 }],
     fullestParts: new Map([["keys", 1]]),
   });
-  const metrics = new GatewayMetrics({ homeMember, answerMs: 10_000 }, gateway, registry);
+  const metrics = new GatewayMetrics({ answerMs: 10_000 }, gateway, registry);
   const meters = new CallMeters({ registry, clock: systemClock });
   meters.ofRpc("etcdserverpb.KV/Put");
   meters.messagesOf("etcdserverpb.KV/Put");

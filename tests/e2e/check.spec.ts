@@ -118,7 +118,7 @@ describe("quorate check", () => {
     expect(node.exitCode).toBe(2);
     expect(node.stderr).toContain("--member-id");
     const { stdout } = await check("watch-fanout", "--listen-metrics-url=http://127.0.0.1:0");
-    expect(stdout).toMatch(/--listen-metrics-url\s+│ ok/);
+    expect(stdout).toMatch(/--listen-metrics-urls\s+│ ok/);
   }, 60_000);
 
   it("exits with 2 if the options are wrong", async () => {

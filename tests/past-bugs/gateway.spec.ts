@@ -102,7 +102,7 @@ describe("writes through a gateway", () => {
         answerAs: () => undefined,
         newest: new NewestRevision(),
         targets: new ReadTargets(
-          { preference: "spread", homeMember: undefined, learners: false, avoidMs: 1000 },
+          { preference: "spread", learners: false, avoidMs: 1000 },
           directory,
           tracker,
           time,

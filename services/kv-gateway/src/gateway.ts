@@ -32,7 +32,6 @@ import type { MemberDirectory } from "./routing/member-directory";
 import type { NodeQueries } from "./routing/node-queries";
 import type { Proposer } from "./routing/proposer";
 import type { Reader } from "./routing/reader";
-import type { MemberId } from "./routing/leader-view";
 import { Routing, type RoutingOptions } from "./routing/routing";
 import { alarmMethod } from "./api/maintenance/alarm-api";
 import { AuthApi } from "./api/auth-api";
@@ -58,7 +57,6 @@ import { StreamPacer } from "./middleware/limits/stream-pacer";
 
 /** All options of the process under their own names, and the values that `wiring.ts` works out from them. */
 export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof RoutingOptions>, RoutingOptions {
-  readonly advertiseClientUrls: readonly string[];
   readonly largeAnswerBytesMax: number;
   readonly watchStreamWindowBytes: number;
   /** See `MemoryBudget`. */
@@ -110,7 +108,6 @@ export class Gateway {
   readonly lease: LeaseApi;
   readonly keepAliveStreams: KeepAliveStreams;
   readonly cluster: ClusterApi;
-  readonly homeMember: MemberId | undefined;
   readonly maintenance: MaintenanceApi;
   readonly membership: MembershipApi;
   readonly sites: SiteApi;
@@ -148,8 +145,7 @@ export class Gateway {
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
     const { subjects, clock, wallClock, tracer, drawId, drawLeaseId, drawTokenKey, audit } = dependencies;
-    const { homeMember, electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
-    this.homeMember = homeMember;
+    const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     this.#audit = audit;
     this.entriesMax = listEntriesMax(options.maxTxnOps);
     this.metBug = dependencies.metBug ?? throwAgain;
@@ -235,7 +231,7 @@ export class Gateway {
     });
     const drawTransfer = (): number => Number(drawId() & BigInt(Number.MAX_SAFE_INTEGER));
     this.snapshots = new SnapshotApi(
-      { homeMember, directory: options.spoolDirectory },
+      { directory: options.spoolDirectory },
       { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer },
     );
     const readers = { linearizable, serializable, long, stepped: routing.stepped, lagging: users };
@@ -261,7 +257,7 @@ export class Gateway {
     this.keepAliveStreams = new KeepAliveStreams(electionTimeoutMs, { keepAlive, tracker, clock });
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
     this.alarm = alarmMethod(calls, proposer, linearizable);
-    this.membership = new MembershipApi(options, calls, routing.leaderRequests, clock, drawId);
+    this.membership = new MembershipApi(options, calls, routing.leaderRequests, directory, clock, drawId);
     this.sites = new SiteApi(options, calls, routing, clock);
     this.witness = new WitnessApi(calls, routing.leaderRequests, clock);
     this.watch = newWatchApi(options, dependencies, routing, guard, this.activity);

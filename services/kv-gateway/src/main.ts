@@ -1,11 +1,11 @@
-import { parseHexId } from "@quorate/base";
 import { runStateless, serveOneCluster } from "@quorate/service";
-import { startFollowingHome } from "./follow-home";
 import { parseGatewayOptions } from "./options";
+import { homeIdOf } from "./routing/home-search";
+import { startGateway } from "./wiring";
 
 runStateless("quorate-kv-gateway", parseGatewayOptions, (options, environment) => {
-  const homeMember = options.homeMember === "" ? undefined : parseHexId(options.homeMember);
-  return serveOneCluster({ homeMember }, environment, (binding) =>
-    startFollowingHome(options, { ...environment, binding }),
+  const { homeMember: homeName } = options;
+  return serveOneCluster({ homeMember: homeIdOf(homeName), homeName }, environment, (binding) =>
+    startGateway(options, { ...environment, binding, followsHome: homeName !== "" }),
   );
 });

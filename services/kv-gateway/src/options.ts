@@ -20,6 +20,7 @@ import {
   MEMORY_SETTINGS,
 } from "@quorate/service";
 import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
+import { DEFAULT_CLIENT_URL } from "./routing/home-search";
 import { AUDIT_SETTINGS, checkAuditSettings } from "./settings/audit-settings";
 import { AUTH_SETTINGS } from "./settings/auth-settings";
 import { ACCESS_SETTINGS } from "./settings/access-settings";
@@ -41,7 +42,7 @@ export const GATEWAY_SETTINGS = {
     aliases: ["listen-client-url"],
     schema: listOf(listenUrl),
     description: "Addresses for etcd clients; gRPC and HTTP/JSON share them",
-    default: ["http://127.0.0.1:2379"],
+    default: [DEFAULT_CLIENT_URL],
   },
   listenClientHttpUrls: {
     aliases: ["listen-client-http-url"],
@@ -192,12 +193,12 @@ export const parseGatewayOptions = defineOptions({
       aliases: ["advertise-client-url"],
       schema: listOf(matching(/(?:https?|unixs?):\/\/\S+/, "a URL such as http://10.0.0.1:2379")),
       description: "Client URLs that are reported for the home member if its raft-node reports none",
-      default: ["http://127.0.0.1:2379"],
+      default: [DEFAULT_CLIENT_URL],
     },
     homeMember: {
-      schema: matching(/[0-9a-fA-F]{0,16}/, "up to 16 hexadecimal digits"),
+      schema: matching(/[^,=\p{Cc}]{0,255}/u, "the name or the hexadecimal id of a member"),
       description:
-        "Id of the home member: Status describes it, and serializable reads ask it first. If that member leaves the cluster, the voter with this gateway's --advertise-client-urls becomes the home member. Empty: the leader",
+        "The member that Status describes, and that serializable reads ask first. After a healing, the gateway finds it again by its name or its client URL. If it is not given or not in the cluster, Status describes the leader",
       default: "",
     },
     electionTimeoutMs: {

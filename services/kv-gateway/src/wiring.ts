@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { GatewaySecurity } from "@quorate/inspection";
-import { parseHexId, pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
+import { pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
 import {
   connectService,
   ensureFree,
@@ -28,7 +28,7 @@ import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { parseClusterName } from "@quorate/protocol";
 import { GatewayAudit } from "./monitoring/gateway-audit";
 import type { MemberLife } from "./monitoring/health-checks";
-import type { MemberId } from "./routing/leader-view";
+import { homeIdOf, HomeSearch } from "./routing/home-search";
 import { apiMethods } from "./operations/methods";
 import { unquotedText, type FailureListener } from "./call/request-failure";
 import { Gateway } from "./gateway";
@@ -58,6 +58,8 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "offerN
   readonly clusterIdentity?: ClusterIdentity | undefined;
   /** In place of `clusterIdentity`, for a gateway that runs apart. */
   readonly binding?: ClusterBinding | undefined;
+  /** The home member runs in another process, where it can be replaced. */
+  readonly followsHome?: boolean;
   /** Another cluster that the member in this process has met. */
   readonly otherCluster?: (() => OtherCluster | undefined) | undefined;
   /** True while the leader is at another site than the member in this process. */
@@ -85,7 +87,6 @@ export interface RunningGateway {
   readonly clientUrls: readonly string[];
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
-  readonly routing: Pick<Gateway, "directory" | "queries" | "tracker">;
   /**
    * Fails `/readyz`, and still serves for `shutdownDelayMs`. Then refuses new calls, waits up to `shutdownGraceMs` for running ones, and
    * closes everything. Idempotent.
@@ -171,7 +172,7 @@ async function startAudited(
       gateway: randomBytes(8).readBigUInt64BE(),
       nearFanout: environment.nearFanout,
       isLeaderFar: environment.isLeaderFar,
-      ...identity(options),
+      homeMember: homeIdOf(options.homeMember),
     },
     {
       transport,
@@ -265,12 +266,12 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   if (governed !== undefined) governed.becameShort = () => slowReaders.hurry();
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
-  const { homeMember } = identity(options);
   using starting = new DisposableStack();
-  const { namedMetrics } = starting.use(await startInspection(options, { ...parts, homeMember, registry }));
+  if (parts.followsHome === true) starting.use(new HomeSearch(options, gateway, systemClock, logger));
+  const { namedMetrics } = starting.use(await startInspection(options, { ...parts, registry }));
   const servesJson = options.enableGrpcGateway === "true";
   const api = httpApi(
-    { ...identity(options), messageBytesMax, servesJson },
+    { messageBytesMax, servesJson },
     {
       ...parts,
       registry,
@@ -328,19 +329,18 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
 
   audit?.serve({
     gateway,
-    homeMember,
     transport,
     subjects,
     registry,
     startThread: loadThread("audit", logger),
   });
 
-  const inspection = starting.move();
+  const background = starting.move();
   const stop = async (): Promise<void> => {
     stopNotice.give();
     gateway.health.stop();
     await pause(options.shutdownDelayMs);
-    inspection.dispose();
+    background.dispose();
     parts.clusterWatch[Symbol.dispose]();
     gateway.keepAliveStreams.stop();
     gateway.recipeCalls.stop();
@@ -359,7 +359,6 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   return {
     clientUrls: ports.urls.client,
     liveChecks: api.liveChecks,
-    routing: gateway,
     stop: () => (stopped ??= stop()),
   };
 }
@@ -376,17 +375,6 @@ function discoveryMetadata(options: GatewayProcessOptions): Readonly<Record<stri
     request_timeout_ms: String(options.requestTimeoutMs),
     max_request_bytes: String(options.maxRequestBytes),
     max_txn_ops: String(options.maxTxnOps),
-  };
-}
-
-function identity(options: GatewayProcessOptions): {
-  readonly homeMember: MemberId | undefined;
-  readonly advertiseClientUrls: readonly string[];
-} {
-  const { homeMember, advertiseClientUrls } = options;
-  return {
-    homeMember: homeMember === "" ? undefined : (parseHexId(homeMember) as MemberId),
-    advertiseClientUrls: advertiseClientUrls,
   };
 }
 

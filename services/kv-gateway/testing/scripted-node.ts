@@ -97,6 +97,8 @@ export class ScriptedNode {
   unsafeOptions: readonly string[] = [];
   statusResponse: NodeStatus["statusResponse"];
   metrics = "";
+  /** Replaces fields of its status. */
+  statusFields: Partial<NodeStatus> = {};
 
   constructor(
     readonly options: ScriptedNodeOptions,
@@ -210,6 +212,7 @@ export class ScriptedNode {
       incarnation: 1,
       unsafeOptions: this.unsafeOptions,
       statusResponse: this.statusResponse,
+      ...this.statusFields,
     } as unknown as NodeStatus;
   }
 }

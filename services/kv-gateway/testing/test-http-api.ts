@@ -6,7 +6,6 @@ import type { ClientPort, ClientPortOptions } from "../src/front/client-port/cli
 import { ClientPortServer } from "../src/front/client-port/client-ports";
 import { httpApi, type HttpApi } from "../src/front/http/http-api";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
-import { memberId } from "./bench";
 import { RawConnection } from "./http-client";
 import { testGateway, type TestGateway } from "./test-gateway";
 import { testPort } from "./test-port";
@@ -62,7 +61,6 @@ export class TestHttpApi implements AsyncDisposable {
     const methods = { ...all, streams: { ...all.streams, ...streams } };
     this.#http = httpApi(
       {
-        homeMember: memberId(1),
         messageBytesMax: BYTES_MAX / 2,
       },
       {

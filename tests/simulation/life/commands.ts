@@ -72,7 +72,10 @@ function isEndpointHealthy({ id, leader, isStalled, membership }: Node): boolean
   };
   let isServed = false;
   const range = (): undefined => void (isServed = leader !== undefined && !isStalled);
-  const probe = refusingProbeAtLearner(range, id, { queries, directory: { isLearner: () => false } });
+  const probe = refusingProbeAtLearner(range, {
+    queries,
+    directory: { homeMember: id, isLearner: () => false },
+  });
   probe(HEALTH_PROBE, {} as Parameters<typeof probe>[1], () => undefined);
   return isServed;
 }

@@ -1,4 +1,3 @@
-import { parseClusterName } from "@quorate/protocol";
 import { foundedClusterId, founderId, parseInitialCluster } from "./member-ids";
 
 describe("the ids of founders", () => {

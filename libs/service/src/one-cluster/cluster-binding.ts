@@ -18,6 +18,8 @@ export interface ClusterBindingOptions {
   readonly clusterIdentity?: ClusterIdentity | undefined;
   /** Its cluster is preferred. */
   readonly homeMember?: bigint | undefined;
+  /** The same by name, if no member has that id. */
+  readonly homeName?: string | undefined;
   /** The service also changes to an unrelated cluster once its own is silent. It must then check that cluster's data itself. */
   readonly followsUnrelated?: boolean | undefined;
 }
@@ -167,7 +169,9 @@ export class ClusterBinding implements ClusterScope {
   /** The members among which the cluster is chosen. One without a leader will do, because it still serves status and stale reads. */
   #preferred(all: readonly Heard[]): readonly Heard[] {
     const current = all.filter((one) => !all.some(({ lineage }) => ancestorIn(lineage, one.lineage)));
-    const atHome = current.filter(({ sender }) => sender === this.options.homeMember);
+    const { homeMember, homeName } = this.options;
+    const byId = current.filter(({ sender }) => sender === homeMember);
+    const atHome = byId.length > 0 ? byId : current.filter(({ name }) => name === homeName);
     const candidates = atHome.length > 0 ? atHome : current;
     const withLeader = candidates.filter(({ hasLeader }) => hasLeader);
     return withLeader.length > 0 ? withLeader : candidates;

@@ -151,7 +151,8 @@ describe("ClusterBinding", () => {
     const place = new Place();
     place.member(1n, EMPTY);
     place.member(2n, REAL);
-    expect(place.bind({ homeMember: 2n }).clusterIdentity).toMatchObject(REAL);
+    expect(place.bind({ homeName: "2" }).clusterIdentity).toMatchObject(REAL);
+    expect(place.bind({ homeMember: 2n, homeName: "1" }).clusterIdentity).toMatchObject(REAL);
   });
 
   it("chooses neither of two clusters until one is left", () => {

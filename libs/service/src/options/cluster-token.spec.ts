@@ -1,3 +1,4 @@
+import { parseClusterName } from "@quorate/protocol";
 import { clusterNameOf } from "./cluster-token";
 
 describe("clusterNameOf", () => {

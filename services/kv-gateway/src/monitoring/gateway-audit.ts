@@ -7,7 +7,6 @@ import { telemetryFailed, type Logger, type MetricRegistry } from "@quorate/serv
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { Gateway } from "../gateway";
-import type { MemberId } from "../routing/leader-view";
 import { AuditFilter } from "../middleware/audit/audit-filter";
 import { lockAuditLog, AuditLogError } from "../middleware/audit/audit-lock";
 import { AuditLog } from "../middleware/audit/audit-log";
@@ -39,7 +38,6 @@ export interface GatewayAuditDependencies {
 /** The parts of a running gateway that the audit log works with. */
 export interface AuditedGateway {
   readonly gateway: Pick<Gateway, "tracker" | "directory" | "queries">;
-  readonly homeMember: MemberId | undefined;
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly registry: MetricRegistry;
@@ -98,7 +96,8 @@ export class GatewayAudit {
   }
 
   /** Begins to answer searches, and to record what happens without a request. */
-  serve({ gateway, homeMember, transport, subjects, registry, startThread }: AuditedGateway): void {
+  serve({ gateway, transport, subjects, registry, startThread }: AuditedGateway): void {
+    const { directory } = gateway;
     const { name, auditLogSubject } = this.options;
     if (auditLogSubject === "on")
       this.#publish = (line) => void transport.publish(subjects.auditEntry, utf8(line));
@@ -106,17 +105,17 @@ export class GatewayAudit {
       {
         id: randomBytes(8).toString("hex"),
         gateway: name,
-        homeMember: homeMember === undefined ? undefined : hexId(homeMember),
+        homeMember: () => (directory.homeMember === undefined ? undefined : hexId(directory.homeMember)),
       },
       transport,
       subjects,
       new AuditSearches(startThread, this.#path),
-      () => gateway.directory.all.map(hexId),
+      () => directory.all.map(hexId),
     );
     this.#expiries = new LeaseExpiries(
       this.#log,
       gateway.queries,
-      () => homeMember ?? gateway.tracker.leader?.member,
+      () => directory.homeMember ?? gateway.tracker.leader?.member,
       this.dependencies.clock,
     );
     registerAuditMetrics(registry, this.#log);

@@ -9,7 +9,7 @@ const ANSWER_MS = 1000;
 function build(homeMember: ReturnType<typeof memberId> | undefined) {
   const time = new VirtualTime();
   const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { homeMember });
-  const metrics = new GatewayMetrics({ homeMember, answerMs: ANSWER_MS }, gateway, new MetricRegistry());
+  const metrics = new GatewayMetrics({ answerMs: ANSWER_MS }, gateway, new MetricRegistry());
   for (const node of nodes) node.metrics = `of_member ${node.options.member}\n`;
   const collect = (): string => {
     let text = "";

@@ -13,12 +13,7 @@ import type { Gateway } from "../gateway";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION } from "../version";
 
 export interface GatewayMetricsOptions {
-  /**
-   * The home member. Metrics that etcd has about itself describe this member. Without one they describe the first leader, for as long as
-   * that member answers: counters of different members would look like jumps.
-   */
-  readonly homeMember: MemberId | undefined;
-  /** How long the metrics wait for that member's status, in milliseconds. */
+  /** How long the metrics wait for the member's status, in milliseconds. */
   readonly answerMs: number;
 }
 
@@ -26,6 +21,10 @@ export interface GatewayMetricsOptions {
 export class GatewayMetrics {
   /** The described member's status at the last {@link collect}. */
   #status: NodeStatus | undefined;
+  /**
+   * The member that etcd's metrics about itself describe: the home member. Without one it is the first leader, for as long as that member
+   * answers: counters of different members would look like jumps.
+   */
   #member: MemberId | undefined;
   /** Whether the known leader answered at the last {@link collect}. Without requests a gateway doesn't notice that it is gone. */
   #isLed = false;
@@ -42,7 +41,6 @@ export class GatewayMetrics {
     /** Gets the metrics that name services. */
     private readonly named = registry,
   ) {
-    this.#member = options.homeMember;
     registerProcessMetrics(registry);
     this.#registerVersions();
     this.#registerLeadership();
@@ -53,9 +51,9 @@ export class GatewayMetrics {
 
   /** Passes all metrics to `done`, in Prometheus' format. Those of the member are left out if it does not answer in time. */
   collect(done: (text: string) => void): void {
-    const { homeMember, answerMs } = this.options;
+    const { answerMs } = this.options;
     const leader = this.gateway.tracker.leader?.member;
-    this.#member ??= leader;
+    this.#member = this.gateway.directory.homeMember ?? this.#member ?? leader;
     const member = this.#member;
     const show = (
       status: StatusWithMetrics | undefined,
@@ -66,7 +64,7 @@ export class GatewayMetrics {
       this.#notes = [...(status?.notes ?? []), ...(ofLeader?.notes ?? [])];
       this.#isLed = isLed;
       done(this.registry.text() + (status?.metrics ?? ""));
-      if (status === undefined) this.#member = homeMember;
+      if (status === undefined) this.#member = undefined;
     };
     if (member === undefined) return show(undefined, false);
     this.gateway.queries.metrics(member, answerMs, (status) => {

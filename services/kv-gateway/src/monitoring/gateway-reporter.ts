@@ -11,7 +11,6 @@ export interface GatewayReporterOptions {
   readonly name: string;
   /** Tells gateways with the same name apart. */
   readonly id: string;
-  readonly homeMember: MemberId | undefined;
   /** Tells the member in this process how to make the note when somebody asks for it. Default: the note is sent every second. */
   readonly offerNote?: ((make: (() => Note) | undefined) => void) | undefined;
 }
@@ -71,7 +70,8 @@ export class GatewayReporter {
   }
 
   #report(): void {
-    const { homeMember, offerNote } = this.options;
+    const { offerNote } = this.options;
+    const { homeMember } = this.gateway.directory;
     this.certificates.readIfDue();
     const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
     const member = members[this.#failures % members.length];

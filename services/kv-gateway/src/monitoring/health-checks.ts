@@ -11,7 +11,6 @@ import {
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { LeaderTracker } from "../routing/leader-tracker";
-import type { MemberId } from "../routing/leader-view";
 import type { MemberDirectory } from "../routing/member-directory";
 import type { ApiMethod } from "../call/api-method";
 import { definite, statusOf } from "../call/request-failure";
@@ -36,7 +35,7 @@ export interface HealthChecksDependencies {
   readonly clusterCheck?: HealthCheck | undefined;
   readonly range: ApiMethod;
   readonly tracker: Pick<LeaderTracker, "leader">;
-  readonly directory: Pick<MemberDirectory, "isLearner" | "isStandby">;
+  readonly directory: Pick<MemberDirectory, "homeMember" | "isHomeReplaced" | "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: StopNotice;
   /** Reads the active alarms; none if no member answers in time. `warning` is for people, and fails no check. */
@@ -57,11 +56,7 @@ export class HealthChecks {
   /** The checks of `/readyz`: etcd's, by etcd's names, and Quorate's own. */
   readonly readyz: readonly HealthCheck[];
 
-  constructor(
-    /** The member that this gateway stands for. */
-    private readonly homeMember: MemberId | undefined,
-    private readonly dependencies: HealthChecksDependencies,
-  ) {
+  constructor(private readonly dependencies: HealthChecksDependencies) {
     const { alarms, transport, stopNotice, memberLife, watchCheck, clusterCheck } = dependencies;
     this.livez = [
       { name: "serializable_read", run: (verdict) => this.#readOwnData(verdict) },
@@ -142,8 +137,10 @@ export class HealthChecks {
   }
 
   #isLearner(): boolean {
-    const { homeMember } = this;
     const { directory } = this.dependencies;
+    const { homeMember } = directory;
+    // A separate gateway serves all requests while its raft-node heals, so it stays in its load balancer.
+    if (directory.isHomeReplaced) return false;
     // A standby waits for no promotion, and a probe must not restart it for ever.
     return homeMember !== undefined && directory.isLearner(homeMember) && !directory.isStandby(homeMember);
   }

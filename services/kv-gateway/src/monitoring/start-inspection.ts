@@ -13,7 +13,7 @@ import {
   registerQuotaMetrics,
 } from "./inspection-metrics";
 import type { GatewayProcessOptions } from "../options";
-import type { MemberId } from "../routing/leader-view";
+import { homeIdOf } from "../routing/home-search";
 import { Certificates, type CertificateFiles } from "./certificates";
 import { GatewayReporter, type GatewayReporterOptions } from "./gateway-reporter";
 import { QueueSampler } from "../api/inspection/queue-sampler";
@@ -26,7 +26,6 @@ export interface RunningInspection extends Disposable {
 
 export interface InspectionDependencies extends Pick<GatewayReporterOptions, "offerNote"> {
   readonly gateway: Gateway;
-  readonly homeMember: MemberId | undefined;
   readonly registry: MetricRegistry;
   readonly transport: Pick<Transport, "status" | "broker">;
   readonly otherCertificates?: CertificateFiles;
@@ -41,7 +40,7 @@ export async function startInspection(
   options: GatewayProcessOptions,
   dependencies: InspectionDependencies,
 ): Promise<RunningInspection> {
-  const { gateway, homeMember, registry, transport, otherCertificates, ownBrokerUrls } = dependencies;
+  const { gateway, registry, transport, otherCertificates, ownBrokerUrls } = dependencies;
   const openAddresses = openAddressesOf(options, dependencies);
   const security = (): GatewaySecurity => ({
     openAddresses,
@@ -54,11 +53,15 @@ export async function startInspection(
   await certificates.read();
   // A restarted gateway of a member replaces its own note.
   const id =
-    homeMember === undefined
+    options.homeMember === ""
       ? randomBytes(8).toString("hex")
-      : [homeMember, options.name, options.advertiseClientUrls].join();
+      : [
+          homeIdOf(options.homeMember) ?? options.homeMember,
+          options.name,
+          options.advertiseClientUrls,
+        ].join();
   const reporter = new GatewayReporter(
-    { name: options.name, id, homeMember, offerNote: dependencies.offerNote },
+    { name: options.name, id, offerNote: dependencies.offerNote },
     gateway,
     certificates,
     () => ({

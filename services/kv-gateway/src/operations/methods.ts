@@ -39,10 +39,7 @@ export function apiMethods(
     if (call !== undefined) {
       const rated = gateway.rates.method(name, call(gateway));
       const checked = checkedMethod(name, permission, rated, login, audit);
-      const method =
-        name === "etcdserverpb.KV/Range"
-          ? refusingProbeAtLearner(checked, gateway.homeMember, gateway)
-          : checked;
+      const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(checked, gateway) : checked;
       unary[name] = countedMethod(checkedFirst(method, request, gateway), meter);
     }
     if (stream !== undefined) {

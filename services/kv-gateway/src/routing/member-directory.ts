@@ -13,6 +13,8 @@ const SEARCH_MS = 200;
  * leader count as voters. The list may be out of date, so callers must try another member if one doesn't answer.
  */
 export class MemberDirectory {
+  /** True if the home member has taken the place of an earlier one while this gateway ran. */
+  isHomeReplaced = false;
   #voters: readonly MemberId[] = [];
   #learners: readonly MemberId[] = [];
   #standbys: readonly MemberId[] = [];
@@ -21,8 +23,8 @@ export class MemberDirectory {
   #closed = false;
 
   constructor(
-    /** The member that this gateway represents, if any. It is asked first. */
-    private readonly homeMember: MemberId | undefined,
+    /** The member that this gateway represents, if any. It is asked first. `HomeSearch` changes it, so keep no copy. */
+    public homeMember: MemberId | undefined,
     private readonly queries: NodeQueries,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,

@@ -15,7 +15,8 @@ export type ReadPreference = "auto" | "spread" | "leader" | "home";
 
 export interface ReadTargetsOptions {
   readonly preference: ReadPreference;
-  readonly homeMember: MemberId | undefined;
+  /** Counts in place of `preference` while the gateway has a home member. */
+  readonly withHome?: ReadPreference;
   /** True while the leader is at another site than the home member. */
   readonly isLeaderFar?: (() => boolean) | undefined;
   /** Whether learners may be asked. They can't serve linearizable reads. */
@@ -51,7 +52,7 @@ export class ReadTargets implements Targets {
   }
 
   failed(member: MemberId): void {
-    if (member === this.options.homeMember) this.#homeFailedAt = this.clock.now();
+    if (member === this.directory.homeMember) this.#homeFailedAt = this.clock.now();
     this.#avoidedUntil.set(member, this.clock.now() + this.options.avoidMs);
   }
 
@@ -69,7 +70,9 @@ export class ReadTargets implements Targets {
   }
 
   #preferred(candidates: readonly MemberId[], isOnly: boolean): MemberId | undefined {
-    const { preference, homeMember } = this.options;
+    const { homeMember } = this.directory;
+    const preference =
+      (homeMember === undefined ? undefined : this.options.withHome) ?? this.options.preference;
     if (preference === "spread") return undefined;
     const toLeader =
       preference === "leader" || (preference === "auto" && isOnly && !this.#isHomeBetter(candidates));
@@ -78,10 +81,9 @@ export class ReadTargets implements Targets {
 
   /** The read index takes one round trip, too, and the values stay off the link between the sites. */
   #isHomeBetter(candidates: readonly MemberId[]): boolean {
-    const { homeMember, isLeaderFar } = this.options;
     return (
-      candidates.includes(homeMember!) &&
-      isLeaderFar?.() === true &&
+      candidates.includes(this.directory.homeMember!) &&
+      this.options.isLeaderFar?.() === true &&
       this.clock.now() - this.#homeFailedAt > CATCH_UP_MS
     );
   }

@@ -15,12 +15,13 @@ const OPTIONS: ReaderOptions = {
 
 function start(
   options: Partial<ReaderOptions> = {},
-  targets: Partial<ReadTargetsOptions> = {},
+  targets: Partial<ReadTargetsOptions & Pick<Bench["directory"], "homeMember">> = {},
 ): { bench: Bench; reader: Reader; nodes: ScriptedNode[]; newest: NewestRevision } {
   const newest = new NewestRevision();
   const bench = new Bench();
   const nodes = bench.nodes(3);
   const { transport, subjects, time, directory, tracker } = bench;
+  directory.homeMember = targets.homeMember;
   const reader = new Reader(
     { ...OPTIONS, ...options },
     {
@@ -31,7 +32,7 @@ function start(
       answerAs: () => memberId(3),
       newest,
       targets: new ReadTargets(
-        { preference: "spread", homeMember: undefined, learners: false, avoidMs: 1000, ...targets },
+        { preference: "spread", learners: false, avoidMs: 1000, ...targets },
         directory,
         tracker,
         time,
@@ -63,8 +64,8 @@ describe("Reader", () => {
   });
 
   it("at another site leaves its own voter time to catch up after a failure", () => {
-    const { directory, tracker, time } = start().bench;
-    const options = { preference: "auto", homeMember: memberId(3), learners: false, avoidMs: 1000 } as const;
+    const { directory, tracker, time } = start({}, { homeMember: memberId(3) }).bench;
+    const options = { preference: "auto", learners: false, avoidMs: 1000 } as const;
     const targets = new ReadTargets({ ...options, isLeaderFar: () => true }, directory, tracker, time);
     targets.failed(memberId(3));
     time.advance(2000);

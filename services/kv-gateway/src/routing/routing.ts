@@ -26,6 +26,7 @@ import type { CallQueueOptions, QueueLimit } from "./call-queue";
 export interface RoutingOptions extends Pick<ReadTargetsOptions, "isLeaderFar"> {
   /** 64 random bits, new at each start. */
   readonly gateway: bigint;
+  /** The home member at the start. `directory` has the current one. */
   readonly homeMember: MemberId | undefined;
   /** The nodes' minimum election timeout. */
   readonly electionTimeoutMs: number;
@@ -114,7 +115,7 @@ export class Routing {
     this.serializable = this.#newReader(true, readPreference);
     this.users = this.#newReaders(readPreference, () => ({ queue: this.#vitalQueue }));
     // A large answer costs more on its way from another member than the question for the read index.
-    const forLarge = homeMember !== undefined && readPreference === "auto" ? "home" : readPreference;
+    const forLarge = readPreference === "auto" ? "home" : readPreference;
     this.long = this.#newReaders(forLarge, (serializable) => ({
       attemptMsMax: LONG_ATTEMPT_MS_MAX,
       question: longRead(serializable, "long"),
@@ -142,7 +143,7 @@ export class Routing {
   }
 
   /** The member id in all answers. Clients expect one id from one endpoint, whichever member answers. */
-  readonly answerAs = (): AnswerAs => this.options.homeMember ?? this.tracker.leader?.member;
+  readonly answerAs = (): AnswerAs => this.directory.homeMember ?? this.tracker.leader?.member;
 
   /** True if no call is running. */
   get idle(): boolean {
@@ -209,12 +210,12 @@ export class Routing {
     readPreference: ReadPreference,
     others: Partial<ReaderOptions> = {},
   ): Reader {
-    const { homeMember, isLeaderFar, readBatchesInFlight } = this.options;
+    const { isLeaderFar, readBatchesInFlight } = this.options;
     const { tracker, directory, answerAs, newest } = this;
+    const withoutHome = readPreference === "home" ? "auto" : readPreference;
     // Serializable reads need no ReadIndex, so every member is as fast as the leader, which has more work.
-    const anyMember = readPreference === "auto" ? "spread" : readPreference;
-    const serializablePreference = homeMember === undefined ? anyMember : "home";
-    const preference = serializable ? serializablePreference : readPreference;
+    const preference = serializable && withoutHome === "auto" ? "spread" : withoutHome;
+    const withHome = serializable ? "home" : readPreference;
     return new Reader(
       {
         question: serializable ? SERIALIZABLE_READ : LINEARIZABLE_READ,
@@ -230,7 +231,7 @@ export class Routing {
         answerAs,
         newest,
         targets: new ReadTargets(
-          { preference, homeMember, isLeaderFar, learners: serializable, avoidMs: 1000 },
+          { preference, withHome, isLeaderFar, learners: serializable, avoidMs: 1000 },
           directory,
           tracker,
           this.dependencies.clock,

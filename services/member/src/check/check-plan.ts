@@ -172,7 +172,8 @@ export function planOfService(
   service: CheckPlan["service"],
   options: TlsSettings &
     BrokerSettings &
-    Pick<FanoutProcessOptions, "cluster" | "natsUrl" | "listenMetricsUrl">,
+    Pick<FanoutProcessOptions, "cluster" | "natsUrl"> &
+    Partial<Pick<FanoutProcessOptions, "listenMetricsUrl">>,
 ): CheckPlan {
   return {
     service,

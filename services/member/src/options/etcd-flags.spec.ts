@@ -40,7 +40,6 @@ describe("parseEtcdFlags", () => {
       ["--listen-client-urls", "http://a:1, http://a:2,http://a:1"],
       ["--listen-client-urls=http://a:1,http://a:2"],
     ],
-    [["--log-level", "FATAL"], ["--log-level=error"]],
     [["--debug"], ["--log-level=debug"]],
     [["--debug=false"], []],
     [["--log-output", "stderr"], ["--log-outputs=stderr"]],

@@ -11,11 +11,6 @@ import { type ApiMethod, fail } from "../../call/api-method";
 import { isReadable, lacksLeader } from "../api-calls";
 
 export interface ClusterApiOptions extends MemberView {
-  /**
-   * The member that this gateway represents. A gateway of the whole cluster has none, and asks the leader
-   * first, then the other members.
-   */
-  readonly homeMember: MemberId | undefined;
   /** The longest a call may take, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
@@ -35,7 +30,8 @@ export class ClusterApi {
     if (!isReadable(etcdserverpb.MemberListRequest, request, done)) return undefined;
     if (lacksLeader(context, this.tracker, done)) return undefined;
     const { linearizable } = etcdserverpb.MemberListRequest.decode(request);
-    const { homeMember, requestTimeoutMs } = this.options;
+    const { requestTimeoutMs } = this.options;
+    const { homeMember } = this.directory;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
     // Many clients don't require a quorum. Then the leader comes first, because it knows every change that it has answered.
     const others = (linearizable ? this.directory.voters : this.directory.leaderFirst).filter(
@@ -67,7 +63,7 @@ export class ClusterApi {
   }
 
   #encodeMemberList(status: NodeStatus): Uint8Array {
-    const members = memberMessages(status.members, this.options);
+    const members = memberMessages(status.members, this.directory.homeMember, this.options);
     return etcdserverpb.MemberListResponse.encode({ header: headerOf(status), members }).finish();
   }
 }
@@ -85,8 +81,6 @@ function headerOf({ clusterId, memberId, term }: NodeStatus): etcdserverpb.Respo
 }
 
 export interface MemberView {
-  /** The member that the gateway represents. */
-  readonly homeMember: MemberId | undefined;
   /** Client URLs of the home member if it has none itself. */
   readonly advertiseClientUrls: readonly string[];
 }
@@ -94,14 +88,18 @@ export interface MemberView {
 /** Returns the members ordered by id, as etcd does. */
 export function memberMessages(
   members: readonly NodeMember[],
+  homeMember: MemberId | undefined,
   view: MemberView,
 ): etcdserverpb.Member.$Properties[] {
-  return [...members].sort((a, b) => (a.id < b.id ? -1 : 1)).map((member) => memberMessage(member, view));
+  return [...members]
+    .sort((a, b) => (a.id < b.id ? -1 : 1))
+    .map((member) => memberMessage(member, homeMember, view));
 }
 
 function memberMessage(
   { id, name, peerUrls, clientUrls, role }: NodeMember,
-  { homeMember, advertiseClientUrls }: MemberView,
+  homeMember: MemberId | undefined,
+  { advertiseClientUrls }: MemberView,
 ): etcdserverpb.Member.$Properties {
   return {
     ID: wireId(id),

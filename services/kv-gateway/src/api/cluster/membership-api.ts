@@ -15,6 +15,7 @@ import type { MemberId } from "../../routing/leader-view";
 import type { ApiCalls } from "../api-calls";
 import type { AnswerCallback, Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { unknownOutcome } from "../../call/request-failure";
+import type { MemberDirectory } from "../../routing/member-directory";
 import { memberMessages, type MemberView } from "./cluster-api";
 
 export interface MembershipApiOptions extends MemberView {
@@ -41,6 +42,7 @@ export class MembershipApi {
     private readonly options: MembershipApiOptions,
     private readonly calls: ApiCalls,
     private readonly orders: LeaderRequests,
+    private readonly directory: Pick<MemberDirectory, "homeMember">,
     private readonly clock: Clock,
     /** 64 random bits at each call, never all of them 0. */
     private readonly drawId: () => bigint,
@@ -96,7 +98,7 @@ export class MembershipApi {
 
   /** As in etcd, a gateway that represents a member refuses the call unless that member leads. */
   readonly moveLeader: ApiMethod = (bytes, context, done) => {
-    const { homeMember } = this.options;
+    const { homeMember } = this.directory;
     const terms = this.#terms(context);
     const strict = homeMember === undefined ? terms : { ...terms, onlyAt: homeMember };
     return this.#moveLeader(bytes, strict, context, done);
@@ -151,10 +153,10 @@ export class MembershipApi {
     const result = tryDecode(decodeMembershipResult, bytes);
     if (result === undefined) return undefined;
     const { clusterId, raftTerm, members } = result;
-    const memberId = this.options.homeMember ?? by;
+    const memberId = this.directory.homeMember ?? by;
     // No revision, as in etcd's answers that aren't about keys.
     const header = { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm };
-    return { header, members: memberMessages(members, this.options) };
+    return { header, members: memberMessages(members, this.directory.homeMember, this.options) };
   }
 
   #terms({ timeoutMs }: CallContext): RequestLimits {

@@ -19,29 +19,30 @@ const PROBE = Uint8Array.from(etcdserverpb.RangeRequest.encode({ key: utf8("heal
  */
 export function refusingProbeAtLearner(
   range: ApiMethod,
-  homeMember: MemberId | undefined,
   {
     queries,
     directory,
   }: {
     readonly queries: Pick<NodeQueries, "status">;
-    readonly directory: Pick<MemberDirectory, "isLearner">;
+    readonly directory: Pick<MemberDirectory, "homeMember" | "isLearner">;
   },
 ): ApiMethod {
-  if (homeMember === undefined) return range;
-  let isVoter = false;
+  /** The home member, once it is known to have a vote. */
+  let voter: MemberId | undefined;
   return (request, context, done) => {
-    if (!equalBytes(request, PROBE)) return range(request, context, done);
+    const { homeMember } = directory;
+    if (homeMember === undefined || !equalBytes(request, PROBE)) return range(request, context, done);
     // Only a switch makes a voter a learner again.
-    isVoter &&= !directory.isLearner(homeMember);
-    if (isVoter) return range(request, context, done);
+    if (directory.isLearner(homeMember)) voter = undefined;
+    if (voter === homeMember) return range(request, context, done);
     let call: Abandonable | undefined;
     let isAbandoned = false;
     // The directory may be seconds old, and takes a learner that has just started for a voter.
     queries.status(homeMember, NODE_ANSWER_MS, (status) => {
-      isVoter ||= status?.members.some((member) => member.id === homeMember && hasVote(member)) === true;
+      if (status?.members.some((member) => member.id === homeMember && hasVote(member)) === true)
+        voter = homeMember;
       if (isAbandoned) return;
-      if (isVoter || (status === undefined && !directory.isLearner(homeMember)))
+      if (voter === homeMember || (status === undefined && !directory.isLearner(homeMember)))
         call = range(PROBE, context, done);
       else done({ kind: "failed", failure: definite("at-learner") });
     });

@@ -15,9 +15,6 @@ import { isReadable, lacksLeader } from "../api-calls";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
 
 export interface MaintenanceApiOptions {
-  /** The member that this gateway represents. A gateway of the whole cluster has none and asks the leader. */
-  readonly homeMember: MemberId | undefined;
-
   /** The longest time for `Status`, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
@@ -193,7 +190,7 @@ export class MaintenanceApi {
 
   /** Returns only the home member, or all members with the leader first. */
   #candidates(): readonly MemberId[] {
-    const { homeMember } = this.options;
+    const { homeMember } = this.directory;
     return homeMember === undefined ? this.directory.leaderFirst : [homeMember];
   }
 }

@@ -7,8 +7,6 @@ import type { StreamMethod } from "../../call/stream-method";
 import { SnapshotStream, type SnapshotDependencies } from "./snapshot-stream";
 
 export interface SnapshotApiOptions {
-  /** The member that this gateway represents. A gateway of the whole cluster has none and asks a follower. */
-  readonly homeMember: MemberId | undefined;
   /** The directory for temporary files. */
   readonly directory: string;
 }
@@ -80,7 +78,7 @@ export class SnapshotApi {
 
   /** Returns only the home member, or all members: followers first, then the busier leader, then learners. */
   #candidates(): readonly MemberId[] {
-    const { homeMember } = this.options;
+    const { homeMember } = this.dependencies.directory;
     if (homeMember !== undefined) return [homeMember];
     const { directory, tracker } = this.dependencies;
     const leader = tracker.leader?.member;

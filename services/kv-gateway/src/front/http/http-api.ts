@@ -15,7 +15,6 @@ import {
 import type { Transport } from "@quorate/transport";
 import { utf8 } from "@quorate/base";
 import { ALARM_NAMES } from "@quorate/protocol";
-import type { MemberId } from "../../routing/leader-view";
 import type { ApiMethods } from "../../operations/methods";
 import type { Gateway } from "../../gateway";
 import type { FailureListener } from "../../call/request-failure";
@@ -28,7 +27,6 @@ import { NODE_ANSWER_MS } from "../../routing/node-queries";
 import { apiHandler, rpcRoutes } from "./rpc-routes";
 
 export interface HttpApiOptions {
-  readonly homeMember: MemberId | undefined;
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
 
@@ -85,9 +83,9 @@ export interface HttpApi {
 /** Builds what is served over HTTP: etcd's JSON paths, health, version and metrics. */
 export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependencies): HttpApi {
   const { gateway, registry, meters, failed, methods, incomplete } = dependencies;
-  const { homeMember, messageBytesMax } = options;
+  const { messageBytesMax } = options;
 
-  const checks = new HealthChecks(homeMember, {
+  const checks = new HealthChecks({
     transport: dependencies.transport,
     stopNotice: dependencies.stopNotice,
     memberLife: dependencies.memberLife,
@@ -97,7 +95,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     tracker: gateway.tracker,
     directory: gateway.directory,
     alarms: (tell) => {
-      const member = homeMember ?? gateway.tracker.leader?.member;
+      const member = gateway.directory.homeMember ?? gateway.tracker.leader?.member;
       if (member === undefined) return tell([]);
       gateway.queries.status(member, NODE_ANSWER_MS, (status) => {
         const active =
@@ -107,7 +105,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     },
   });
   const metrics = new GatewayMetrics(
-    { homeMember, answerMs: NODE_ANSWER_MS },
+    { answerMs: NODE_ANSWER_MS },
     gateway,
     registry,
     dependencies.namedMetrics,

@@ -25,8 +25,8 @@ export interface AuditServerOptions {
   /** A random id of this gateway. */
   readonly id: string;
   readonly gateway: string;
-  /** In hexadecimal. */
-  readonly homeMember: string | undefined;
+  /** Returns its id in hexadecimal. */
+  readonly homeMember: () => string | undefined;
 }
 
 /** The lines of one message, in characters. A single line may be longer. */
@@ -56,12 +56,12 @@ export class AuditServer {
 
   #search({ payload, reply }: InboundMessage): void {
     if (reply === undefined) return;
-    const { id: from, gateway, homeMember: member } = this.options;
+    const { id: from, gateway, homeMember } = this.options;
     const send = (message: AuditMessage): void =>
       void contained("auditing", () => this.transport.publish(reply, utf8(JSON.stringify(message))));
     const query = queryOf(payload);
     if (query === undefined) return send({ kind: "failed", from, reason: "the question can't be read" });
-    send({ kind: "searching", from, gateway, member, members: this.members() });
+    send({ kind: "searching", from, gateway, member: homeMember(), members: this.members() });
     this.searches.run(query, (answer) => {
       if (typeof answer === "string") return send({ kind: "failed", from, reason: answer });
       const { lines, isCut } = answer;
