@@ -55,7 +55,7 @@ whereEtcdIsInstalled("certificates", () => {
   function servePages({ cert, key, ca, crl }: ClientPaths): Promise<PageServer> {
     const options = pageServerOptions({
       ...{ certFile: cert, keyFile: key, trustedCaFile: ca, clientCrlFile: crl, clientCertAuth: true },
-      ...{ clientCertAllowedHostname: [HOST], listenMetricsUrl: ["https://127.0.0.1:0"] },
+      ...{ clientCertAllowedHostname: [HOST], listenMetricsUrls: ["https://127.0.0.1:0"] },
       tlsMinVersion: "TLS1.2",
       tlsMaxVersion: "TLS1.3",
     });

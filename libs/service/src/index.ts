@@ -22,7 +22,7 @@ export {
   type OptionsParser,
 } from "./options/define-options";
 export { clusterNameOf } from "./options/cluster-token";
-export { checkLogOutputs, LOG_OPTIONS, loggerOptionsOf } from "./options/log-options";
+export { checkLogOutputs, LOG_OPTIONS, loggerOptionsOf, type LogSettings } from "./options/log-options";
 export { parseDurationMs } from "./options/duration";
 export { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, namesIn } from "./options/file-system";
 export {

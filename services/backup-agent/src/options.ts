@@ -24,7 +24,7 @@ const keptFor = (period: string, count: number) => ({
 
 /** Reads the agent's options from flags and `QUORATE_*` variables. */
 export const parseAgentOptions = defineOptions({
-  name: "quorate-backup-agent",
+  name: "quorate backup-agent",
   description:
     "Backs up a Quorate cluster by a schedule. If a cluster has several agents, only one makes the backups.",
   options: {

@@ -177,7 +177,7 @@ export function checkGatewaySettings(
 
 /** The options of the process: flags, or `QUORATE_…` variables. */
 export const parseGatewayOptions = defineOptions({
-  name: "quorate-kv-gateway",
+  name: "quorate kv-gateway",
   description: "Serves the key-value API of a Quorate cluster over gRPC and HTTP/JSON (as etcd v3) and NATS.",
   version: QUORATE_VERSION,
   options: {

@@ -1,6 +1,7 @@
 import { parseHexId } from "@quorate/base";
 import {
   BROKER_OPTIONS,
+  checkLogOutputs,
   checkProbeOptions,
   defineOptions,
   DIRECT_SETTINGS,
@@ -8,12 +9,15 @@ import {
   flagName,
   integer,
   listOf,
+  LOG_OPTIONS,
+  type LogSettings,
   matching,
   oneOf,
   onOrOff,
   parseDurationMs,
   PROBE_OPTIONS,
   QUORATE_VERSION,
+  SERVICE_OPTIONS,
   text,
   type TlsSettings,
   type OptionsOf,
@@ -47,7 +51,7 @@ export interface NodeOptions extends GivenNodeOptions {
 }
 
 /** The validated options of a raft-node. Times are in milliseconds. */
-export interface GivenNodeOptions extends BrokerSettings, TlsSettings, Partial<StartSettings> {
+export interface GivenNodeOptions extends BrokerSettings, LogSettings, TlsSettings, Partial<StartSettings> {
   readonly name: string;
   readonly cluster: ClusterName;
   readonly givenIds?: Flags["givenIds"];
@@ -104,8 +108,7 @@ export interface GivenNodeOptions extends BrokerSettings, TlsSettings, Partial<S
   /** `undefined`: never. */
   readonly scrubIntervalMs: number | undefined;
   /** Empty: no pages are served. */
-  readonly listenMetricsUrl: readonly string[];
-  readonly logLevel: "trace" | "debug" | "info" | "warn" | "error";
+  readonly listenMetricsUrls: readonly string[];
 }
 
 /**
@@ -274,6 +277,7 @@ const NODE_OPTIONS = {
     description: "Name of this member",
   },
   cluster: {
+    aliases: SERVICE_OPTIONS.cluster.aliases,
     schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, _ and -"),
     description: "Name of the cluster; part of every NATS subject",
   },
@@ -335,18 +339,9 @@ const NODE_OPTIONS = {
   },
   ...NODE_SETTINGS,
   snapshotCatchupEntries: { ...NODE_SETTINGS.snapshotCatchupEntries, aliases: ["log-keep-entries"] },
-  brokerWaitMs: {
-    schema: integer(0, 3_600_000),
-    description: "How long to try to reach a broker at the start",
-    unit: "ms",
-    default: 30_000,
-  },
+  brokerWaitMs: SERVICE_OPTIONS.brokerWaitMs,
   ...PROBE_OPTIONS,
-  logLevel: {
-    schema: oneOf("trace", "debug", "info", "warn", "error"),
-    description: "Least severe level that is logged",
-    default: "info",
-  },
+  ...LOG_OPTIONS,
 } as const;
 
 const parse = defineOptions({
@@ -356,6 +351,7 @@ const parse = defineOptions({
   options: NODE_OPTIONS,
   check: (options) => [
     ...checkProbeOptions(options),
+    ...checkLogOutputs(options.logOutputs),
     ...checkNodeSettings(options),
     ...checkStartSettings(options),
     ...(options.memberId === undefined ? checkNames(options) : checkIds(options.memberId, options)),
@@ -418,7 +414,7 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Giv
     autoHeal: given.autoHeal || mustJoin,
     requestedRole: requestedRoleOf(given),
     cluster: parseClusterName(cluster),
-    listenMetricsUrl: given.listenMetricsUrl ?? [],
+    listenMetricsUrls: given.listenMetricsUrls ?? [],
     clientUrls: given.clientUrls ?? [],
     peerUrls: peerUrls ?? initialCluster.find((founder) => founder.name === name)?.peerUrls ?? [],
   };

@@ -1,12 +1,12 @@
-import { startLog, memberDirectWay, optionsOfProcess, startTracing } from "@quorate/service";
+import { loggerOptionsOf, startLog, memberDirectWay, optionsOfProcess, startTracing } from "@quorate/service";
 import { NodeProcess } from "./node-process";
 import { parseNodeOptions } from "./options";
 
 /** Runs a separate raft-node as this process. */
 export function runRaftNode(): void {
   const options = optionsOfProcess(parseNodeOptions);
-  const { name, logLevel } = options;
-  const logger = startLog({ service: "raft-node", name, level: logLevel });
+  const { name } = options;
+  const logger = startLog(loggerOptionsOf("raft-node", options));
   const tracing = startTracing({ service: "quorate-raft-node", instance: name }, process.env);
   const shortWay = memberDirectWay(options.directConnections, undefined, { logger });
 

@@ -45,7 +45,7 @@ export const FANOUT_SETTINGS = {
 
 /** The options of `main.ts`: flags, or `QUORATE_…` in the environment. */
 export const parseFanoutOptions = defineOptions({
-  name: "quorate-watch-fanout",
+  name: "quorate watch-fanout",
   description: "Delivers the changes of a Quorate cluster to those who watch them.",
   version: QUORATE_VERSION,
   options: {

@@ -61,8 +61,7 @@ export const SERVICE_OPTIONS = {
 
 /** Options of services that serve only health and metrics pages over HTTP. */
 export const PROBE_OPTIONS = {
-  listenMetricsUrl: {
-    flag: "listen-metrics-urls",
+  listenMetricsUrls: {
     aliases: ["listen-metrics-url"],
     schema: listOf(listenUrl).optional(),
     description:
@@ -78,9 +77,9 @@ export const NO_PROBES = Object.fromEntries(
 
 /** @returns One sentence for each invalid combination of {@link PROBE_OPTIONS}. */
 export function checkProbeOptions(
-  options: TlsSettings & { readonly listenMetricsUrl?: readonly string[] | undefined },
+  options: TlsSettings & { readonly listenMetricsUrls?: readonly string[] | undefined },
 ): string[] {
-  return checkTlsSettings(options, options.listenMetricsUrl ?? []);
+  return checkTlsSettings(options, options.listenMetricsUrls ?? []);
 }
 
 /** Option for the name of the process. @param byDefault Name of the service. */

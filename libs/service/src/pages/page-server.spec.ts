@@ -68,7 +68,7 @@ describe("PageServer", () => {
 
   it("serves https:// to those who have a certificate, if they need one", async () => {
     const options = {
-      listenMetricsUrl: ["https://127.0.0.1:0", ANY_PORT],
+      listenMetricsUrls: ["https://127.0.0.1:0", ANY_PORT],
       certFile: testCertificate("server"),
       keyFile: testKey("server"),
       trustedCaFile: testCertificate("authority"),

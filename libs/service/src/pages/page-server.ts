@@ -23,9 +23,9 @@ export interface PageServerOptions {
 
 /** Returns the options that a service got. */
 export function pageServerOptions(
-  options: TlsSettings & { readonly listenMetricsUrl?: readonly string[] | undefined },
+  options: TlsSettings & { readonly listenMetricsUrls?: readonly string[] | undefined },
 ): PageServerOptions {
-  return { urls: options.listenMetricsUrl ?? [], tls: tlsOptionsOf(options) };
+  return { urls: options.listenMetricsUrls ?? [], tls: tlsOptionsOf(options) };
 }
 
 export interface PageServerDependencies {

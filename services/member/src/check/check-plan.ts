@@ -172,14 +172,13 @@ export function planOfService(
   service: CheckPlan["service"],
   options: TlsSettings &
     BrokerSettings &
-    Pick<FanoutProcessOptions, "cluster" | "natsUrl"> &
-    Partial<Pick<FanoutProcessOptions, "listenMetricsUrl">>,
+    Pick<FanoutProcessOptions, "cluster" | "natsUrl" | "listenMetricsUrls">,
 ): CheckPlan {
   return {
     service,
     data: undefined,
-    listens: addresses("--listen-metrics-urls", options.listenMetricsUrl),
-    certificates: certificates(options, [], [options.listenMetricsUrl]),
+    listens: addresses("--listen-metrics-urls", options.listenMetricsUrls),
+    certificates: certificates(options, [], [options.listenMetricsUrls]),
     open: [],
     brokers: options.natsUrl,
     brokerLogin: options,

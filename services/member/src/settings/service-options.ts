@@ -101,7 +101,7 @@ export function nodeOptionsOf(options: MemberOptions, settings: MemberSettings):
     requestedRole: options.requestedRole,
     clientUrls: options.advertiseClientUrls ?? options.listenClientUrls,
     peerUrls: advertisedPeerUrls(options),
-    listenMetricsUrl: [],
+    listenMetricsUrls: [],
     electionTimeoutMs: options.electionTimeout,
   };
 }
