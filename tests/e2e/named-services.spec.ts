@@ -1,11 +1,11 @@
-import { AsyncLocalStorage } from "node:async_hooks";
 import { join } from "node:path";
-import { context, ROOT_CONTEXT, trace, type Context, type ContextManager } from "@opentelemetry/api";
+import { context, ROOT_CONTEXT, trace } from "@opentelemetry/api";
 import { inTraceOf, prefix, QuorateClient, type Traced } from "@quorate/client";
 import type { Overview } from "@quorate/inspection";
 import { TraceCollector } from "@quorate/testing";
 import { connect, headers } from "nats";
 
+import { asyncContexts } from "../harness/async-contexts";
 import { run } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
@@ -16,19 +16,6 @@ jest.setTimeout(90_000);
 
 const WITHIN = { withinMs: 30_000, everyMs: 200 };
 const WRITERS_SPAN = "2".repeat(16);
-
-/** What OpenTelemetry's SDK for Node registers. */
-function asyncContexts(): ContextManager {
-  const storage = new AsyncLocalStorage<Context>();
-  const manager: ContextManager = {
-    active: () => storage.getStore() ?? ROOT_CONTEXT,
-    with: (active, work, self, ...given) => storage.run(active, () => work.apply(self, given)),
-    bind: (_, target) => target,
-    enable: () => manager,
-    disable: () => manager,
-  };
-  return manager;
-}
 
 /** Runs `work` in the trace whose id has only this digit. */
 function inTrace<T>(digit: string, work: () => T, traceFlags = 1): T {

@@ -1,5 +1,4 @@
 import type { Prng, VirtualTime } from "@quorate/base";
-import { NO_TRACER } from "@quorate/service";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../services/kv-gateway/src/routing/leader-tracker";
@@ -65,7 +64,6 @@ export class SimulatedWatchGateway {
         answerAs: () => undefined,
         newest: new NewestRevision(),
         prng,
-        tracer: NO_TRACER,
         tracker,
         queries: new NodeQueries(transport, subjects),
       },

@@ -17,6 +17,7 @@ import { ClusterAuth } from "./admin/cluster-auth";
 import { described, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
 import type { Schema } from "./bucket/schema";
+import { ClientSpans } from "./calls/client-spans";
 import { CallSender } from "./calls/call-sender";
 import type { ClientTransport } from "./calls/client-transport";
 import { ClusterQuotas } from "./admin/cluster-quotas";
@@ -124,10 +125,12 @@ export interface ClientOptions {
   /** Calls that may be pending. One more is refused with RESOURCE_EXHAUSTED. Default: 65,536. */
   readonly pendingCallsMax?: number | undefined;
   /**
-   * Returns the W3C trace context of the code that makes a call. The cluster and watchers continue a sampled trace. Default: that of
-   * OpenTelemetry's active span.
+   * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision. Default: the client
+   * uses the application's OpenTelemetry, and makes spans with it.
    */
   readonly traceparent?: (() => string | undefined) | undefined;
+  /** Puts the first key of each call, and the chosen ids of jobs, into the spans of the client. Default: false. */
+  readonly traceKeys?: boolean | undefined;
   /**
    * The user of this client, for clusters with authentication: `{ user, password }`, or `{ token }`. A function is called at each
    * login, so that it can return a new password or token while the client runs.
@@ -169,6 +172,7 @@ interface Namespace {
 interface SharedParts {
   readonly login: Login | undefined;
   readonly sender: CallSender;
+  readonly spans: ClientSpans;
   readonly markers: Markers;
   readonly turns: KeyTurns;
   readonly expiring: ExpiringLeases;
@@ -589,7 +593,8 @@ export class QuorateClient implements AsyncDisposable {
     const grantedAt = this.#clock.now();
     const granted = await this.grantLease(ttlSeconds, options);
     const calls = {
-      keepAliveOnce: (id: bigint, callOptions: CallOptions) => this.keepAliveOnce(id, callOptions),
+      keepAliveOnce: (id: bigint, callOptions: CallOptions) =>
+        this.#shared.spans.inBackground(() => this.keepAliveOnce(id, callOptions)),
       revoke: (id: bigint) => this.#revokeOwn(id),
     };
     return new Lease({ ...granted, grantedAt }, { clock: this.#clock, calls });
@@ -620,7 +625,7 @@ export class QuorateClient implements AsyncDisposable {
       closingClient: this.#withMargin(true),
       wallClock: wallClockOf(this.#dependencies.clock),
       expiring: this.#shared.expiring,
-      sampledTrace: () => this.#shared.sender.sampledTrace(),
+      spans: this.#shared.spans,
       opened: (opened) => this.#opened(opened),
       ended: this.#watchDependencies().ended,
     });
@@ -842,6 +847,7 @@ export class QuorateClient implements AsyncDisposable {
     return {
       transport: this.#transport,
       requests: this.#dependencies.requests,
+      spans: this.#shared.spans,
       pace: this.#shared.watchThrottles,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
@@ -936,10 +942,12 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #newSharedParts(): SharedParts {
-    const login = this.#newLogin();
+    const spans = new ClientSpans(this.#options);
+    const login = this.#newLogin(spans);
     return {
       login,
-      sender: this.#newSender(login),
+      spans,
+      sender: this.#newSender(login, spans),
       markers: new Markers(
         () => this.#withMargin(),
         this.#clock,
@@ -952,27 +960,32 @@ export class QuorateClient implements AsyncDisposable {
     };
   }
 
-  #newLogin(): Login | undefined {
+  #newLogin(spans: ClientSpans): Login | undefined {
     const { credentials } = this.#options;
     checkCredentialsSource(credentials);
     if (credentials === undefined) return undefined;
     const subject = this.#subjects.api("auth", "authenticate");
     return new Login(
-      { credentials, subject, timeoutMs: this.#timeoutMs, named: serviceHeaders(this.#options.name) },
+      {
+        credentials,
+        subject,
+        timeoutMs: this.#timeoutMs,
+        named: serviceHeaders(this.#options.name),
+        traceparent: () => spans.context(),
+      },
       this.#dependencies.requests ?? this.#transport,
       this.#clock,
       this.#dependencies.secrecy,
     );
   }
 
-  #newSender(login: Login | undefined): CallSender {
-    const { pendingCallsMax = PENDING_CALLS_MAX, traceparent } = this.#options;
+  #newSender(login: Login | undefined, spans: ClientSpans): CallSender {
+    const { pendingCallsMax = PENDING_CALLS_MAX } = this.#options;
     return new CallSender(
       {
         subjects: this.#subjects,
         timeoutMs: this.#timeoutMs,
         pendingCallsMax,
-        traceparent,
         named: serviceHeaders(this.#options.name),
       },
       {
@@ -980,6 +993,7 @@ export class QuorateClient implements AsyncDisposable {
         clock: this.#clock,
         scheduler: this.#scheduler,
         login,
+        spans,
         // Queues release their jobs while the client is being closed.
         isClosed: () => this.#closed && ![...this.#open].some((open) => open instanceof LooseEnds),
         beforeWrite: () => this.#shared.starting.beforeWrite(),

@@ -18,10 +18,15 @@ export class RecipeBench {
 
   client(
     name: string,
-    options: { readonly clock?: Clock; readonly timeoutMs?: number; readonly randomId?: () => bigint } = {},
+    options: {
+      readonly clock?: Clock;
+      readonly timeoutMs?: number;
+      readonly randomId?: () => bigint;
+      readonly traceparent?: () => string | undefined;
+    } = {},
   ): QuorateClient {
     return new QuorateClient(
-      { cluster: "test", timeoutMs: options.timeoutMs ?? 1000 },
+      { cluster: "test", timeoutMs: options.timeoutMs ?? 1000, traceparent: options.traceparent },
       {
         transport: this.network.connect(name),
         clock: options.clock ?? this.time,

@@ -23,4 +23,5 @@ export * from "./watch/traces";
 export * from "./watch/watch-stream";
 export * from "./operations/operation";
 export * from "./operations/operations";
+export * from "./operations/span-names";
 export * from "./watch/watch-parcels";

@@ -1,11 +1,17 @@
 import { EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
-import { takesParts, type InboundMessage, type ServiceHandle, type Transport } from "@quorate/transport";
+import {
+  headerOf,
+  takesParts,
+  type InboundMessage,
+  type ServiceHandle,
+  type Transport,
+} from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
 import { SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
 import type { BackupRequest } from "./actors/backup-scheduler";
 import type { AgentStatus, BackupNotice } from "./agent-status";
-import { QUORATE_VERSION } from "@quorate/service";
+import { parseTraceContext, QUORATE_VERSION } from "@quorate/service";
 
 export interface AgentServerDependencies {
   readonly transport: Transport;
@@ -88,6 +94,7 @@ export class AgentServer {
     if (request === undefined) return refuse(INVALID_ARGUMENT, 'backup.now takes {"full": true} or {}');
     this.dependencies.request({
       kind: request.full ? "full" : "incremental",
+      trace: parseTraceContext(headerOf(message.headers, "traceparent")),
       notify: (notice) => this.#answer(to, notice),
     });
   }

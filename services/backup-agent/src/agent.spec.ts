@@ -149,13 +149,13 @@ class TestBed {
   }
 
   /** Requests a backup. @returns The notices received so far; it grows. */
-  requestBackup(full: boolean): BackupNotice[] {
+  requestBackup(full: boolean, headers?: Record<string, string>): BackupNotice[] {
     const notices: BackupNotice[] = [];
     this.client.subscribe("_INBOX.x.r.0", ({ payload }) =>
       notices.push(JSON.parse(textOf(payload)) as BackupNotice),
     );
     const request = utf8(JSON.stringify({ full }));
-    this.client.publish(SUBJECTS.api("backup", "now"), request, { reply: "_INBOX.x.r.0" });
+    this.client.publish(SUBJECTS.api("backup", "now"), request, { reply: "_INBOX.x.r.0", headers });
     return notices;
   }
 }
@@ -228,6 +228,16 @@ describe("BackupAgent", () => {
       "backup/transfer failed",
       "backup failed",
     ]);
+  });
+
+  it("gives the sampler the caller's context for a requested backup, and for the removal that follows", async () => {
+    const bed = new TestBed();
+    bed.start("a", { retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 } });
+    await bed.pass(10 * SECOND);
+    const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-00`;
+    bed.requestBackup(true, { traceparent });
+    await bed.pass(5 * SECOND);
+    expect(bed.spans.slice(-2)).toEqual([`${traceparent}/backup`, `${traceparent}/remove`]);
   });
 
   it("traces a verification and its error", async () => {

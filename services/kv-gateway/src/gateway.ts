@@ -53,6 +53,7 @@ import { QuotaApi } from "./api/quota-api";
 import { SnapshotApi } from "./api/maintenance/snapshot-api";
 import { WatchApi } from "./api/watch/watch-api";
 import type { GatewayProcessOptions } from "./options";
+import { RequestTraces } from "./middleware/tracing/request-traces";
 import { StreamPacer } from "./middleware/limits/stream-pacer";
 
 /** All options of the process under their own names, and the values that `wiring.ts` works out from them. */
@@ -129,6 +130,7 @@ export class Gateway {
   readonly recipeCalls: RecipeCalls;
   /** Limits the requests of each user and connection. */
   readonly rates: RequestRates;
+  readonly traces: RequestTraces;
   /** Slows streams down while memory is short. */
   readonly streamPacer: StreamPacer;
   readonly clientMemory: ClientMemory;
@@ -147,6 +149,7 @@ export class Gateway {
     const { subjects, clock, wallClock, tracer, drawId, drawLeaseId, drawTokenKey, audit } = dependencies;
     const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     this.#audit = audit;
+    this.traces = new RequestTraces(options, tracer);
     this.entriesMax = listEntriesMax(options.maxTxnOps);
     this.metBug = dependencies.metBug ?? throwAgain;
     const routing = (this.#routing = new Routing(options, dependencies));
@@ -252,8 +255,11 @@ export class Gateway {
     });
     // A stream may live longer than its caller's permission, so each renewal is checked.
     const guardedKeepAlive = guardedMethod("lease-keys", this.lease.keepAlive, this.login);
-    const keepAlive =
-      audit?.method("etcdserverpb.Lease/LeaseKeepAlive", guardedKeepAlive) ?? guardedKeepAlive;
+    const renewal = "etcdserverpb.Lease/LeaseKeepAlive";
+    const keepAlive = this.traces.method(
+      renewal,
+      audit?.method(renewal, guardedKeepAlive) ?? guardedKeepAlive,
+    );
     this.keepAliveStreams = new KeepAliveStreams(electionTimeoutMs, { keepAlive, tracker, clock });
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
     this.alarm = alarmMethod(calls, proposer, linearizable);

@@ -9,6 +9,7 @@ import type { AuditEntry } from "@quorate/kv-gateway";
 import { operationNames, OPERATIONS, type OperationName } from "@quorate/protocol";
 import { TraceCollector } from "@quorate/testing";
 import { run } from "../../harness/child-process";
+import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { certificatesFolder, Operator, ROOT_LOGIN } from "../../harness/operator";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
@@ -17,6 +18,7 @@ import { CALLERS, type Answer, type Target } from "./callers";
 import { CALLS, type Call, type Scenario } from "./calls";
 
 const STEP_MS = 180_000;
+const CALLERS_SPAN = "b7ad6b7169203331";
 const NAMES = Object.keys(CALLS) as OperationName[];
 /** Their entries are not made from an answer, so they have no revision. */
 const WITHOUT_REVISION = ["Watch", "Observe", "Snapshot"];
@@ -48,7 +50,12 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
       "--memory-limit=512MiB",
       `--nats-clients=${join(folder, "credentials")}`,
     ];
-    const environment = { OTEL_EXPORTER_OTLP_ENDPOINT: collector.url, OTEL_TRACES_SAMPLER: "always_on" };
+    const environment = {
+      OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
+      OTEL_TRACES_SAMPLER: "parentbased_traceidratio",
+      OTEL_TRACES_SAMPLER_ARG: "0.01",
+      OTEL_BSP_SCHEDULE_DELAY: "20",
+    };
     const members = owned.use(
       await MemberCluster.plan({ members: 1, certificates, natsScheme: "tls", flags, environment }, 2),
     );
@@ -103,7 +110,7 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
   ): Promise<Answer> {
     const outcome = await scenario.operator.until(`the cluster to be ready for ${name}`, async () => {
       traces.set(name, randomBytes(16).toString("hex"));
-      const metadata = { ...login, traceparent: `00-${traces.get(name)}-b7ad6b7169203331-01` };
+      const metadata = { ...login, traceparent: `00-${traces.get(name)}-${CALLERS_SPAN}-01` };
       try {
         return { answer: await caller.call(target, { name, body, metadata, isEndless }) };
       } catch (error) {
@@ -116,7 +123,7 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
   }
 
   it.each(NAMES.filter((name) => caller.serves(name)))(
-    "%s succeeds, and is audited as its row says",
+    "%s succeeds, and is traced and audited as its row says",
     async (name) => {
       const given = CALLS[name];
       const isAnonymous = "isAnonymous" in given || OPERATIONS[name].permission === "anyone";
@@ -149,16 +156,28 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
           trace: traces.get(name),
         },
       ]);
+
+      // A failover restarts the member, which doesn't wait for its collector.
+      if (operation === "Failover") return;
+      const span = await eventually(`the span of ${name}`, { withinMs: STEP_MS / 6 }, () =>
+        collector.spans.find(
+          ({ traceId, parentId }) => traceId === traces.get(name) && parentId === CALLERS_SPAN,
+        ),
+      );
+      const attributes = {
+        "rpc.method": name,
+        "rpc.system.name": protocol,
+        "rpc.status_code": "OK",
+        ...(!isAnonymous && { "user.name": "root" }),
+      };
+      expect(span).toMatchObject({ kind: "server", attributes });
     },
   );
 
-  it("the member still serves, has sent spans, has met no bug, and has recorded no call twice", async () => {
+  it("the member still serves, has met no bug, and has recorded no call twice", async () => {
     const { members, operator } = scenario;
     await operator.write("m1");
     expect(await operator.page("m1", "/metrics")).toContain("\nquorate_gateway_audit_entries_lost_total 0\n");
-    await operator.until("the spans of the put", () =>
-      collector.spans.some(({ traceId }) => traceId === traces.get("etcdserverpb.KV/Put")),
-    );
     expect(await members.stop("m1")).toBe("SIGTERM");
     const lines = members.plans.flatMap(({ name }) => members.logOf(name).split("\n"));
     expect(lines.filter((line) => line.includes("has met a bug"))).toEqual([]);

@@ -10,6 +10,8 @@ import type { Headers, Transport } from "@quorate/transport";
 import { errorCodeOf } from "../errors";
 import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";
+import type { ClientSpan } from "./client-spans";
+import { isSampled, traceIdOf } from "./traces";
 import { attempt, failed } from "./transport-failure";
 
 /** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
@@ -24,12 +26,13 @@ export interface QueuedCall {
   readonly request: BatchCall;
   /** A batch is answered with its slowest call. So it has only calls that wait for the same thing. */
   readonly waitsFor: WaitsFor;
-  /** The header of a traced call. Such a call shares a message only with calls of the same span. */
-  readonly trace?: { readonly traceparent: string } | undefined;
+  readonly trace?: Pick<ClientSpan, "traceparent" | "parent"> | undefined;
 }
 
 /** The most bytes that a batch adds to a request. */
 const ENVELOPE_BYTES = 16;
+/** What a trace context adds to that. */
+const TRACE_BYTES = 57;
 
 /**
  * Sends the calls of one turn of the event loop in as few messages as the limits allow. A message costs the broker and the
@@ -59,7 +62,8 @@ export class CallBatcher {
     const groups = new Map<string, QueuedCall[]>();
     for (const queued of queue) {
       const { waitsFor, trace } = queued;
-      const name = trace === undefined ? waitsFor : `${waitsFor} ${trace.traceparent}`;
+      // Gateways of 0.2 read only the header of a message, so each sampled trace of the application has its own messages.
+      const name = isSampled(trace?.parent) ? `${waitsFor} ${traceIdOf(trace!.traceparent)}` : waitsFor;
       const same = groups.get(name);
       if (same === undefined) groups.set(name, [queued]);
       else same.push(queued);
@@ -76,7 +80,8 @@ export class CallBatcher {
         this.#send([queued]);
         continue;
       }
-      const size = queued.request.bytes.length + ENVELOPE_BYTES;
+      const size =
+        queued.request.bytes.length + ENVELOPE_BYTES + (queued.trace === undefined ? 0 : TRACE_BYTES);
       const isFull = batch.length >= BATCH_CALLS_MAX || bytes + size > BATCH_BYTES_MAX;
       if (isFull && batch.length > 0) {
         this.#send(batch);
@@ -90,16 +95,28 @@ export class CallBatcher {
   }
 
   #send(batch: readonly QueuedCall[]): void {
-    const payload = encodeBatchRequest(batch.map(({ request }) => request));
+    const shared = sharedContext(batch);
+    const payload = encodeBatchRequest(
+      batch.map(({ request, trace }) =>
+        trace?.traceparent === shared ? request : { ...request, traceparent: trace?.traceparent },
+      ),
+    );
     // Each call has a deadline of its own, so the message needs the latest of them.
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS;
     for (const { call } of batch) call.markSent(session);
-    const { trace } = batch[0]!;
-    const headers = headersOf(session, this.named, trace);
+    const headers = headersOf(session, this.named, shared);
     const message = { subject: this.subject, payload, timeoutMs, headers };
     attempt(this.transport, message, (result) => settleAll(batch, result));
   }
+}
+
+/** Returns the context for the header of a message, if all its calls are in one trace. */
+function sharedContext(batch: readonly QueuedCall[]): string | undefined {
+  const first = batch[0]!.trace?.traceparent;
+  if (first === undefined) return undefined;
+  const id = traceIdOf(first);
+  return batch.every(({ trace }) => trace?.traceparent.includes(id)) ? first : undefined;
 }
 
 function settleAll(batch: readonly QueuedCall[], result: AttemptResult): void {

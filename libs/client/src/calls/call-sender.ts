@@ -1,7 +1,13 @@
 import type { Clock, Scheduler } from "@quorate/base";
-import type { BatchCall, PublicSubjects } from "@quorate/protocol";
+import {
+  batchOperation,
+  headerRevisionOf,
+  operationAt,
+  type BatchCall,
+  type PublicSubjects,
+} from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
-import { CallBatcher, type QueuedCall, type WaitsFor } from "./call-batcher";
+import { CallBatcher, type WaitsFor } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "../errors";
 import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
@@ -9,7 +15,8 @@ import { checkCallOptions } from "./options";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
 import { headerOf } from "../values/results";
 import { isTemporary } from "./repeat";
-import { activeTraceparent, SAMPLED } from "./traces";
+import type { ClientSpan, ClientSpans } from "./client-spans";
+import { quietly } from "./traces";
 import { attempt, failed } from "./transport-failure";
 
 export interface CallSenderOptions {
@@ -20,7 +27,6 @@ export interface CallSenderOptions {
   readonly pendingCallsMax: number;
   /** The header with the name of the client. */
   readonly named?: Headers | undefined;
-  readonly traceparent?: (() => string | undefined) | undefined;
 }
 
 export interface CallSenderDependencies {
@@ -29,26 +35,27 @@ export interface CallSenderDependencies {
   readonly scheduler: Scheduler;
   /** `undefined`: the client has no credentials. */
   readonly login?: RequestLogin | undefined;
+  readonly spans: ClientSpans;
   readonly isClosed: () => boolean;
   /** Returns what a write that begins now must wait for, if anything. */
   readonly beforeWrite: () => Promise<void> | undefined;
 }
 
-type Call<T> = Pick<PendingCallOptions<T>, "writes" | "decode">;
+type Call<T> = Pick<PendingCallOptions<T>, "writes" | "decode"> & { readonly isHeaderless?: boolean };
 
 /** Sends calls, in the batch of their turn or alone, and limits how many are pending. */
 export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
-  readonly #renewals: string;
+  /** The operation of each subject that was called. */
+  readonly #operations = new Map<string, string>();
   #pending = 0;
 
   constructor(options: CallSenderOptions, dependencies: CallSenderDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
     const { transport, scheduler, login } = dependencies;
-    this.#renewals = options.subjects.api("lease", "keepalive");
     this.#batcher = new CallBatcher(
       options.subjects.api("kv", "batch"),
       transport,
@@ -60,36 +67,66 @@ export class CallSender {
 
   /** Sends a call in a batch of this turn. */
   batched<T>(request: BatchCall, call: Call<T>, options: CallOptions, waitsFor: WaitsFor): Promise<T> {
-    const trace = this.#trace();
-    return this.#start(call, options, (pending) =>
+    checkCallOptions(options);
+    const operation = batchOperation(request.kind);
+    const trace = this.#dependencies.spans.startCall(operation, request);
+    return this.#startIn(trace, call, options, (pending) =>
       this.#batcher.add({ call: pending, request, waitsFor, trace }),
     );
   }
 
   /** Sends a call in a message of its own. */
   single<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
-    // Renewals go on for ever, and would all join the trace in which their lease began.
-    const trace = subject === this.#renewals ? undefined : this.#trace();
-    return this.#start(call, options, (pending) => {
+    checkCallOptions(options);
+    const operation = this.#operationAt(subject);
+    const trace = this.#dependencies.spans.startCall(operation);
+    // Not all answers of Quorate's own operations begin with a revision.
+    const described =
+      trace === undefined ? call : { ...call, isHeaderless: operation.startsWith("quorate.") };
+    return this.#startIn(trace, described, options, (pending) => {
       const { transport, login } = this.#dependencies;
       const session = login?.session ?? ANONYMOUS;
       pending.markSent(session);
-      const headers = headersOf(session, this.#options.named, trace);
+      const headers = headersOf(session, this.#options.named, trace?.traceparent);
       const message = { subject, payload: request, timeoutMs: pending.remainingMs, headers };
       attempt(transport, message, (result) => pending.settle(result));
     });
   }
 
-  /** Returns the header of a sampled trace. Other calls get none, so that they can share a message. */
-  #trace(): QueuedCall["trace"] {
-    const traceparent = this.sampledTrace();
-    return traceparent === undefined ? undefined : { traceparent };
+  #operationAt(subject: string): string {
+    if (!this.#operations.has(subject))
+      this.#operations.set(subject, operationAt(subject.split(".").slice(-2).join(".")) ?? subject);
+    return this.#operations.get(subject)!;
   }
 
-  /** Returns the trace context of the code that calls, if it is sampled. */
-  sampledTrace(): string | undefined {
-    const traceparent = (this.#options.traceparent ?? activeTraceparent)();
-    return traceparent !== undefined && SAMPLED.test(traceparent) ? traceparent : undefined;
+  /** One span covers all attempts of a call. */
+  #startIn<T>(
+    span: ClientSpan | undefined,
+    call: Call<T>,
+    options: CallOptions,
+    transmit: (call: PendingCall<unknown>) => void,
+  ): Promise<T> {
+    return span?.isRecording === true
+      ? this.#record(span, call, options, transmit)
+      : this.#start(call, options, transmit);
+  }
+
+  #record<T>(
+    span: ClientSpan,
+    call: Call<T>,
+    options: CallOptions,
+    transmit: (call: PendingCall<unknown>) => void,
+  ): Promise<T> {
+    const decode = (payload: Uint8Array): T => {
+      if (call.isHeaderless !== true)
+        span.set(
+          "quorate.revision",
+          quietly(() => headerRevisionOf(payload)),
+        );
+      return call.decode(payload);
+    };
+    const identify = (): void => span.set("user.name", this.#dependencies.login?.user);
+    return span.until(this.#start({ ...call, decode }, options, transmit).finally(identify));
   }
 
   #start<T>(
@@ -97,7 +134,6 @@ export class CallSender {
     options: CallOptions,
     transmit: (call: PendingCall<unknown>) => void,
   ): Promise<T> {
-    checkCallOptions(options);
     const { signal, onHeader, timeoutMs = this.#options.timeoutMs } = options;
     if (this.#pending >= this.#options.pendingCallsMax) {
       const message = `too many calls at once: ${this.#pending} have not been answered yet`;

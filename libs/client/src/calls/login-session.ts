@@ -13,8 +13,13 @@ export function sessionOf(token: string | undefined): LoginSession {
 }
 
 /** Returns the headers of a request: those of the session, the client's name, and the trace. */
-export function headersOf({ headers }: LoginSession, named: Headers | undefined, trace?: Headers): Headers {
-  return named === undefined && trace === undefined ? headers : { ...headers, ...named, ...trace };
+export function headersOf(
+  { headers }: LoginSession,
+  named: Headers | undefined,
+  traceparent?: string,
+): Headers {
+  if (traceparent !== undefined) return { ...headers, ...named, traceparent };
+  return named === undefined ? headers : { ...headers, ...named };
 }
 
 /** The session of a client without credentials. */
@@ -24,6 +29,8 @@ export const ANONYMOUS = sessionOf(undefined);
 export interface RequestLogin {
   /** Why a login that is under way must be repeated. It is empty, or the end of a message. */
   readonly whyRepeated?: string;
+  /** The user of the newest token, if it tells one. */
+  readonly user?: string | undefined;
   /** The newest session, also while the next login is under way. */
   readonly session: LoginSession;
   /** False: requests wait for `renew`. */

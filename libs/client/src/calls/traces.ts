@@ -1,5 +1,5 @@
 // Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds the registered context
-// manager, and the span of a context, under these two symbols.
+// manager and tracer provider, and the span of a context, under these two symbols.
 const API = Symbol.for("opentelemetry.js.api.1");
 const SPAN = Symbol.for("OpenTelemetry Context Key SPAN");
 
@@ -10,8 +10,35 @@ interface SpanContext {
   readonly isRemote?: boolean;
 }
 
+export type Attributes = Readonly<Record<string, string>>;
+
+export interface Span {
+  spanContext(): SpanContext;
+  isRecording(): boolean;
+  setAttribute(name: string, value: string | number): unknown;
+  setStatus(status: { readonly code: number }): unknown;
+  end(): unknown;
+}
+
+export interface SpanStart {
+  readonly name: string;
+  readonly kind: "client" | "producer" | "consumer";
+  readonly attributes: Attributes;
+  /** A context from another process. It becomes the span's parent, in place of the active span, and its link. */
+  readonly cause?: string | undefined;
+}
+
+/** The numbers of OpenTelemetry's `SpanKind`. */
+const KINDS = { client: 2, producer: 3, consumer: 4 } as const;
+const NO_TRACE_ID = "0".repeat(32);
+
+interface Registered {
+  readonly context?: ContextManager;
+  readonly trace?: { getTracer(name: string): { startSpan(name: string, options: object): Span } };
+}
+
 interface Context {
-  getValue(key: symbol): { spanContext(): SpanContext } | undefined;
+  getValue(key: symbol): Span | undefined;
   setValue(key: symbol, value: unknown): Context;
 }
 
@@ -26,19 +53,68 @@ export interface Traced {
   readonly traceparent?: string | undefined;
 }
 
-/** A W3C trace context whose lowest flag is set. */
-export const SAMPLED = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f][13579bdf]$/;
+export const TRACEPARENT = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
 
-function contextManager(): ContextManager | undefined {
-  return (globalThis as { [API]?: { readonly context?: ContextManager } })[API]?.context;
+/** True for a context whose lowest flag is set. */
+export function isSampled(traceparent: string | undefined): boolean {
+  return typeof traceparent === "string" && "13579bdf".includes(traceparent.slice(-1));
 }
 
-/** Returns the W3C trace context of OpenTelemetry's active span, if it is sampled. */
+export function traceIdOf(traceparent: string): string {
+  return traceparent.slice(3, 35);
+}
+
+/** Returns `undefined` if `observe` throws: a fault of the application's tracer must not fail a call. */
+export function quietly<T>(observe: () => T): T | undefined {
+  try {
+    return observe();
+  } catch {
+    return undefined;
+  }
+}
+
+function registered(): Registered | undefined {
+  return (globalThis as { [API]?: Registered })[API];
+}
+
+export function hasTracer(): boolean {
+  return registered()?.trace !== undefined;
+}
+
+/** Returns the W3C trace context of OpenTelemetry's active span. */
 export function activeTraceparent(): string | undefined {
-  const span = contextManager()?.active().getValue(SPAN)?.spanContext();
-  return span === undefined || (span.traceFlags & 1) === 0
-    ? undefined
-    : `00-${span.traceId}-${span.spanId}-01`;
+  return traceparentOf(registered()?.context?.active().getValue(SPAN));
+}
+
+/** Returns `undefined` for the placeholder that OpenTelemetry makes while tracing is suppressed. */
+export function traceparentOf(span: Span | undefined): string | undefined {
+  if (span === undefined) return undefined;
+  const { traceId, spanId, traceFlags } = span.spanContext();
+  return traceId === NO_TRACE_ID ? undefined : `00-${traceId}-${spanId}-0${traceFlags & 1}`;
+}
+
+export function startSpan({ name, kind, attributes, cause }: SpanStart): Span | undefined {
+  const links = cause === undefined ? [] : [{ context: remoteContext(cause) }];
+  const start = (): Span | undefined =>
+    registered()
+      ?.trace?.getTracer("@quorate/client")
+      .startSpan(name, { kind: KINDS[kind], attributes, links });
+  return cause === undefined ? start() : inTrace(cause, start);
+}
+
+export function inSpan<T>(span: object, work: () => T): T {
+  const manager = registered()?.context;
+  const context = quietly(() => manager?.active().setValue(SPAN, span));
+  return context === undefined ? work() : manager!.with(context, work);
+}
+
+export function inTrace<T>(traceparent: string, work: () => T): T {
+  return inSpan(remoteSpan(remoteContext(traceparent)), work);
+}
+
+function remoteContext(traceparent: string): SpanContext {
+  const [, traceId = "", spanId = ""] = traceparent.split("-");
+  return { traceId, spanId, traceFlags: Number(isSampled(traceparent)), isRemote: true };
 }
 
 /**
@@ -46,12 +122,7 @@ export function activeTraceparent(): string | undefined {
  * OpenTelemetry, or if the write was not sampled, it only runs `work`.
  */
 export function inTraceOf<T>({ traceparent }: Traced, work: () => T): T {
-  if (traceparent === undefined || !SAMPLED.test(traceparent)) return work();
-  const manager = contextManager();
-  if (manager === undefined) return work();
-  const [, traceId = "", spanId = ""] = traceparent.split("-");
-  const span = remoteSpan({ traceId, spanId, traceFlags: 1, isRemote: true });
-  return manager.with(manager.active().setValue(SPAN, span), work);
+  return isSampled(traceparent) && TRACEPARENT.test(traceparent!) ? inTrace(traceparent!, work) : work();
 }
 
 /** Calls `handler` for one event after the other, each in the trace of its write. An error of the handler ends the events. */

@@ -12,6 +12,7 @@ const TYPES = {
   timeoutMs: "number",
   pendingCallsMax: "number",
   traceparent: "function",
+  traceKeys: "boolean",
   onDenied: "function",
 } as const;
 const BOTH = [...Object.keys(TYPES), "credentials"];

@@ -77,6 +77,8 @@ export interface LoginOptions {
   readonly subject: string;
   /** The header with the name of the client. */
   readonly named?: Headers | undefined;
+  /** Returns the trace context of the call that needs the login. */
+  readonly traceparent?: () => string | undefined;
   /** The timeout of a login in milliseconds. */
   readonly timeoutMs: number;
 }
@@ -162,9 +164,13 @@ export class Login implements RequestLogin {
     healthIsEnough,
   }: Extract<Credentials, { user: string }>): Promise<string | undefined> {
     const { AuthenticateRequest, AuthenticateResponse } = etcdserverpb;
-    const { subject, timeoutMs, named } = this.options;
+    const { subject, timeoutMs, named, traceparent } = this.options;
     const payload = AuthenticateRequest.encode({ name, password }).finish();
-    const headers = headersOf(healthIsEnough === true ? sessionOf(HEALTH_IS_ENOUGH) : ANONYMOUS, named);
+    const headers = headersOf(
+      healthIsEnough === true ? sessionOf(HEALTH_IS_ENOUGH) : ANONYMOUS,
+      named,
+      traceparent?.(),
+    );
     // Not among the calls that the client counts: all of those may be waiting for this one.
     const call = new PendingCall<string>(
       {

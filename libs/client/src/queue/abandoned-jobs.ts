@@ -9,6 +9,8 @@ import { commit } from "../recipes/repeating-store";
 import { between, type KeyRange } from "../values/key-range";
 import type { OperationResult, TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
+import type { Take } from "./ending";
+import { readyBefore, traceIn } from "./job-trace";
 import type { QueueContext } from "./queue-context";
 import { countOf, keysRead } from "./queue-keys";
 
@@ -52,7 +54,12 @@ export async function returnAbandoned(context: QueueContext, signal: AbortSignal
     const placed = new Set(states.flat().map((key) => keys.idOf("ready", key) ?? keys.idOf("taken", key)));
     const takes = jobs!.map((job) => ({ id: keys.idOf("jobs", job)!, revision: job.modRevision }));
     const abandoned = takes.filter(({ id }) => !placed.has(id));
-    await Promise.all(abandoned.map((take) => endTake({ kind: "crashed" }, take, { commit: run }, context)));
+    await Promise.all(abandoned.map(returnOne));
+  }
+
+  async function returnOne(take: Take): Promise<void> {
+    const traceparent = traceIn((await readyBefore(take, keys, run))?.text);
+    await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit: run }, context);
   }
 
   await search(EMPTY_BYTES);

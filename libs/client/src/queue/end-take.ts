@@ -40,6 +40,11 @@ export async function endTake(
       return true;
     } catch (error) {
       if (isFrugal || !isExhausted(error)) throw error;
+      if (take.traceparent !== undefined) {
+        // The trace is given up first, so that it never costs a job its delay or its excuse.
+        take = { id: take.id, revision: take.revision };
+        continue;
+      }
       if (writes.isDelayed === true && mayKeep?.() === true) return false;
       isFrugal = true;
     }

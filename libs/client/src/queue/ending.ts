@@ -27,6 +27,8 @@ export interface Take {
   /** The id in the job's keys. */
   readonly id: string;
   readonly revision: number;
+  /** The trace context of the job's `add`. */
+  readonly traceparent?: string | undefined;
 }
 
 export interface EndingFacts {
@@ -65,8 +67,9 @@ export function writesFor(
   const isAbandoned = isLastTake && ready === undefined && taken === undefined;
   const isOpen = isAbandoned || taken?.modRevision === take.revision;
   const isReturned = isLastTake && ready !== undefined;
+  const traceparent = isFrugal ? undefined : take.traceparent;
   const waitAgain = (delayMs: number, isSuspect: boolean): EndingWrites => {
-    const mark = isSuspect && !isFrugal ? CRASH_SUSPECT : "";
+    const mark = isSuspect && !isFrugal ? CRASH_SUSPECT : (traceparent ?? "");
     if (delayMs === 0 || isFrugal) return { then: keys.toReady(take.id, mark) };
     const then = [
       operation.delete(keys.of("ready", take.id)),
@@ -89,12 +92,16 @@ export function writesFor(
   if (!isDue) return undefined;
   const attempts = attemptsOf(job, found.excused);
   if (ending.kind === "failed" && attempts < attemptsMax) return waitAgain(ending.delayMs, false);
-  if (ending.kind === "crashed" && attempts < attemptsMax) return waitAgain(0, true);
+  if (ending.kind === "crashed" && attempts < attemptsMax) {
+    const note = traceparent === undefined ? [] : [putExcused(keys, take.id, { ...excused, traceparent })];
+    return { then: [...waitAgain(0, true).then, ...note] };
+  }
   const reason = ending.kind === "crashed" ? CRASH_REASON : ending.reason;
   const cause = {
     reason,
     time: new Date(now).toISOString(),
     attempts,
+    traceparent: traceparent ?? excused.traceparent,
     ...(ending.kind !== "given-up" && { excused }),
   };
   return { then: keys.toDead(take.id, job.value, isFrugal ? undefined : cause), diesAfter: attempts };
@@ -114,16 +121,24 @@ function revival(
     operation.delete(keys.of("dead", id)),
     operation.delete(keys.of("causes", id)),
     operation.put(keys.of("jobs", id), dead.value),
-    operation.put(keys.of("ready", id), ""),
+    operation.put(keys.of("ready", id), isFrugal ? "" : (take.traceparent ?? "")),
   ];
   if (!isFrugal) then.push(putExcused(keys, id, { ...after, takes: 1 - cause!.attempts }));
   return { then };
 }
 
 /** @returns `undefined` if the take is excused already, or if `retry` has reset the attempts since. */
-function withExcuse({ takes, revisions, since }: Excused, { revision }: Take): Excused | undefined {
+function withExcuse(
+  { takes, revisions, since, traceparent }: Excused,
+  { revision }: Take,
+): Excused | undefined {
   if (revision < since || revisions.includes(revision)) return undefined;
-  return { takes: takes + 1, revisions: [...revisions, revision].slice(-EXCUSED_REVISIONS_MAX), since };
+  return {
+    takes: takes + 1,
+    revisions: [...revisions, revision].slice(-EXCUSED_REVISIONS_MAX),
+    since,
+    traceparent,
+  };
 }
 
 function putExcused(keys: QueueKeys, id: string, excused: Excused): Operation {

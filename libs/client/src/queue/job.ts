@@ -4,7 +4,8 @@ import { untilAborted } from "../calls/abort";
 import { checkOptions } from "../calls/options";
 import { isBusy, isExhaustedForNow } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
-import { SAMPLED } from "../calls/traces";
+import type { ClientSpan } from "../calls/client-spans";
+import { isSampled } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
 import type { Condition, TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
@@ -18,7 +19,8 @@ import type { Ending } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { shownIdOf } from "./chosen-ids";
 import { reasonOf } from "./reason";
-import { attemptsOf, CRASH_SUSPECT } from "./queue-keys";
+import { traceIn } from "./job-trace";
+import { attemptsOf, CRASH_SUSPECT, excusedOf } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
 
@@ -72,10 +74,14 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly attempt: number;
   /** The revision at which the job was taken. Every later attempt has a higher one. */
   readonly fencingToken: number;
-  /** The W3C trace context of a sampled `add`, in the first attempt. `work` continues it; after `take`, use `inTraceOf`. */
+  /** The W3C trace context of a sampled `add`. `work` continues it; after `take`, use `inTraceOf`. */
   declare readonly traceparent?: string | undefined;
   /** The id in the job's keys. */
   readonly #storedId: string;
+  /** The trace context of the `add`, also if it is not sampled. */
+  readonly #trace: string | undefined;
+  /** The span of a job from `take`. */
+  #span: ClientSpan | undefined;
   readonly #isSuspect: boolean;
   readonly #lease: WorkerLease;
   readonly #use: Disposable;
@@ -108,7 +114,8 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.attempt = attemptsOf(stored, excused);
     this.#isSuspect = mark === CRASH_SUSPECT;
     this.fencingToken = stored.modRevision;
-    if (SAMPLED.test(mark)) this.traceparent = mark;
+    this.#trace = traceIn(mark) ?? traceIn(excused && excusedOf(stored, excused).traceparent);
+    if (isSampled(this.#trace)) this.traceparent = this.#trace;
     this.#lease = lease;
     this.#use = lease.use();
     this.#context = context;
@@ -240,6 +247,25 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#isReleased ? this.#storedId : undefined;
   }
 
+  /** @internal Starts the span of this attempt. */
+  startRun(): ClientSpan | undefined {
+    const { spans, keys } = this.#context;
+    const span = spans.startRun(keys.name, this.#trace);
+    spans.nameJob(span, this.#storedId, this.id);
+    span?.set("quorate.job.attempt", this.attempt);
+    return span;
+  }
+
+  /** @internal Without a handler, the attempt lasts as long as the job is held. */
+  traceWhileHeld(): void {
+    if (this.#state === "held") this.#span = this.startRun();
+  }
+
+  /** @internal How this attempt has failed, for its span. */
+  get errorType(): string | undefined {
+    return this.#state === "lost" ? "lost" : this.#failure?.kind;
+  }
+
   /** @internal */
   handOut(): void {
     this.#isHandedOut = true;
@@ -337,7 +363,7 @@ export class Job extends StoredJob implements AsyncDisposable {
         this.#whenRoom(() => repeat(() => store.write(plan), patience)),
       mayKeep: () => this.#lease.isAlive,
     };
-    const take = { id: this.#storedId, revision: this.fencingToken };
+    const take = { id: this.#storedId, revision: this.fencingToken, traceparent: this.#trace };
     return looseEnds
       .add(() => endTake(ending, take, options, this.#context))
       .catch((error: unknown) => {
@@ -406,6 +432,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     const wasLost = this.#state === "lost";
     this.#state = state;
     if (wasLost) return;
+    this.#span?.end(this.errorType);
     this.#lease.over.removeEventListener("abort", this.#leaseEnded);
     this.#use[Symbol.dispose]();
   }

@@ -1,4 +1,5 @@
 import type { Clock } from "@quorate/base";
+import type { ClientSpans } from "../calls/client-spans";
 import type { ExpiringLeases } from "../kv/expiring-leases";
 import type { RecipeClient } from "../recipes/recipe-dependencies";
 import type { CommitDependencies } from "../transact/commit-with-known-outcome";
@@ -19,8 +20,7 @@ export interface QueueDependencies extends CommitDependencies {
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;
   readonly expiring: Pick<ExpiringLeases, "write">;
-  /** Returns the trace context of the code that calls, if it is sampled. */
-  readonly sampledTrace: () => string | undefined;
+  readonly spans: ClientSpans;
   /** Remembers what has to end with the client. */
   readonly opened: (opened: AsyncDisposable) => void;
   readonly ended: (ended: AsyncDisposable) => void;

@@ -9,7 +9,7 @@ import type { OperationResult } from "../values/results";
  * The keys of a job are `NAME/PART/ID`:
  *
  * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the takes.
- * - `ready` exists while it waits. Until the first take it holds the trace context of a sampled `add`, and after a crash {@link CRASH_SUSPECT}.
+ * - `ready` exists while it waits. It holds the trace context of the `add`, if that had one, and after a crash {@link CRASH_SUSPECT}.
  * - `taken` exists while a worker has it, and is attached to that worker's lease.
  * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
  * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that workers of earlier releases
@@ -33,6 +33,8 @@ export interface Cause {
   readonly attempts: number;
   /** Set if the job has run out of attempts. A worker that was cut off may still excuse one of them. */
   readonly excused?: Excused;
+  /** The trace context of the `add`. */
+  readonly traceparent?: string | undefined;
 }
 
 /** The takes of a job that don't count as attempts, because the job was not to blame for their end. */
@@ -43,6 +45,8 @@ export interface Excused {
   readonly revisions: readonly number[];
   /** The revision from which on takes are counted. */
   readonly since: number;
+  /** The trace context of the `add`, once the job was a {@link CRASH_SUSPECT}. */
+  readonly traceparent?: string | undefined;
 }
 
 /** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
@@ -154,12 +158,13 @@ export function timeText(ms: number): string {
 
 /** Reads a job's key in `excused`. Earlier releases leave that key behind when they write a dead job anew, so an older key doesn't count. */
 export function excusedOf(job: KeyValue, excused: KeyValue | undefined): Excused {
-  const { takes, revisions, since } =
+  const { takes, revisions, since, traceparent } =
     excused && excused.modRevision >= job.createRevision ? fieldsOf<Excused>(excused) : {};
   return {
     takes: Number.isSafeInteger(takes) ? takes! : 0,
     revisions: Array.isArray(revisions) ? revisions : [],
     since: since ?? job.createRevision,
+    traceparent,
   };
 }
 

@@ -1,4 +1,5 @@
 import { withDeadline } from "../calls/abort";
+import type { ClientSpan } from "../calls/client-spans";
 import { checkOptions } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
 import { isExhausted } from "../calls/refusals";
@@ -130,13 +131,14 @@ export class Queue {
   async add(payload: Payload, options: AddOptions & WaitOptions = {}): Promise<string | AddResult> {
     checkOptions("queue.add", options);
     const value = payloadBytes(payload);
-    const { client, expiring } = this.#context;
+    const { client, expiring, spans, keys } = this.#context;
+    const span = spans.startAdd(keys.name);
     const { timeoutMs = ADD_MS, id } = options;
     let storedId = "";
     const add = async (signal: AbortSignal | undefined): Promise<boolean> => {
       storedId = withChosenId(await this.#ids.next(signal), id);
       const write = (lease?: bigint): Promise<boolean> =>
-        client.transact((tx) => this.#write(tx, storedId, value, { ...options, lease }), {
+        client.transact((tx) => this.#write(tx, storedId, value, { ...options, lease, span }), {
           timeoutMs,
           signal,
         });
@@ -145,8 +147,11 @@ export class Queue {
         write(lease),
       );
     };
+    const limits = { ...options, timeoutMs };
     try {
-      const added = await withDeadline({ ...options, timeoutMs }, this.#context, add);
+      const added = await (span === undefined
+        ? withDeadline(limits, this.#context, add)
+        : span.cover(() => withDeadline(limits, this.#context, add)));
       return resultOf({ id: id ?? storedId, added }, options);
     } catch (error) {
       const isUnknown = error instanceof QuorateError && error.outcome === "unknown";
@@ -156,17 +161,25 @@ export class Queue {
 
   /** Adds jobs in a transaction of the client that made this queue: `job.finish((tx) => mails.in(tx).add(mail))`. */
   in(tx: Transaction): QueueTransaction {
-    const add = async (payload: Payload, options: AddOptions = {}): Promise<string | AddResult> => {
+    const add = async (
+      payload: Payload,
+      options: AddOptions = {},
+      span?: ClientSpan,
+    ): Promise<string | AddResult> => {
       checkOptions("queue.in.add", options);
       const value = payloadBytes(payload);
       const { id } = options;
       const storedId = withChosenId(await this.#ids.next(), id);
       const lease = id === undefined ? undefined : await this.#leaseForId(options);
-      const added = await this.#write(tx, storedId, value, { ...options, lease });
+      const added = await this.#write(tx, storedId, value, { ...options, lease, span });
       return resultOf({ id: id ?? storedId, added }, options);
     };
     return {
-      add: (payload: Payload, options?: AddOptions) => during(tx, () => add(payload, options)),
+      add: (payload: Payload, options?: AddOptions) =>
+        during(tx, () => {
+          const span = this.#context.spans.startAdd(this.#context.keys.name);
+          return span === undefined ? add(payload, options) : span.cover(() => add(payload, options, span));
+        }),
     } as QueueTransaction;
   }
 
@@ -204,13 +217,17 @@ export class Queue {
    */
   async take(options: WaitOptions = {}): Promise<Job> {
     checkOptions("queue.take", options);
-    return (await withDeadline(options, this.#context, (signal) => this.#takers.take("take", signal)))!;
+    const job = (await withDeadline(options, this.#context, (signal) => this.#takers.take("take", signal)))!;
+    job.traceWhileHeld();
+    return job;
   }
 
   /** Like `take`, but returns `undefined` if no job waits, and fails if the cluster is unavailable. */
   async tryTake(options: WaitOptions = {}): Promise<Job | undefined> {
     checkOptions("queue.take", options);
-    return withDeadline(options, this.#context, (signal) => this.#takers.take("tryTake", signal));
+    const job = await withDeadline(options, this.#context, (signal) => this.#takers.take("tryTake", signal));
+    job?.traceWhileHeld();
+    return job;
   }
 
   /**
@@ -282,7 +299,12 @@ export class Queue {
     tx: Transaction,
     storedId: string,
     value: Uint8Array,
-    { id, delayMs, lease }: JobOptions & { readonly lease: bigint | undefined },
+    {
+      id,
+      delayMs,
+      lease,
+      span,
+    }: JobOptions & { readonly lease: bigint | undefined; readonly span: ClientSpan | undefined },
   ): Promise<boolean> {
     if (id !== undefined) {
       const { keys } = this.#context;
@@ -290,7 +312,8 @@ export class Queue {
       if ((await this.#stored.isUsed(tx, id)) || hasWritten(tx, keys.nameOf(storedId)!)) return false;
       if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
     }
-    this.#stored.write(tx, storedId, value, delayMs);
+    this.#context.spans.nameJob(span, storedId, id ?? storedId);
+    this.#stored.write(tx, storedId, value, { delayMs, traceparent: span?.traceparent });
     return true;
   }
 }

@@ -8,8 +8,9 @@ import type { KeyValue } from "../values/key-value";
 import { ENDING_PARTS, type JobKeys } from "./ending";
 import { FoundJob, stateOf } from "./found-job";
 import { chosenPartOf, escapedId, shownIdOf } from "./chosen-ids";
+import { traceIn } from "./job-trace";
 import type { QueueContext } from "./queue-context";
-import { keysRead, timeText } from "./queue-keys";
+import { causeOf, keysRead, timeText } from "./queue-keys";
 
 /** The keys of a job, with the one in `delayed`. */
 interface Stored extends JobKeys {
@@ -18,17 +19,22 @@ interface Stored extends JobKeys {
   readonly delayed: KeyValue | undefined;
 }
 
+interface NewJob {
+  readonly delayMs?: number | undefined;
+  readonly traceparent: string | undefined;
+}
+
 /** Writes new jobs, and finds and changes jobs by the id that the application knows. */
 export class StoredJobs {
   constructor(private readonly context: QueueContext) {}
 
   /** @param id The id in the job's keys. */
-  write(tx: Transaction, id: string, value: Uint8Array, delayMs = 0): void {
-    const { keys, sampledTrace } = this.context;
+  write(tx: Transaction, id: string, value: Uint8Array, { delayMs = 0, traceparent = "" }: NewJob): void {
+    const { keys } = this.context;
     const name = keys.nameOf(id);
     tx.put(keys.of("jobs", id), value);
     if (name !== undefined) tx.put(name, id);
-    this.#letWait(tx, id, delayMs, sampledTrace() ?? "");
+    this.#letWait(tx, id, delayMs, traceparent);
   }
 
   /** Returns whether a job has this id, or had it lately. The id may also be the `jobId` of a failed `add`. */
@@ -81,7 +87,8 @@ export class StoredJobs {
     const revive = (tx: Transaction, { id: storedId, dead, causes, excused }: Stored): boolean => {
       if (dead === undefined) return false;
       for (const old of [dead, causes, excused]) if (old !== undefined) tx.delete(old.key);
-      this.write(tx, storedId, dead.value);
+      const traceparent = traceIn(causeOf(dead, causes)?.traceparent) ?? this.context.spans.context();
+      this.write(tx, storedId, dead.value, { traceparent });
       return true;
     };
     return (await this.#withJob("retry", id, options, revive)) === true;

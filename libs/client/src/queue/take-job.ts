@@ -4,6 +4,7 @@ import { RepeatingStore } from "../recipes/repeating-store";
 import { commitWithKnownOutcome } from "../transact/commit-with-known-outcome";
 import type { KeyValue } from "../values/key-value";
 import { Job } from "./job";
+import { readyBefore } from "./job-trace";
 import type { QueueContext } from "./queue-context";
 import { keysRead } from "./queue-keys";
 import type { WorkerLease } from "./worker-lease";
@@ -31,7 +32,7 @@ export async function takeJob(
     const [ready, job, excused] =
       decision.kind === "answered"
         ? decision.result.results.flatMap(keysRead)
-        : [undefined, ...(await takenAt(decision.header.revision, ids, context))];
+        : await takenAt(decision.header.revision, ids, context);
     return job && new Job({ job, excused, mark: ready?.text ?? "" }, lease, context);
   } catch (error) {
     const { code, outcome } = error instanceof QuorateError ? error : { code: "UNKNOWN", outcome: "unknown" };
@@ -42,7 +43,7 @@ export async function takeJob(
   }
 }
 
-/** Finds the job that a transaction has taken whose answer was lost. Returns its keys in `jobs` and `excused`. */
+/** Finds the job that a transaction has taken whose answer was lost. Returns its keys in `ready`, `jobs` and `excused`. */
 async function takenAt(
   revision: number,
   ids: readonly string[],
@@ -63,7 +64,9 @@ async function takenAt(
       (each) => keysRead(each)[0],
     );
     const jobAt = found.findIndex((key, place) => place % 2 === 0 && key !== undefined);
-    return jobAt < 0 ? [] : found.slice(jobAt, jobAt + 2);
+    if (jobAt < 0) return [];
+    const ready = await readyBefore({ id: ids[jobAt / 2]!, revision }, keys, (plan) => store.read(plan));
+    return [ready, ...found.slice(jobAt, jobAt + 2)];
   };
   // Another worker may have taken the job since, so the past is read unless it is compacted.
   return readAt(revision).catch((error: unknown) => {

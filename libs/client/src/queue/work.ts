@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import { type Timer, backOffMs } from "@quorate/base";
 import { FirstAbort } from "../calls/abort";
 import { delay } from "../calls/repeat";
-import { inTraceOf } from "../calls/traces";
+import type { ClientSpan } from "../calls/client-spans";
 import { QuorateError } from "../errors";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
@@ -80,7 +80,7 @@ export async function work(
     }
   }
 
-  async function workOn(job: Job): Promise<void> {
+  async function workOn(job: Job, span?: ClientSpan): Promise<void> {
     if (stop.signal.aborted) return void (await job.excuse(0));
     job.workUntil(stop.signal);
     try {
@@ -90,6 +90,7 @@ export async function work(
       // The job hasn't failed if the stop has interrupted its handler, or its wait for room in the store.
       if (stop.signal.aborted && (job.waitsForRoom || isCausedBy(stop.signal, error)))
         return void (await job.excuse(0));
+      span?.fail(error);
       const retrying: Promise<void> = retryLater(job, error).finally(() => delayed.delete(retrying));
       delayed.add(retrying);
       onError(error, job);
@@ -101,7 +102,11 @@ export async function work(
     try {
       for (;;) {
         const job = (await takers.take("work", stop.signal))!;
-        await inTraceOf(job, () => workOn(job)).finally(() => takers.workedOn(job));
+        const span = job.startRun();
+        await (span?.around(() => workOn(job, span)) ?? workOn(job)).finally(() => {
+          span?.end(job.errorType);
+          takers.workedOn(job);
+        });
       }
     } catch (error) {
       // The signal was aborted, or the client was closed.

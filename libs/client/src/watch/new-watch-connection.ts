@@ -3,6 +3,7 @@ import type { PublicSubjects } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
 import type { StreamId, WatcherNumber } from "@quorate/watch";
 import type { ClientTransport, WatchListener, WatchStream } from "../calls/client-transport";
+import type { ClientSpan, ClientSpans } from "../calls/client-spans";
 import type { RequestLogin } from "../calls/login-session";
 import { OutageWarning } from "../calls/outage-warning";
 import { RequestThrottle } from "../calls/request-throttle";
@@ -15,6 +16,7 @@ export interface WatchPorts {
   /** Sends the requests to open a stream. Default: `transport`. */
   readonly requests?: Pick<ClientTransport, "request"> | undefined;
   readonly pace?: WatchThrottles | undefined;
+  readonly spans?: ClientSpans | undefined;
   readonly subjects: PublicSubjects;
   /** The keys that the watcher sees. */
   readonly keys: KeySpace;
@@ -53,6 +55,44 @@ export function newWatchThrottles(clock: Clock): WatchThrottles {
 
 /** Opens a watch stream: at the client address, or on the subjects that applications may use. */
 export function newWatchConnection(ports: WatchPorts, listener: WatchListener): WatchStream {
+  const span = ports.spans?.startCall("etcdserverpb.Watch/Create");
+  return span === undefined ? connect(ports, listener) : connectIn(span, ports, listener);
+}
+
+/** The span ends with the first answer. Watchers that replace the first ones later are not in its trace. */
+function connectIn(span: ClientSpan, ports: WatchPorts, listener: WatchListener): WatchStream {
+  let headers: Headers | undefined = { traceparent: span.traceparent };
+  const stream = connect(ports, {
+    ...listener,
+    receive: (items, delivery, traces) => {
+      headers = undefined;
+      span.end();
+      listener.receive(items, delivery, traces);
+    },
+    failed: (error) => {
+      span.fail(error);
+      listener.failed(error);
+    },
+  });
+  span.set("user.name", ports.login?.user);
+  return {
+    get hasUnsentCommands() {
+      return stream.hasUnsentCommands;
+    },
+    create: (spec, next) => {
+      ports.spans!.nameKey(span, spec.range.key);
+      return stream.create(spec, next, headers);
+    },
+    progress: stream.progress.bind(stream),
+    consumed: stream.consumed.bind(stream),
+    close: () => {
+      span.end();
+      stream.close();
+    },
+  };
+}
+
+function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
   const { transport, subjects, inboxPrefix, randomId } = ports;
   if ("openWatch" in transport) return transport.openWatch(listener, ports.login);
   return new WatchConnection(

@@ -8,6 +8,8 @@ const wire = quorate.api.v1;
 export interface BatchCall {
   readonly kind: "range" | "put" | "delete-range" | "txn" | "compact";
   readonly bytes: Uint8Array;
+  /** The W3C trace context of this call, if it isn't that of the message. */
+  readonly traceparent?: string | undefined;
 }
 
 /** The answer to one call: an encoded etcdserverpb response, or an error as in gRPC. */
@@ -26,19 +28,23 @@ export type BatchAnswer =
     };
 
 export function encodeBatchRequest(calls: readonly BatchCall[]): Uint8Array {
-  return wire.BatchRequest.encode({ calls: calls.map(wireCall) }).finish();
+  return wire.BatchRequest.encode({ calls: calls.map(tracedWireCall) }).finish();
 }
 
 /** The requests are views into `bytes`. @throws {DecodeError} */
 export function decodeBatchRequest(bytes: Uint8Array): BatchCall[] {
-  return decodeMessage("BatchRequest", wire.BatchRequest, bytes).calls.map((call) => {
-    if (call.range) return { kind: "range", bytes: call.range };
-    if (call.put) return { kind: "put", bytes: call.put };
-    if (call.deleteRange) return { kind: "delete-range", bytes: call.deleteRange };
-    if (call.txn) return { kind: "txn", bytes: call.txn };
-    if (call.compact) return { kind: "compact", bytes: call.compact };
-    throw new DecodeError("Call", "its kind is not known");
-  });
+  return decodeMessage("BatchRequest", wire.BatchRequest, bytes).calls.map((call) =>
+    call.traceparent ? Object.assign(callOf(call), { traceparent: call.traceparent }) : callOf(call),
+  );
+}
+
+function callOf(call: quorate.api.v1.Call.$Properties): BatchCall {
+  if (call.range) return { kind: "range", bytes: call.range };
+  if (call.put) return { kind: "put", bytes: call.put };
+  if (call.deleteRange) return { kind: "delete-range", bytes: call.deleteRange };
+  if (call.txn) return { kind: "txn", bytes: call.txn };
+  if (call.compact) return { kind: "compact", bytes: call.compact };
+  throw new DecodeError("Call", "its kind is not known");
 }
 
 /** One answer for each call, in the same order. */
@@ -75,6 +81,11 @@ export function decodeBatchResponse(bytes: Uint8Array): BatchAnswer[] {
     }
     throw new DecodeError("Answer", "it is neither a response nor an error");
   });
+}
+
+function tracedWireCall(call: BatchCall): quorate.api.v1.Call.$Properties {
+  const { traceparent } = call;
+  return traceparent === undefined ? wireCall(call) : Object.assign(wireCall(call), { traceparent });
 }
 
 function wireCall({ kind, bytes }: BatchCall): quorate.api.v1.Call.$Properties {

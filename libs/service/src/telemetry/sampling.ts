@@ -1,4 +1,4 @@
-import { traceIdsOf, type TraceContext } from "./trace-context";
+import { isSampled, traceIdsOf, type TraceContext } from "./trace-context";
 
 /** Decides once for each request whether its spans are recorded. */
 export type Sampler = (parent: TraceContext | undefined) => boolean;
@@ -41,8 +41,7 @@ export function samplerFor(env: Readonly<Record<string, string | undefined>>, ra
 }
 
 function followingParent(root: Sampler): Sampler {
-  return (parent) =>
-    parent === undefined ? root(undefined) : (traceIdsOf(parent)?.sampled ?? root(undefined));
+  return (parent) => (parent === undefined ? root(undefined) : isSampled(parent));
 }
 
 /** Decides by the id of an existing trace, so that all processes decide alike. */

@@ -88,7 +88,8 @@ class SdkSpan implements Span {
   fail(error: unknown): void {
     try {
       const exception = error instanceof Error ? error : String(error);
-      this.#span.recordException(exception);
+      this.#span.setAttribute("error.type", exception instanceof Error ? exception.name : exception);
+      if (exception instanceof Error) this.#span.recordException(exception);
       this.#span.setStatus({
         code: SpanStatusCode.ERROR,
         message: exception instanceof Error ? exception.message : exception,

@@ -20,18 +20,24 @@ export interface TraceIds {
 export const TRACE_HEADER = "traceparent";
 
 // Later versions may add fields at the end, which readers of version 00 ignore.
-const PATTERN = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
+const PATTERN = /^(?!ff|00.{54})[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
+const LAST_FLAGS_AT = 54;
 const SAMPLED = 1;
 
 /** Returns `undefined` for an invalid `traceparent`. The standard demands a new trace then. */
 export function parseTraceContext(text: string | undefined): TraceContext | undefined {
-  return text !== undefined && traceIdsOf(text) !== undefined ? (text as TraceContext) : undefined;
+  return text !== undefined && PATTERN.test(text) ? (text as TraceContext) : undefined;
 }
 
 /** Returns the context of a sampled trace in version 00, which has a fixed length. `undefined` for any other text. */
 export function sampledContext(text: string | undefined): TraceContext | undefined {
-  const ids = text === undefined ? undefined : traceIdsOf(text);
-  return ids?.sampled === true ? formatTraceContext(ids) : undefined;
+  const ids = text !== undefined && isSampled(text) ? traceIdsOf(text) : undefined;
+  return ids && formatTraceContext(ids);
+}
+
+/** Reads only the flag of a context, so that an unsampled request allocates nothing. */
+export function isSampled(context: string): boolean {
+  return (Number.parseInt(context.charAt(LAST_FLAGS_AT), 16) & SAMPLED) !== 0;
 }
 
 export function formatTraceContext({ traceId, spanId, sampled }: TraceIds): TraceContext {
@@ -39,12 +45,8 @@ export function formatTraceContext({ traceId, spanId, sampled }: TraceIds): Trac
 }
 
 export function traceIdsOf(text: string): TraceIds | undefined {
-  const [, version, traceId, spanId, flags, rest] = PATTERN.exec(text) ?? [];
-  if (version === undefined || traceId === undefined || spanId === undefined || flags === undefined)
-    return undefined;
-  if (version === "ff" || (version === "00" && rest !== undefined)) return undefined;
-  if (/^0+$/.test(traceId) || /^0+$/.test(spanId)) return undefined;
-  return { traceId, spanId, sampled: (Number.parseInt(flags, 16) & SAMPLED) !== 0 };
+  if (!PATTERN.test(text)) return undefined;
+  return { traceId: text.slice(3, 35), spanId: text.slice(36, 52), sampled: isSampled(text) };
 }
 
 /** Returns the headers for a message; `undefined` without a context, because headers cost the broker time. */

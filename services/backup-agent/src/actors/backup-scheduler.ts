@@ -12,7 +12,7 @@ import {
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { scratchHash } from "@quorate/restore";
-import type { Logger, Span, Tracer } from "@quorate/service";
+import type { Logger, Span, TraceContext, Tracer } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
 import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
@@ -56,6 +56,8 @@ export interface BackupRequest {
   readonly kind: BackupKind;
   /** Sends the client the progress, and at last the result. */
   readonly notify: (notice: BackupNotice) => void;
+  /** The trace context of the client, whose sampling decision holds. */
+  readonly trace?: TraceContext | undefined;
 }
 
 /** Largest number of requests that wait for the running backup. Further ones are refused. */
@@ -146,11 +148,10 @@ export class BackupScheduler {
       return this.#begin("opening", () => this.#open());
     }
     const request = this.#requests.shift();
-    if (request !== undefined)
-      return this.#begin(request.kind, () => this.#backUp(request.kind, request.notify));
+    if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request));
     const run = this.dependencies.due.due(this.dependencies.wall.wallNow());
     if (run === "verify") this.#begin(run, () => this.#verify());
-    else if (run !== undefined) this.#begin(run, () => this.#backUp(run, () => undefined));
+    else if (run !== undefined) this.#begin(run, () => this.#backUp({ kind: run, notify: () => undefined }));
   }
 
   /** Called instead of `tick` while another agent is active. The current run still finishes. */
@@ -244,12 +245,12 @@ export class BackupScheduler {
     await this.#sweep();
   }
 
-  async #backUp(kind: BackupKind, notify: BackupRequest["notify"]): Promise<void> {
+  async #backUp({ kind, notify, trace }: BackupRequest): Promise<void> {
     const { run, due, marks, clock, wall, logger, metrics, publish } = this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
     publish("started", { kind });
-    const span = this.#startTrace("backup");
+    const span = this.#startTrace("backup", trace);
     span?.setAttribute("backup.kind", kind);
     try {
       const progress = ({ phase, bytes }: RepositoryProgress): void => {
@@ -293,11 +294,11 @@ export class BackupScheduler {
     } finally {
       span?.end();
     }
-    await this.#removeOld();
+    await this.#removeOld(trace);
   }
 
   /** Removes the backups that the retention policy drops. A failure costs only space. */
-  async #removeOld(): Promise<void> {
+  async #removeOld(trace: TraceContext | undefined): Promise<void> {
     const { catalog, clock, wall, logger, metrics } = this.dependencies;
     const planned = (): readonly BackupRecord[] =>
       planRetention(catalog.backups, this.options.retention, wall.wallNow()).drop;
@@ -305,7 +306,7 @@ export class BackupScheduler {
       // Another program may have made an incremental backup on one that is about to be removed.
       if (planned().length > 0 || clock.now() - this.#refreshedAt >= REFRESH_MS) await this.#refresh();
       for (const backup of planned().toReversed()) {
-        const span = this.#startTrace("remove");
+        const span = this.#startTrace("remove", trace);
         span?.setAttribute("backup.id", backup.id);
         await inSpan(span, () => catalog.remove(backup));
         this.#progressAt = clock.now();
@@ -364,8 +365,9 @@ export class BackupScheduler {
     }
   }
 
-  #startTrace(name: "backup" | "verify" | "remove"): Span | undefined {
-    return this.dependencies.tracer.startRequest(`backup-agent ${name}`, undefined);
+  #startTrace(name: "backup" | "verify" | "remove", parent?: TraceContext): Span | undefined {
+    const kind = name === "backup" && parent !== undefined ? "server" : "internal";
+    return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, { kind });
   }
 
   #fail(what: string, error: unknown): string {

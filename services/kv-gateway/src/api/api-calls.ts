@@ -1,15 +1,15 @@
 import type { Clock, ActorRef } from "@quorate/base";
 import { DecodeError } from "@quorate/protocol";
-import {
-  parseTraceContext,
-  sampledContext,
-  type Span,
-  type TraceContext,
-  type Tracer,
-} from "@quorate/service";
+import { sampledContext, type Tracer } from "@quorate/service";
 import type { LeaderTracker } from "../routing/leader-tracker";
-import { RoutedCall, type CallKind, type CallListener } from "../call/routed-call";
-import { type Abandonable, type CallContext, type AnswerCallback, fail } from "../call/api-method";
+import { RoutedCall, type CallKind, type CallListener, type RoutedCallFields } from "../call/routed-call";
+import {
+  type Abandonable,
+  type CallContext,
+  type CallTrace,
+  type AnswerCallback,
+  fail,
+} from "../call/api-method";
 import type { FailureCode } from "../call/request-failure";
 import type { LargeAnswerDelivery } from "./large-answer-delivery";
 
@@ -80,8 +80,7 @@ export class ApiCalls {
     const { caller, certifiedName } = context;
     const address = context.client?.address;
     const service = context.client?.service;
-    const span = this.#startSpan(kind, context);
-    const { listener, tracer } = this.dependencies;
+    const { listener } = this.dependencies;
     const fields = {
       kind,
       minRevision: context.mayLag === true ? 0 : this.dependencies.newest.revision,
@@ -96,26 +95,9 @@ export class ApiCalls {
       listener,
       done,
     };
-    if (span === undefined) {
-      const untraced = new RoutedCall(fields);
-      untraced.writerTrace = sampledContext(context.traceparent);
-      return untraced;
-    }
-    context.observer?.traced(span.context);
-    const call: RoutedCall<K> = new RoutedCall({
-      ...fields,
-      traceContext: span.context,
-      done: (outcome) => {
-        // Members trace a batch once. The other calls of the batch get a link to that trace.
-        const shared = call.attempt?.trace ?? span.context;
-        if (shared !== span.context)
-          tracer.startSpan("shared batch", span.context, undefined, { links: [shared] })?.end();
-        if (outcome.kind === "failed") span.fail(outcome.failure.code);
-        span.end();
-        done(outcome);
-      },
-    });
-    call.writerTrace = span.context;
+    if (context.trace !== undefined) return this.#traced(fields, context.trace);
+    const call = new RoutedCall(fields);
+    call.writerTrace = sampledContext(context.traceparent);
     return call;
   }
 
@@ -132,25 +114,30 @@ export class ApiCalls {
     return call;
   }
 
-  /** Starts the span of a request that needs several calls, and returns it with the context for these calls. */
-  startWhole(
-    name: string,
-    context: CallContext,
-  ): { readonly span: Span | undefined; readonly parts: CallContext } {
-    const { tracer } = this.dependencies;
-    if (!tracer.enabled) return { span: undefined, parts: context };
-    const parent = parseTraceContext(context.traceparent);
-    const span = tracer.startRequest(name, parent, undefined, { kind: "server" });
-    if (span !== undefined) context.observer?.traced(span.context);
-    return { span, parts: partOf(context, span?.context) };
-  }
-
-  #startSpan(kind: CallKind, context: CallContext): Span | undefined {
-    const { tracer } = this.dependencies;
-    if (!tracer.enabled || context.traced === false) return undefined;
-    return tracer.startRequest(SPAN_NAMES[kind], parseTraceContext(context.traceparent), undefined, {
-      kind: "server",
+  /** A call gets a span of its own if it is only a step of its request, such as a transaction of a lock. */
+  #traced<K extends CallKind>(fields: RoutedCallFields<K>, request: CallTrace): RoutedCall<K> {
+    const { listener, tracer } = this.dependencies;
+    const name = SPAN_NAMES[fields.kind];
+    const step = name === request.name ? undefined : tracer.startSpan(name, request.context);
+    const { context } = step ?? request;
+    const call = new RoutedCall({
+      ...fields,
+      traceContext: context,
+      listener: {
+        valuesRewritten: (write, values) => listener?.valuesRewritten?.(write, values),
+        ended: (ended, outcome) => {
+          // Members trace a batch once. The other calls of the batch get a link to that trace.
+          const shared = ended.attempt?.trace ?? context;
+          if (shared !== context)
+            tracer.startSpan("shared batch", context, undefined, { links: [shared] })?.end();
+          if (outcome?.kind === "failed") step?.fail(outcome.failure.code);
+          step?.end();
+          listener?.ended(ended, outcome);
+        },
+      },
     });
+    call.writerTrace = context;
+    return call;
   }
 }
 
@@ -174,15 +161,6 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
   quota: "quota.change",
   quotas: "quota.list",
 };
-
-/**
- * Returns the context for one of several calls that a request needs.
- *
- * @param whole The trace of the request; `undefined`: it is not sampled.
- */
-export function partOf(context: CallContext, whole: TraceContext | undefined): CallContext {
-  return whole === undefined ? { ...context, traced: false } : { ...context, traceparent: whole };
-}
 
 /** Returns whether `request` is a message of that type. If not, it answers with the failure. */
 export function isReadable(

@@ -2,9 +2,10 @@ import type { Caller } from "@quorate/auth";
 import type { KeyRange } from "@quorate/mvcc";
 import { tooLargeText } from "@quorate/grpc";
 import type { JsonInputOptions, JsonOutputOptions } from "@quorate/protocol";
+import type { TraceContext } from "@quorate/service";
 import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
-import { type FailureCode, definite } from "./request-failure";
+import { type FailureCode, type RequestFailure, definite } from "./request-failure";
 
 /** The largest answer that fits into one NATS answer or one JSON text. */
 export const ANSWER_BYTES_MAX = 48 * 1024 * 1024;
@@ -23,10 +24,10 @@ export interface CallContext {
   readonly takesParts?: boolean;
   /** How a request in JSON is read, and its answer written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
-  /** The caller's W3C trace context. */
+  /** The W3C trace context of the caller, or that of `trace`. */
   readonly traceparent?: string | undefined;
-  /** False: the call belongs to a request that is not traced. */
-  readonly traced?: false;
+  /** Set if the call belongs to a request that this gateway has sampled. */
+  readonly trace?: CallTrace;
   /** The caller's authentication token. */
   readonly token?: string | undefined;
   /** The common name in the caller's certificate: the user who calls without a token. Only over gRPC with `--client-cert-auth`, as in etcd. */
@@ -40,12 +41,19 @@ export interface CallContext {
   readonly observer?: CallObserver;
 }
 
+/** The span of a sampled request. Only its first end counts. */
+export interface CallTrace extends Pick<CallObserver, "identified"> {
+  readonly name: string;
+  readonly context: TraceContext;
+  end(failure?: RequestFailure, revision?: number): void;
+  /** Ends the span of a caller that waits no longer. */
+  left(): void;
+}
+
 /** Hears what is found out about a request on its way. */
 export interface CallObserver {
   /** @param user Empty for a caller without a user. */
   identified(user: string): void;
-  /** @param context The trace context of the request's first span. */
-  traced(context: string): void;
   /** @param refusal Why the caller may not watch the range, or no longer. `undefined`: a new watch is allowed. */
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void;
 }

@@ -22,7 +22,7 @@ export const HANDLERS: Readonly<Record<OperationName, Handler>> = {
   "etcdserverpb.KV/Txn": { call: ({ kv }) => kv.txn },
   "etcdserverpb.KV/Compact": { call: ({ kv }) => kv.compact },
 
-  "etcdserverpb.Watch/Watch": { stream: ({ watch }) => watchMethod(watch) },
+  "etcdserverpb.Watch/Watch": { stream: ({ watch, traces }) => watchMethod(watch, traces) },
 
   "etcdserverpb.Lease/LeaseGrant": { call: ({ lease }) => lease.grant },
   "etcdserverpb.Lease/LeaseRevoke": { call: ({ lease }) => lease.revoke },

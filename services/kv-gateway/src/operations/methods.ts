@@ -40,14 +40,17 @@ export function apiMethods(
       const rated = gateway.rates.method(name, call(gateway));
       const checked = checkedMethod(name, permission, rated, login, audit);
       const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(checked, gateway) : checked;
-      unary[name] = countedMethod(checkedFirst(method, request, gateway), meter);
+      unary[name] = countedMethod(gateway.traces.method(name, checkedFirst(method, request, gateway)), meter);
     }
     if (stream !== undefined) {
       const paced = gateway.streamPacer.stream(name, stream(gateway));
       const rated = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
       const guarded = guardedStream(permission, rated, login);
       const audited = audit?.stream(name, guarded) ?? guarded;
-      streams[name] = countedStream(streamCheckedFirst(audited, request, gateway), meter);
+      streams[name] = countedStream(
+        gateway.traces.stream(name, streamCheckedFirst(audited, request, gateway)),
+        meter,
+      );
     }
   }
   return { unary, streams };

@@ -1,6 +1,6 @@
-import { integer, listenUrl, listOf, oneOf } from "@quorate/service";
+import { integer, listenUrl, listOf, oneOf, onOrOff } from "@quorate/service";
 
-/** Options for the page and for the load by prefix, to be spread into those of a process. */
+/** Options for the page, the load by prefix and traces, to be spread into those of a process. */
 export const INSPECTION_SETTINGS = {
   page: {
     schema: oneOf("on", "off"),
@@ -17,6 +17,12 @@ export const INSPECTION_SETTINGS = {
     description:
       "How many leading parts of a key, separated by slashes, form its prefix. Metrics, the live page and quorate top group requests and sizes by this prefix. 0: metrics name no prefixes",
     default: 2,
+  },
+  traceKeys: {
+    schema: onOrOff(),
+    description:
+      "Puts the first key of each request, or the name of its lock or election, into its span. Spans never have values",
+    default: false,
   },
 } as const;
 

@@ -42,15 +42,15 @@ export class EntryTraces {
 
   headersFor(messages: readonly Message[]): Headers | undefined {
     try {
-      const traced = messages
-        .flatMap((message) => (message.kind === "append" ? message.entries : []))
-        .flatMap(({ index, term }) => {
+      let traced: string[] | undefined;
+      for (const message of messages) {
+        if (message.kind !== "append") continue;
+        for (const { index, term } of message.entries) {
           const proposed = this.#proposed.get(index);
-          return proposed?.term === term ? [`${index}=${proposed.context}`] : [];
-        });
-      return traced.length === 0
-        ? undefined
-        : { [TRACES_HEADER]: traced.slice(0, HEADER_ENTRIES_MAX).join() };
+          if (proposed?.term === term) (traced ??= []).push(`${index}=${proposed.context}`);
+        }
+      }
+      return traced && { [TRACES_HEADER]: traced.slice(0, HEADER_ENTRIES_MAX).join() };
     } catch (error) {
       return telemetryFailed("tracing", error);
     }

@@ -1,6 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import { TOO_MANY_STREAMS, type Application } from "../watch-permissions";
+import { traceContextOf, type TraceContext } from "@quorate/service";
 import { refusalOf } from "./json-watch";
 import { eventStatus, type Publishing } from "./event-status";
 import { jsonEncodingOf, JsonRequestError, readJsonRequest, type JsonWatchRequest } from "./json-request";
@@ -11,6 +12,7 @@ export interface JsonOpenMessage {
   readonly request: JsonWatchRequest;
   readonly inbox: string;
   readonly application: Application;
+  readonly trace?: TraceContext | undefined;
 }
 
 /** Reads the requests of plain NATS clients, and tells them what is wrong with one. */
@@ -30,8 +32,10 @@ export class JsonRequests {
       void this.transport.publish(inbox, utf8(json), { whole: true, headers: { "Content-Type": encoding } });
     try {
       const request = readJsonRequest(message.payload, encoding);
-      this.tell({ kind: "json-open", request, inbox, application }, message, () =>
-        answer(refusalOf(request, TOO_MANY_STREAMS)),
+      this.tell(
+        { kind: "json-open", request, inbox, application, trace: traceContextOf(message.headers) },
+        message,
+        () => answer(refusalOf(request, TOO_MANY_STREAMS)),
       );
     } catch (error) {
       answer(JSON.stringify({ sequence: 1, canceled: true, cancel_reason: reasonOf(error) }));

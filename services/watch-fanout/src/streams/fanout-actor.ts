@@ -230,6 +230,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "flushed":
         return this.#eventPublisher.flushed(this.#hub, message.arrived);
       case "json-open":
+        this.#spans.created(undefined, message.trace);
         return this.#streams.openJson(message);
       case "json-sent":
       case "json-heartbeat":

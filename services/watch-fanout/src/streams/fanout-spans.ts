@@ -6,7 +6,7 @@ import type { StreamId } from "@quorate/watch";
  * its batch. While nothing is sampled, this costs one check per turn.
  */
 export class FanoutSpans {
-  #created: { readonly stream: StreamId; readonly span: Span }[] = [];
+  #created: { readonly stream: StreamId | undefined; readonly span: Span }[] = [];
   #delivering: Span[] = [];
 
   constructor(private readonly tracer: Tracer) {}
@@ -16,8 +16,8 @@ export class FanoutSpans {
     return this.#created[0]?.span.context;
   }
 
-  /** Watchers were created by the request of `trace`. */
-  created(stream: StreamId, trace: TraceContext | undefined): void {
+  /** Watchers were created by the request of `trace`. A watch in JSON has no stream yet, so its span ends with this turn. */
+  created(stream: StreamId | undefined, trace: TraceContext | undefined): void {
     const span = this.#start("watch-fanout create", trace, "server");
     if (span !== undefined) this.#created.push({ stream, span });
   }
@@ -37,7 +37,7 @@ export class FanoutSpans {
     this.#delivering = [];
     if (this.#created.length === 0) return;
     this.#created = this.#created.filter(({ stream, span }) => {
-      if (isBehind(stream)) return true;
+      if (stream !== undefined && isBehind(stream)) return true;
       span.end();
       return false;
     });

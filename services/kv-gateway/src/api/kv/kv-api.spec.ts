@@ -1,49 +1,17 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
-import { NO_TRACER, type Span, type TraceContext, type Tracer } from "@quorate/service";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway } from "../../../testing/test-gateway";
 import { PROPOSAL_OVERHEAD_BYTES } from "../api-calls";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };
 const INCOMING = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-const OWN = "00-0af7651916cd43dd8448eb211c80319c-00f067aa0ba902b7-01" as TraceContext;
-
-/** A tracer that samples every request and records its span. */
-class RecordingTracer implements Tracer {
-  readonly enabled = true;
-  readonly events: string[] = [];
-  readonly startSpan = NO_TRACER.startSpan;
-
-  startRequest(name: string, incoming: TraceContext | undefined): Span {
-    this.events.push(`start ${name} under ${incoming}`);
-    return {
-      context: OWN,
-      setAttribute: () => undefined,
-      fail: (error) => void this.events.push(`fail ${String(error)}`),
-      end: () => void this.events.push("end"),
-    };
-  }
-}
 
 function putOf(valueBytes: number): Uint8Array {
   return etcdserverpb.PutRequest.encode({ key: utf8("k"), value: new Uint8Array(valueBytes) }).finish();
 }
 
 describe("KvApi", () => {
-  it("continues the caller's trace to the leader, and ends the span with the response", () => {
-    const time = new VirtualTime();
-    const tracer = new RecordingTracer();
-    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, {}, tracer);
-    nodes[0].leads(5);
-    time.advance(10);
-    gateway.kv.put(putOf(1), { ...CONTEXT, traceparent: INCOMING }, () => undefined);
-    gateway.kv.put(putOf(0).subarray(0, 0), CONTEXT, () => undefined); // invalid, so it gets no span
-    time.advance(10);
-    expect(nodes[0].proposals).toMatchObject([{ traceparent: OWN }]);
-    expect(tracer.events).toEqual([`start kv.put under ${INCOMING}`, "end"]);
-  });
-
   it("sends no trace header for calls that aren't sampled", () => {
     const time = new VirtualTime();
     const { gateway, nodes } = testGateway({ clock: time, scheduler: time });

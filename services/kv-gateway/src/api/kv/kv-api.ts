@@ -24,7 +24,7 @@ import {
 } from "@quorate/wire";
 import type { KeyRequest, ReadCall, WriteCall, WriteKind } from "../../call/routed-call";
 import type { RateQuotas } from "../../middleware/limits/rate-quotas";
-import { partOf, type ApiCalls } from "../api-calls";
+import type { ApiCalls } from "../api-calls";
 import type { Abandonable, AnswerCallback, ApiMethod, CallContext } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
@@ -140,11 +140,6 @@ export class KvApi implements SliceReader {
     return call;
   }
 
-  /** Starts the trace span of a range that is read in slices. @returns The span and the context for the slices. */
-  startRange(name: string, context: CallContext): ReturnType<ApiCalls["startWhole"]> {
-    return this.dependencies.calls.startWhole(name, context);
-  }
-
   methodOf(kind: BatchCall["kind"]): ApiMethod {
     return kind === "delete-range" ? this.deleteRange : this[kind];
   }
@@ -168,11 +163,7 @@ export class KvApi implements SliceReader {
     let again: ReadCall | undefined;
     const first = this.#askTxn(readers.long, { request, bytes, context }, (outcome) => {
       if (outcome.kind === "failed" || outcome.next === undefined) return done(outcome);
-      again = this.#askTxn(
-        readers.stepped,
-        { request, bytes, context: partOf(context, first.traceContext) },
-        done,
-      );
+      again = this.#askTxn(readers.stepped, { request, bytes, context }, done);
     });
     return { abandon: () => (again ?? first).abandon() };
   }

@@ -1,6 +1,5 @@
 import { validateRange, type RangeRequest } from "@quorate/mvcc";
 import { DecodeError, encodeRangeChunk, type RangeEnd } from "@quorate/protocol";
-import type { Span } from "@quorate/service";
 import { decodeRangeRequest } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -18,7 +17,6 @@ export function rangeStreamMethod(kv: KvApi): StreamMethod {
 
 class RangeStream implements StreamCall, RangeSlicesListener {
   #slices: RangeSlices | undefined;
-  #span: Span | undefined;
   #waiting = false;
 
   constructor(
@@ -39,9 +37,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
     }
     const failure = refusalOf(request);
     if (failure !== undefined) return this.sink.end(failure);
-    const { span, parts } = this.kv.startRange("kv.range-stream", this.context);
-    this.#span = span;
-    this.#slices = new RangeSlices({ request, bytes }, parts, this.kv, this);
+    this.#slices = new RangeSlices({ request, bytes }, this.context, this.kv, this);
     this.#slices.next();
   }
 
@@ -56,21 +52,16 @@ class RangeStream implements StreamCall, RangeSlicesListener {
   cancel(): void {
     this.#waiting = false;
     this.#slices?.abandon();
-    this.#span?.end();
   }
 
   part(kvs: Uint8Array, end: RangeEnd | undefined): void {
     const hasRoom = this.sink.send(encodeRangeChunk(kvs, end));
-    if (end !== undefined) {
-      this.#span?.end();
-      this.sink.end();
-    } else if (hasRoom) this.#slices?.next();
+    if (end !== undefined) this.sink.end();
+    else if (hasRoom) this.#slices?.next();
     else this.#waiting = true;
   }
 
   fail(failure: RequestFailure): void {
-    this.#span?.fail(failure.code);
-    this.#span?.end();
     this.sink.end(failure);
   }
 }

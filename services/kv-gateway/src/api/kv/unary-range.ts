@@ -1,10 +1,8 @@
 import { equalBytes, lendMemory, returnMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/protocol";
-import type { TraceContext } from "@quorate/service";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import { type AnswerBudget, type AnswerClaim, type AnswerRefusal, answerHolding } from "../answer-budget";
-import { partOf } from "../api-calls";
 import {
   type AnswerCallback,
   ANSWER_BYTES_MAX,
@@ -66,8 +64,7 @@ export class UnaryRange implements Abandonable {
   ) {
     this.#call = call;
     this.#takesParts = call.context.takesParts === true;
-    const first = this.#ask(call.context, () => first.traceContext);
-    this.#running = first;
+    this.#running = this.#ask();
   }
 
   abandon(): void {
@@ -99,9 +96,8 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /** @param whole Returns the trace context of the first request, which exists only after that request was sent. */
-  #ask(context: CallContext, whole: () => TraceContext | undefined): ReadCall {
-    const { request, bytes } = this.#call;
+  #ask(): ReadCall {
+    const { request, bytes, context } = this.#call;
     const { kv, answers } = this.dependencies;
     const options = {
       range: request,
@@ -119,8 +115,7 @@ export class UnaryRange implements Abandonable {
         this.#reserved?.release();
         return this.#done(outcome);
       }
-      const parts = partOf(this.#call.context, whole());
-      const askAgain = (): void => void (this.#running = this.#ask(parts, whole));
+      const askAgain = (): void => void (this.#running = this.#ask());
       this.#watchDeadline();
       if (this.#takesParts && this.#standstill === undefined) this.#watchStandstill();
       // The slice is empty: the other calls of the batch filled the answer, or it was put off. So there is nothing to join yet.
@@ -151,7 +146,7 @@ export class UnaryRange implements Abandonable {
         done: (joined: CallOutcome) => this.#done(joined),
         room: () => this.#room(),
       };
-      this.#running = new LargeRange({ ...this.#call, context: parts }, dependencies, outcome, claim);
+      this.#running = new LargeRange(this.#call, dependencies, outcome, claim);
     });
   }
 
@@ -191,8 +186,7 @@ export class UnaryRange implements Abandonable {
     this.#inParts = kv.slice(bytes, options, context, (outcome) => {
       if (outcome.kind === "failed" || outcome.parts !== undefined) return this.#done(outcome);
       // A member of an earlier build sends no parts, so the answer must be joined after all.
-      const again = this.#ask(context, () => again.traceContext);
-      this.#running = again;
+      this.#running = this.#ask();
     });
   }
 

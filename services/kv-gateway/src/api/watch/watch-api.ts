@@ -1,7 +1,7 @@
 import { WatchConnection } from "@quorate/client";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import { shareOfSender, type Share } from "@quorate/protocol";
-import { parseTraceContext, type ClientMemory, type Tracer } from "@quorate/service";
+import type { ClientMemory } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Transport } from "@quorate/transport";
 import type { StreamId } from "@quorate/watch";
@@ -44,7 +44,6 @@ export interface WatchApiDependencies {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly prng: Prng;
-  readonly tracer: Tracer;
   readonly tracker: LeaderTracker;
   readonly queries: NodeQueries;
   /** Returns the member that answer headers name. */
@@ -146,7 +145,7 @@ export class WatchApi {
 
   /**
    * @param requireLeader Ends the stream if there is no leader now, or none for three election timeouts.
-   * @param traceparent The caller's W3C trace context.
+   * @param startSpan Set if the watchers of this stream may be traced.
    * @param answerBytesMax The largest answer that the caller accepts.
    * @param watchable The ranges that the caller may watch. `undefined`: all.
    * @param share The caller. Default: the gateway itself.
@@ -154,12 +153,12 @@ export class WatchApi {
   open(
     sink: WatchSink,
     requireLeader: boolean,
-    traceparent?: string,
+    startSpan?: WatchStreamDependencies["startSpan"],
     answerBytesMax = WATCH_ANSWER_BYTES_MAX,
     watchable?: WatchableRanges,
     share = OWN_SHARE,
   ): WatchStream | undefined {
-    const { prng, tracker, clock, tracer, answerAs, newest } = this.dependencies;
+    const { prng, tracker, clock, answerAs, newest } = this.dependencies;
     if (requireLeader && tracker.isLeaderless) {
       sink.fail(definite("no-leader"));
       return undefined;
@@ -188,12 +187,7 @@ export class WatchApi {
         watchable,
         quotas: this.dependencies.quotas,
         connect: (consumer) => this.#connect(share, consumer, () => this.#unserved.lost(stream)),
-        ...(tracer.enabled
-          ? {
-              startSpan: (name) =>
-                tracer.startRequest(name, parseTraceContext(traceparent), undefined, { kind: "server" }),
-            }
-          : {}),
+        startSpan,
         ended: () => {
           this.#streams.delete(stream);
           this.#unserved.forget(stream);

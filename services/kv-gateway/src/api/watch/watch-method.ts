@@ -3,10 +3,11 @@ import { decodeWatchRequest, type WatchRequest } from "@quorate/wire";
 import { definite } from "../../call/request-failure";
 import { shareOf } from "../../call/shares";
 import { type StreamMethod, ENDED } from "../../call/stream-method";
+import type { RequestTraces } from "../../middleware/tracing/request-traces";
 import type { WatchApi } from "./watch-api";
 
 /** `Watch.Watch`: a stream with any number of watchers. */
-export function watchMethod(api: WatchApi): StreamMethod {
+export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod {
   return (context, sink) => {
     let [isFull, isBusy] = [false, false];
     const steer = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
@@ -17,7 +18,7 @@ export function watchMethod(api: WatchApi): StreamMethod {
       steer();
       return false;
     };
-    const { requireLeader, traceparent, answerBytesMax, watchable } = context;
+    const { requireLeader, answerBytesMax, watchable } = context;
     const stream = api.open(
       {
         takesParts: context.takesParts,
@@ -32,7 +33,7 @@ export function watchMethod(api: WatchApi): StreamMethod {
         },
       },
       requireLeader,
-      traceparent,
+      traces.watchers(context),
       answerBytesMax,
       watchable,
       shareOf(context),

@@ -1,7 +1,7 @@
 import { assertNever, Deque, type Clock, type Timer, messageOf } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client";
-import { isEmptyRange, type Revision } from "@quorate/mvcc";
-import { traceHeaders, type ClientMemory, type Span } from "@quorate/service";
+import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
+import { traceHeaders, type ClientMemory } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import {
   hubBytesOf,
@@ -26,7 +26,7 @@ import {
   type FailureCode,
   type RequestFailure,
 } from "../../call/request-failure";
-import type { WatchableRanges } from "../../call/api-method";
+import type { CallTrace, WatchableRanges } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import { LargeRevision } from "./large-revision";
 import { ProgressRequests } from "./progress-requests";
@@ -79,7 +79,7 @@ export interface WatchStreamDependencies {
     consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
   ) => WatchConnection;
   /** Set if tracing is on. Returns `undefined` for a trace that isn't sampled. */
-  readonly startSpan?: (name: string) => Span | undefined;
+  readonly startSpan?: ((range: KeyRange) => CallTrace | undefined) | undefined;
   readonly ended: () => void;
   /** `undefined`: the gateway watches for itself, and no event reaches a client. */
   readonly watchable?: WatchableRanges | undefined;
@@ -104,7 +104,7 @@ interface ClientWatcher {
   /** True if it got events since the last tick of the progress timer. */
   isActive: boolean;
   /** The trace span of the creation, until that is confirmed. */
-  span: Span | undefined;
+  span: CallTrace | undefined;
   /** The last revision that came in parts. */
   large: LargeRevision | undefined;
 }
@@ -151,6 +151,12 @@ const REFUSED_RANGE = "mvcc: watcher range is empty";
 /** etcd has no such limit. */
 const REFUSED_NUMBER = "quorate: too many watchers on this stream";
 const REFUSED_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+
+/** Clients get only the text of a watcher's refusal. Its span needs a code. */
+function codeOfRefusal(reason: string): FailureCode {
+  if (reason === REFUSED_REVISION) return "compacted";
+  return reason === REFUSED_RANGE || reason === REFUSED_ID ? "malformed" : "too-many-streams";
+}
 
 /**
  * A client's Watch stream, with etcd's rules for ids, the order of answers, cancels, progress and fragments. Events come
@@ -328,7 +334,7 @@ export class WatchStream {
       else if ("sent" in each) release(each);
     }
     for (const { span, large } of this.#byNumber.values()) {
-      span?.end();
+      span?.left();
       large?.release();
     }
     this.dependencies.ended();
@@ -336,18 +342,21 @@ export class WatchStream {
 
   fail(failure: RequestFailure): void {
     if (this.#isEnded) return;
+    for (const { span } of this.#byNumber.values()) span?.end(failure);
     this.end();
     this.dependencies.sink.fail(failure);
   }
 
   #create(request: CreateRequest, overQuota: string | undefined): void {
-    const reason = this.#refusal(request) ?? overQuota ?? this.#refusalForMemory(request);
+    const forbidden = this.dependencies.watchable?.refusalOfNew(request.range);
+    const reason = this.#refusal(request, forbidden) ?? overQuota ?? this.#refusalForMemory(request);
+    const span = this.dependencies.startSpan?.(request.range);
     if (reason !== undefined) {
+      span?.end(definite(forbidden ?? (reason === overQuota ? "quota-exceeded" : codeOfRefusal(reason))));
       this.#creates.push({ kind: "refused", reason });
       this.#connection.open();
       return this.#answerCreates();
     }
-    const span = this.dependencies.startSpan?.("watch.create");
     const { revision, compactRevision } = this.dependencies.newest;
     const seen = { revision, compactRevision };
     const number = this.#connection.create(
@@ -376,8 +385,10 @@ export class WatchStream {
     if (request.progressNotify) this.#startProgress();
   }
 
-  #refusal({ startRevision, range, watchId }: CreateRequest): string | undefined {
-    const forbidden = this.dependencies.watchable?.refusalOfNew(range);
+  #refusal(
+    { startRevision, range, watchId }: CreateRequest,
+    forbidden: FailureCode | undefined,
+  ): string | undefined {
     if (startRevision < 0) return REFUSED_REVISION;
     if (forbidden !== undefined) return reasonOf(forbidden);
     if (isEmptyRange(range)) return REFUSED_RANGE;
@@ -489,7 +500,7 @@ export class WatchStream {
       case "created":
         watcher.createdAt = item.revision;
         this.#expect(-hubBytesOf(watcher.request.range));
-        watcher.span?.end();
+        watcher.span?.end(undefined, item.revision);
         watcher.span = undefined;
         return this.#answerCreates();
       case "compacted":

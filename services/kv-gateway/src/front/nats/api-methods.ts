@@ -48,7 +48,7 @@ export function natsMethods(
   messageBytesMax: number,
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
-  const { kv, rates, entriesMax, metBug } = gateway;
+  const { kv, rates, traces, entriesMax, metBug } = gateway;
   const methods = operationNames().flatMap((name): NatsMethod[] => {
     const subject = natsSubjectOf(name);
     const call = HANDLERS[name].natsCall ?? HANDLERS[name].call;
@@ -63,21 +63,30 @@ export function natsMethods(
     );
     const json = { ...rpcSchemaOf(name), entriesMax };
     const first = limited(checkedFirst(checked, json.request, gateway), messageBytesMax);
-    return [{ service, method, call: first, json, rpc: name }];
+    return [{ service, method, call: traces.method(name, first), json, rpc: name }];
   });
   const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
     const name = batchOperation(kind);
     const method = guardedInBatch(OPERATIONS[name].permission, kv.methodOf(kind), login);
-    return rates.method(name, limited(audit?.method(name, method) ?? method, messageBytesMax));
+    return traces.method(
+      name,
+      rates.method(name, limited(audit?.method(name, method) ?? method, messageBytesMax)),
+    );
   };
+  const batched: Partial<Record<BatchCall["kind"], ApiMethod>> = {};
   const batch = checkedMethod(
     BATCH,
     "keys",
-    batchMethod(inBatch, gateway.answers.bytesMax / 4),
+    batchMethod((kind) => (batched[kind] ??= inBatch(kind)), gateway.answers.bytesMax / 4),
     login,
     audit,
   );
-  const call = checkedFirst(batch, BATCH, { entriesMax: BATCH_SIZE * entriesMax, metBug }, BATCH_LISTS);
+  const call = checkedFirst(
+    traces.batch(batch),
+    BATCH,
+    { entriesMax: BATCH_SIZE * entriesMax, metBug },
+    BATCH_LISTS,
+  );
   return [...methods, { service: "kv", method: "batch", call, json: undefined }];
 }
 

@@ -1,6 +1,6 @@
 import { messageOf } from "@quorate/base";
 import { decodeBatchRequest, encodeBatchResponse, type BatchAnswer, type BatchCall } from "@quorate/protocol";
-import { type ApiMethod, fail } from "../../call/api-method";
+import { type ApiMethod, type CallContext, fail } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
 import { statusOf, definite } from "../../call/request-failure";
 
@@ -23,7 +23,7 @@ export function batchMethod(
     }
     if (calls.length === 1) {
       const { kind, bytes } = calls[0]!;
-      return methodOf(kind)(bytes, context, (outcome) =>
+      return methodOf(kind)(bytes, contextOf(calls[0]!, context), (outcome) =>
         done({ kind: "ok", bytes: encodeBatchResponse([answerOf(outcome)]) }),
       );
     }
@@ -33,7 +33,7 @@ export function batchMethod(
     const answer = (): void => done({ kind: "ok", bytes: encodeBatchResponse(answers) });
     if (missing === 0) answer();
     calls.forEach((call, at) => {
-      methodOf(call.kind)(call.bytes, context, (outcome) => {
+      methodOf(call.kind)(call.bytes, contextOf(call, context), (outcome) => {
         const isTooMuch = call.kind === "range" && outcome.kind === "ok" && keptBytes >= keptBytesMax;
         answers[at] = keptAnswerOf(
           isTooMuch ? { kind: "failed", failure: definite("too-many-requests") } : outcome,
@@ -45,6 +45,10 @@ export function batchMethod(
     });
     return undefined;
   };
+}
+
+function contextOf({ traceparent }: BatchCall, message: CallContext): CallContext {
+  return traceparent === undefined ? message : { ...message, traceparent };
 }
 
 /** The bytes of an answer are valid only during its callback, so they are copied until all calls are answered. */

@@ -135,7 +135,6 @@ function abandonable(pending: Abandonable, left: () => void): Abandonable {
 /** One request on its way. It gets one entry, when its outcome is known or its caller has left. */
 class AuditedCall implements CallObserver {
   #user: string | undefined;
-  #trace: string | undefined;
   #hasParts = false;
   #isServed = false;
   #isOver = false;
@@ -158,10 +157,6 @@ class AuditedCall implements CallObserver {
 
   identified(user: string): void {
     if (user !== "") this.#user = user;
-  }
-
-  traced(context: string): void {
-    this.#trace = traceIdsOf(context)?.traceId;
   }
 
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void {
@@ -245,7 +240,7 @@ class AuditedCall implements CallObserver {
     const { operation, user } = this;
     const { client, traceparent } = this.context;
     const whole = this.#whole;
-    const trace = this.#trace ?? (traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId);
+    const trace = traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId;
     this.dependencies.log.record({
       ...(user !== undefined && { user }),
       ...client,

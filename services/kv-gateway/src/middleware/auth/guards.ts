@@ -79,6 +79,7 @@ class GuardedCall implements Abandonable {
       done({ kind: "failed", failure: failureFor(this.permission, failure) });
     if ("code" in result) return refuse(result);
     context.observer?.identified(result.caller?.user ?? "");
+    context.trace?.identified(result.caller?.user ?? "");
     let refusal: RequestFailure | undefined;
     try {
       const error = refusalOf(this.permission, request, result);
@@ -167,6 +168,7 @@ class GuardedStream implements StreamCall {
     if (this.#isOver) return;
     if ("code" in result) return this.#refuse(result);
     this.context.observer?.identified(result.caller?.user ?? "");
+    this.context.trace?.identified(result.caller?.user ?? "");
     const refusal = refusalOf(this.permission, NO_REQUEST, result);
     if (refusal !== undefined) {
       if (isCurrent) return this.#refuse(definite(refusal.code));

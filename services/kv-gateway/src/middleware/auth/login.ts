@@ -27,12 +27,14 @@ export class Login {
   }
 
   /** True if the caller has a valid token for health. */
-  admitsToHealth({ token, observer }: CallContext): boolean {
+  admitsToHealth({ token, observer, trace }: CallContext): boolean {
     const state = this.view.access?.state;
     if (token === undefined || state === undefined) return false;
     const user = userOfHealthToken(state, token, this.wallClock());
-    if (user !== undefined) observer?.identified(user);
-    return user !== undefined;
+    if (user === undefined) return false;
+    observer?.identified(user);
+    trace?.identified(user);
+    return true;
   }
 
   /** Whether the owner of a valid token for health has the role root. */

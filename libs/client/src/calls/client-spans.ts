@@ -1,0 +1,203 @@
+import { keyText } from "@quorate/inspection";
+import { etcdserverpb, spanNameOf, type BatchCall } from "@quorate/protocol";
+import { QuorateError } from "../errors";
+import {
+  activeTraceparent,
+  hasTracer,
+  inSpan,
+  inTrace,
+  isSampled,
+  quietly,
+  startSpan,
+  TRACEPARENT,
+  traceparentOf,
+  type Attributes,
+  type Span,
+  type SpanStart,
+} from "./traces";
+
+export interface ClientSpansOptions {
+  readonly cluster: string;
+  readonly traceparent?: (() => string | undefined) | undefined;
+  readonly traceKeys?: boolean | undefined;
+}
+
+/** A span has at most so many bytes of a key. */
+const KEY_BYTES_MAX = 1024;
+const STATUS_ERROR = 2;
+
+/**
+ * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each `start` method returns `undefined` if
+ * the application has neither a tracer nor a trace. No method throws, whatever the application's tracer does.
+ */
+export class ClientSpans {
+  #isInBackground = false;
+
+  constructor(private readonly options: ClientSpansOptions) {}
+
+  /** Returns the trace context of the code that calls, also if it is not sampled: the cluster must follow that decision too. */
+  context(): string | undefined {
+    const { traceparent } = this.options;
+    if (traceparent === undefined) return quietly(activeTraceparent);
+    const given = quietly(traceparent);
+    return typeof given === "string" && TRACEPARENT.test(given) ? given : undefined;
+  }
+
+  /** Begins a call that is repeated for ever, such as a renewal. It has no span, and doesn't fill the sampled trace in which it began. */
+  inBackground<T>(call: () => T): T {
+    this.#isInBackground = true;
+    try {
+      return call();
+    } finally {
+      this.#isInBackground = false;
+    }
+  }
+
+  /** @param operation `etcdserverpb.KV/Put` */
+  startCall(operation: string, request?: BatchCall): ClientSpan | undefined {
+    const parent = this.context();
+    if (this.#isInBackground) return isSampled(parent) ? undefined : passing(parent);
+    if (!this.#makesSpan(parent)) return passing(parent);
+    const { cluster } = this.options;
+    const name = spanNameOf(operation);
+    const attributes = { "db.system.name": "quorate", "db.namespace": cluster, "db.operation.name": name };
+    const span = started({ name: `${name} ${cluster}`, kind: "client", attributes }, parent);
+    if (span !== undefined && request !== undefined) this.nameKey(span, request);
+    return span;
+  }
+
+  startAdd(queue: string): ClientSpan | undefined {
+    const parent = this.context();
+    if (!this.#makesSpan(parent)) return passing(parent);
+    return started(
+      { name: `add ${queue}`, kind: "producer", attributes: messaging(queue, "add", "send") },
+      parent,
+    );
+  }
+
+  /** @param cause The trace context of the job's `add`. */
+  startRun(queue: string, cause: string | undefined): ClientSpan | undefined {
+    if (!this.#makesSpan(cause)) return passing(cause);
+    const attributes = messaging(queue, "process", "process");
+    return started({ name: `process ${queue}`, kind: "consumer", attributes, cause }, cause);
+  }
+
+  /** @param about A request, or its key. */
+  nameKey(span: ClientSpan, about: BatchCall | Uint8Array): void {
+    if (this.options.traceKeys === true && span.isRecording) span.set("quorate.key", keyOf(about));
+  }
+
+  /** An id that the application has chosen tells as much as a key. So by default a span has only the part that the library has made. */
+  nameJob(span: ClientSpan | undefined, storedId: string, id: string): void {
+    span?.set("messaging.message.id", this.options.traceKeys === true ? id : storedId.split("~", 1)[0]);
+  }
+
+  /** The option `traceparent` means that another tracer than OpenTelemetry has the trace. */
+  #makesSpan(parent: string | undefined): boolean {
+    return (
+      this.options.traceparent === undefined && hasTracer() && (parent === undefined || isSampled(parent))
+    );
+  }
+}
+
+/** A step of the client in a trace. Without a span of its own, it only passes on the context of its parent. */
+export class ClientSpan {
+  #isOver = false;
+
+  constructor(
+    /** The context for what this step causes. */
+    readonly traceparent: string,
+    readonly parent: string | undefined,
+    private readonly span?: Span,
+  ) {}
+
+  get isRecording(): boolean {
+    return this.span !== undefined && !this.#isOver;
+  }
+
+  /** An empty text and 0 mean that the value is unknown. */
+  set(name: string, value: string | number | undefined): void {
+    if (value && this.isRecording) quietly(() => this.span!.setAttribute(name, value));
+  }
+
+  /** Makes this step the parent of the spans and calls of `work`. */
+  around<T>(work: () => T): T {
+    return this.span === undefined ? inTrace(this.traceparent, work) : inSpan(this.span, work);
+  }
+
+  /** Runs `work` in this span, and ends the span with it. */
+  cover<T>(work: () => Promise<T>): Promise<T> {
+    return this.until(this.around(work));
+  }
+
+  /** Ends the span when `result` settles. */
+  async until<T>(result: Promise<T>): Promise<T> {
+    try {
+      return await result;
+    } catch (error) {
+      this.fail(error);
+      throw error;
+    } finally {
+      this.end();
+    }
+  }
+
+  /** Ends the span with only the type of the error, because its message may quote a key or a value. */
+  fail(error: unknown): void {
+    const type = quietly(() => {
+      if (!(error instanceof QuorateError)) return error instanceof Error ? error.name : undefined;
+      this.set("db.response.status_code", error.code);
+      if (error.outcome === "unknown") this.set("quorate.outcome", "unknown");
+      return error.code;
+    });
+    this.end(type ?? "_OTHER");
+  }
+
+  /** Only the first end counts. */
+  end(errorType?: string): void {
+    const { span } = this;
+    if (span === undefined || this.#isOver) return;
+    this.set("error.type", errorType);
+    this.#isOver = true;
+    quietly(() => {
+      if (errorType !== undefined) span.setStatus({ code: STATUS_ERROR });
+      span.end();
+    });
+  }
+}
+
+function passing(parent: string | undefined): ClientSpan | undefined {
+  return parent === undefined ? undefined : new ClientSpan(parent, parent);
+}
+
+function started(start: SpanStart, parent: string | undefined): ClientSpan | undefined {
+  const span = quietly(() => startSpan(start));
+  const traceparent = quietly(() => traceparentOf(span));
+  if (traceparent === undefined) return passing(parent);
+  return new ClientSpan(traceparent, parent, quietly(() => span!.isRecording()) === true ? span : undefined);
+}
+
+function messaging(queue: string, name: string, type: string): Attributes {
+  return {
+    "messaging.system.name": "quorate",
+    "messaging.destination.name": queue,
+    "messaging.operation.name": name,
+    "messaging.operation.type": type,
+  };
+}
+
+function keyOf(about: BatchCall | Uint8Array): string | undefined {
+  const key = "kind" in about ? quietly(() => firstKeyOf(about)) : about;
+  return key == null ? undefined : keyText(key.subarray(0, KEY_BYTES_MAX));
+}
+
+function firstKeyOf({ kind, bytes }: BatchCall): Uint8Array | null | undefined {
+  const { RangeRequest, PutRequest, DeleteRangeRequest, TxnRequest } = etcdserverpb;
+  if (kind === "compact") return undefined;
+  if (kind !== "txn")
+    return { range: RangeRequest, put: PutRequest, "delete-range": DeleteRangeRequest }[kind].decode(bytes)
+      .key;
+  const { compare, success } = TxnRequest.decode(bytes);
+  const [first] = success;
+  return (compare[0] ?? first?.requestRange ?? first?.requestPut ?? first?.requestDeleteRange)?.key;
+}

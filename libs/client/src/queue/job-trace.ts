@@ -1,0 +1,27 @@
+// The trace context of an `add` stays with its job, without a key of its own: workers of earlier releases would leave such a key behind, and
+// it would count against quotas and the size of transactions. So the context is the value of the job's key in `ready` or `delayed`, and a
+// worker that ends a take writes it back. Where that value is needed for a suspect, or the job is dead, it goes into `excused` or `causes`.
+import { TRACEPARENT } from "../calls/traces";
+import { operation, type TransactionPlan } from "../kv/transaction";
+import type { KeyValue } from "../values/key-value";
+import type { TransactionResult } from "../values/results";
+import type { Take } from "./ending";
+import { keysRead, type QueueKeys } from "./queue-keys";
+
+/** Returns a stored value if it is a trace context. */
+export function traceIn(value: unknown): string | undefined {
+  return typeof value === "string" && TRACEPARENT.test(value) ? value : undefined;
+}
+
+/** Reads the key in `ready` that a take has deleted. It may be compacted, and the job must go on without it. */
+export function readyBefore(
+  { id, revision }: Take,
+  keys: QueueKeys,
+  read: (plan: TransactionPlan) => Promise<TransactionResult>,
+): Promise<KeyValue | undefined> {
+  const then = [operation.get(keys.of("ready", id), { revision: revision - 1 })];
+  return read({ conditions: [], then, otherwise: [] }).then(
+    ({ results }) => keysRead(results[0])[0],
+    () => undefined,
+  );
+}

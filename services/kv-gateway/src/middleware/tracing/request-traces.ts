@@ -1,0 +1,157 @@
+// The gateway decides once for each request whether it is sampled, before any check can refuse it. Everything further down only asks
+// whether the call's context has a `trace`. So neither the steps of an unsampled request nor the gateway's own calls begin a trace.
+import type { KeyRange } from "@quorate/mvcc";
+import { batchOperation, decodeBatchRequest, spanNameOf, tryDecode } from "@quorate/protocol";
+import { parseTraceContext, type Tracer } from "@quorate/service";
+import type { ApiMethod, CallContext, CallTrace } from "../../call/api-method";
+import type { StreamMethod, StreamSink } from "../../call/stream-method";
+import type { RequestFailure } from "../../call/request-failure";
+import { DESCRIBED_OPERATIONS } from "../audit/described-operations";
+import { ServerSpan, type TracedOperation, type TracingOptions } from "./server-span";
+
+const SERVER = { kind: "server" } as const;
+const WATCH: TracedOperation = { method: "etcdserverpb.Watch/Watch", name: "watch.create" };
+
+/** Gives each sampled request a span, whatever way it came. Without tracing, it returns the methods as they are. */
+export class RequestTraces {
+  constructor(
+    private readonly options: TracingOptions,
+    private readonly tracer: Tracer,
+  ) {}
+
+  /** @param name `etcdserverpb.KV/Put` */
+  method(name: string, method: ApiMethod): ApiMethod {
+    if (!this.#traces(name)) return method;
+    const operation = operationOf(name);
+    return (request, context, done) => {
+      const span = this.#start(operation, context);
+      return span === undefined
+        ? method(request, context, done)
+        : callIn(span, method)(request, context, done);
+    };
+  }
+
+  /** The calls of a batch have their own spans and sampling decisions. This adds their spans if the whole batch is refused. */
+  batch(method: ApiMethod): ApiMethod {
+    if (!this.tracer.enabled) return method;
+    return (request, context, done) =>
+      method(request, context, (outcome) => {
+        if (outcome.kind === "failed") this.#batchRefused(request, context, outcome.failure);
+        done(outcome);
+      });
+  }
+
+  stream(name: string, method: StreamMethod): StreamMethod {
+    if (!this.#traces(name)) return method;
+    const operation = name === WATCH.method ? WATCH : operationOf(name);
+    const { streams } = DESCRIBED_OPERATIONS[name]!;
+    if (streams === "requests") return this.#tracingRefusal(operation, method);
+    return (context, sink) => {
+      const span = this.#start(operation, context);
+      if (span === undefined) return method(context, sink);
+      const stream = method(
+        within(span, context),
+        observed(sink, (failure) => span.end(failure)),
+      );
+      return {
+        receive: (request) => {
+          span.received(request);
+          stream.receive(request);
+        },
+        endOfRequests: () => stream.endOfRequests(),
+        drained: () => stream.drained(),
+        cancel: () => {
+          if (streams === "endlessly") span.end();
+          else span.left();
+          stream.cancel();
+        },
+      };
+    };
+  }
+
+  /** Returns what starts the span of each new watcher on a stream; `undefined` without tracing. */
+  watchers(context: CallContext): ((range: KeyRange) => CallTrace | undefined) | undefined {
+    if (!this.tracer.enabled) return undefined;
+    return ({ key }) => {
+      const span = this.#start(WATCH, context);
+      span?.watches(key, context.watchable);
+      return span;
+    };
+  }
+
+  /** Streams of watchers and of renewals last for days, and their requests have spans. A stream gets one if it fails before any answer. */
+  #tracingRefusal(operation: TracedOperation, method: StreamMethod): StreamMethod {
+    return (context, sink) =>
+      method(
+        context,
+        observed(sink, (failure, isFirst) => {
+          if (failure !== undefined && isFirst) this.#start(operation, context)?.end(failure);
+        }),
+      );
+  }
+
+  #batchRefused(request: Uint8Array, context: CallContext, failure: RequestFailure): void {
+    for (const { kind, bytes, traceparent = context.traceparent } of tryDecode(decodeBatchRequest, request) ??
+      []) {
+      const span = this.#start(operationOf(batchOperation(kind)), { ...context, traceparent });
+      span?.received(bytes);
+      span?.end(failure);
+    }
+  }
+
+  /** Health checks have no description, and get no spans. */
+  #traces(name: string): boolean {
+    return this.tracer.enabled && name in DESCRIBED_OPERATIONS;
+  }
+
+  #start(operation: TracedOperation, context: CallContext): ServerSpan | undefined {
+    const parent = parseTraceContext(context.traceparent);
+    const span = this.tracer.startRequest(operation.name, parent, undefined, SERVER);
+    return span && new ServerSpan(span, operation, context, this.options);
+  }
+}
+
+function operationOf(method: string): TracedOperation {
+  return { method, name: spanNameOf(method) };
+}
+
+function within(trace: CallTrace, context: CallContext): CallContext {
+  return { ...context, trace, traceparent: trace.context };
+}
+
+function callIn(span: ServerSpan, method: ApiMethod): ApiMethod {
+  return (request, context, done) => {
+    const pending = method(request, within(span, context), (outcome) => {
+      span.answered(request, outcome);
+      done(outcome);
+    });
+    const abandon = (): void => {
+      span.received(request);
+      span.left();
+      pending?.abandon();
+    };
+    return pending && { abandon };
+  };
+}
+
+/** @param ended `isFirst` tells that the caller has got nothing before this end. */
+function observed(
+  sink: StreamSink,
+  ended: (failure: RequestFailure | undefined, isFirst: boolean) => void,
+): StreamSink {
+  let isFirst = true;
+  return {
+    send: (answer, followingBytes) => {
+      isFirst = false;
+      return sink.send(answer, followingBytes);
+    },
+    sendShared: (shared) => sink.sendShared(shared),
+    pause: () => sink.pause(),
+    resume: () => sink.resume(),
+    end: (failure) => {
+      ended(failure, isFirst);
+      isFirst = false;
+      sink.end(failure);
+    },
+  };
+}

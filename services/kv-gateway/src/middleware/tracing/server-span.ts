@@ -1,0 +1,122 @@
+import { GrpcCode } from "@quorate/grpc";
+import { headerRevisionOf, operationNamed, tryDecode } from "@quorate/protocol";
+import { contained, type Span, type TraceContext } from "@quorate/service";
+import type { CallContext, CallTrace, WatchableRanges } from "../../call/api-method";
+import type { ClientOrigin } from "../../call/client-origin";
+import { grpcStatusOf, statusOf, type FailureCode, type RequestFailure } from "../../call/request-failure";
+import type { CallOutcome } from "../../call/routed-call";
+import type { AuditedRequest } from "../audit/audit-entry";
+import { DESCRIBED_OPERATIONS } from "../audit/described-operations";
+import { keyTextOf } from "../audit/key-text";
+
+export interface TracingOptions {
+  readonly cluster: string;
+  readonly traceKeys: boolean;
+}
+
+export interface TracedOperation {
+  /** `etcdserverpb.KV/Put` */
+  readonly method: string;
+  /** `kv.put` */
+  readonly name: string;
+}
+
+/** Such a request was refused so that nobody decodes it. */
+const TOO_COSTLY: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
+
+/**
+ * The span of one sampled request, with the attributes of OpenTelemetry's conventions for RPC and databases. A failure appears only
+ * by its code, because its text may quote a key or a value. No method throws.
+ */
+export class ServerSpan implements CallTrace {
+  readonly context: TraceContext;
+  readonly name: string;
+  readonly #isGrpc: boolean;
+  #isOver = false;
+
+  constructor(
+    private readonly span: Span,
+    private readonly operation: TracedOperation,
+    { client, caller }: CallContext,
+    private readonly options: TracingOptions,
+  ) {
+    this.context = span.context;
+    this.name = operation.name;
+    this.#isGrpc = client?.protocol === "grpc";
+    this.#set("db.system.name", "quorate");
+    this.#set("db.namespace", options.cluster);
+    this.#set("db.operation.name", operation.name);
+    this.#set("rpc.method", operation.method);
+    this.#set("user.name", caller?.user);
+    if (client !== undefined) this.#describeClient(client);
+  }
+
+  identified(user: string): void {
+    this.#set("user.name", user);
+  }
+
+  received(request: Uint8Array): void {
+    if (!this.options.traceKeys) return;
+    const { keys, details } = this.#describe(request) ?? {};
+    const isRecipe = operationNamed(this.operation.method)?.permission === "recipe";
+    this.#set("quorate.key", isRecipe ? details?.["name"] : keys?.[0]?.key);
+  }
+
+  watches(key: Uint8Array, watchable: WatchableRanges | undefined): void {
+    contained("tracing", () => {
+      this.#set("user.name", watchable?.user());
+      if (this.options.traceKeys) this.#set("quorate.key", keyTextOf(key).text);
+    });
+  }
+
+  answered(request: Uint8Array, outcome: CallOutcome): void {
+    if (outcome.kind === "ok" || !TOO_COSTLY.has(outcome.failure.code)) this.received(request);
+    if (outcome.kind === "failed") return this.end(outcome.failure);
+    const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;
+    // The name in a login that failed may be a password in the wrong field.
+    if (kind === "login") this.#set("user.name", this.#describe(request)?.details?.["name"]);
+    this.end(undefined, hasHeader === true ? contained("tracing", () => headerRevisionOf(outcome.bytes)) : 0);
+  }
+
+  end(failure?: RequestFailure, revision?: number): void {
+    this.#set("quorate.revision", revision);
+    if (failure === undefined) return this.#finish("OK");
+    if (failure.unknownOutcome) this.#set("quorate.outcome", "unknown");
+    const { code } = (this.#isGrpc ? grpcStatusOf : statusOf)(failure);
+    this.#finish(Object.entries(GrpcCode).find(([, each]) => each === code)?.[0], failure.code);
+  }
+
+  left(): void {
+    this.#finish("CANCELLED", "caller-left");
+  }
+
+  #finish(status: string | undefined, error?: string): void {
+    if (this.#isOver) return;
+    this.#set("rpc.status_code", status);
+    if (error !== undefined) {
+      this.#set("db.response.status_code", status);
+      this.span.fail(error);
+    }
+    this.#isOver = true;
+    this.span.end();
+  }
+
+  #describe(request: Uint8Array): AuditedRequest | undefined {
+    const { describe } = DESCRIBED_OPERATIONS[this.operation.method]!;
+    return contained("tracing", () => tryDecode((bytes) => describe?.(bytes, undefined), request));
+  }
+
+  #describeClient({ protocol, address, service }: ClientOrigin): void {
+    this.#set("rpc.system.name", protocol);
+    this.#set("client.service.name", service);
+    if (protocol === "nats") return; // the broker tells no address
+    const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+    this.#set("client.address", host);
+    this.#set("client.port", Number(port ?? 0));
+  }
+
+  /** An empty text and 0 mean that the value is unknown. */
+  #set(name: string, value: string | number | undefined): void {
+    if (value && !this.#isOver) this.span.setAttribute(name, value);
+  }
+}
