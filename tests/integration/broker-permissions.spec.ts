@@ -12,7 +12,8 @@ import {
   SUBJECT_SAMPLES,
 } from "../../libs/wire/testing/subject-samples";
 import { BrokerProbe, PLAIN, textOf, type Attempt } from "../harness/broker-probe";
-import { run } from "../harness/child-process";
+import { run, succeed } from "../harness/child-process";
+import { runNscScript } from "../harness/nsc-stand-in";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 
@@ -114,14 +115,47 @@ describe("a broker with the users of quorate broker-config", () => {
       server.url,
       join(folder.path, "credentials", `${role}-x.nkey`),
     );
-    const attempts = attemptsOf(role, loginOf(role));
+    await expectPermissions(user, role, loginOf(role));
+  });
+
+  it.each(["--operator-mode", "--own-operator"])(
+    "gives the same permissions with %s",
+    async (mode) => {
+      await using out = await temporaryFolder("operator");
+      await using owned = new AsyncDisposableStack();
+      const flags = [`--cluster=${SAMPLE_CLUSTER}`, `--out=${out.path}`, "--account=Q", mode];
+      await succeed(nodeExecutable, [
+        serviceMain("quorate"),
+        "broker-config",
+        ...flags,
+        ...Object.values(USERS).flat(),
+      ]);
+      const roles = Object.keys(USERS) as BrokerRole[];
+      const config =
+        mode === "--own-operator"
+          ? readFileSync(join(out.path, "operator.conf"), "utf8")
+          : await runNscScript(
+              out.path,
+              roles.map((role) => `${role}-x`),
+            );
+      const { url } = owned.adopt(await startNatsServer({ config }), (started) => started.stop());
+      for (const role of roles) {
+        await using user = await BrokerProbe.connect(url, join(out.path, "credentials", `${role}-x.creds`));
+        await expectPermissions(user, role, `${role}-x`);
+      }
+    },
+    90_000,
+  );
+
+  async function expectPermissions(user: BrokerProbe, role: BrokerRole, login: string): Promise<void> {
+    const attempts = attemptsOf(role, login);
     const denied = await user.denied(attempts.map(([attempt]) => attempt));
     expect(denied).toEqual(
       attempts.filter(([, isAllowed]) => !isAllowed).map(([attempt]) => textOf(attempt)),
     );
     expect(attempts.filter(([, isAllowed]) => isAllowed).length).toBeGreaterThan(0);
     await expectNothingWide(user);
-  });
+  }
 
   it("treats a user without credentials as a client with a shared inbox", async () => {
     await using nobody = await BrokerProbe.connect(server.url);

@@ -3,13 +3,20 @@ export {
   accountUsersText,
   brokerUsersText,
   inboxTokenOf,
+  permissionLists,
+  type PermissionLists,
   type PlannedLogin,
   developmentUsersText,
   type BrokerLogin,
   type BrokerUsers,
   withApplications,
 } from "./config/broker-users";
-export { accountStreams, streamsText, type ImportingAccount } from "./config/account-imports";
+export {
+  accountStreams,
+  streamsText,
+  type ClusterAccount,
+  type ImportingAccount,
+} from "./config/account-imports";
 export {
   applicationLogins,
   listApplications,

@@ -4,6 +4,7 @@ export { BrokerPings } from "./broker-pings";
 export * from "./connect-patiently";
 export * from "./errors";
 export { readHeaderBlock, writeHeaderBlock } from "./header-block";
+export { newNkeySeed, publicKeyOfSeed, signNatsJwt, type NkeyKind } from "./jwt-signing";
 export { natsHeaders } from "./nats-message";
 export * from "./nats-transport";
 export * from "./notice";

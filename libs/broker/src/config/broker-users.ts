@@ -125,23 +125,30 @@ function authorizationText(users: readonly string[]): string {
   return ["authorization {", "  timeout: 10", "  users: [", ...users, "  ]", "}", ""].join("\n");
 }
 
-function userText(
-  comment: string,
-  identity: readonly string[],
-  { publish, subscribe }: BrokerPermissions,
-): string[] {
+/** Permissions as a broker reads them, from its configuration or from a user's JWT. */
+export interface PermissionLists {
+  readonly pub: { readonly allow: readonly string[] };
+  readonly sub: { readonly allow: readonly string[]; readonly deny: readonly string[] };
+}
+
+export function permissionLists({ publish, subscribe }: BrokerPermissions): PermissionLists {
   const allowed = subscribe.map(({ subject, queue }) =>
     typeof queue === "string" ? subject : `${subject} ${queue.group}`,
   );
   // `SUBJECT >` stands for all queue groups. In a queue group, a member would get only some of its Raft messages.
   const denied = subscribe.flatMap(({ subject, queue }) => (queue === "none" ? [`${subject} >`] : []));
+  return { pub: { allow: publish }, sub: { allow: allowed, deny: denied } };
+}
+
+function userText(comment: string, identity: readonly string[], permissions: BrokerPermissions): string[] {
+  const { pub, sub } = permissionLists(permissions);
   return [
     `    # ${comment}`,
     "    {",
     ...identity.map((line) => `      ${line}`),
     "      permissions {",
-    ...listText("publish", { allow: publish }),
-    ...listText("subscribe", { allow: allowed, deny: denied }),
+    ...listText("publish", pub),
+    ...listText("subscribe", sub),
     "      }",
     "    }",
   ];

@@ -4,7 +4,9 @@ import {
   inboxTokenOf,
   streamsText,
   type BrokerLogin,
+  type ClusterAccount,
   type ImportingAccount,
+  type PlannedLogin,
 } from "@quorate/broker";
 import type { ClusterName } from "@quorate/protocol";
 import { loginOf, loginOfUser } from "@quorate/transport-nats";
@@ -21,6 +23,7 @@ export interface WrittenFile {
   readonly text: string;
   /** What the operator does with it. */
   readonly use: string;
+  readonly isSecret?: boolean;
 }
 
 const ACCOUNT = /^[A-Za-z0-9_-]{1,64}$/;
@@ -53,19 +56,10 @@ export function accountFiles(
   own: { readonly cluster: ClusterName; readonly name: string; readonly logins: readonly BrokerLogin[] },
   others: readonly ImportingAccount[],
 ): WrittenFile[] {
-  const servers = own.logins
-    .filter(({ roles }) => roles.includes("gateway") || roles.includes("fanout"))
-    .map(inboxTokenOf);
+  const servers = own.logins.filter(servesApplications).map(inboxTokenOf);
   const streams = others.flatMap((other) => accountStreams({ ...own, servers }, other));
   const unsigned = own.logins.filter((login) => !("isSigned" in login && login.isSigned));
-  if (unsigned.length === 0)
-    return [
-      {
-        name: "streams.txt",
-        text: streams.map(({ from, to, subject }) => `${from} ${to} ${subject}\n`).join(""),
-        use: "each line is FROM TO SUBJECT: with nsc, let FROM export this stream privately, and TO import it",
-      },
-    ];
+  if (unsigned.length === 0) return [streamsFile({ ...own, servers }, others)];
   if (unsigned.length < own.logins.length)
     throw usageError(
       `Other users are of nsc, so ${unsigned.map(({ name }) => `${name}.creds`).join(", ")} must be in credentials/, too.`,
@@ -79,4 +73,18 @@ export function accountFiles(
     fileOf("permissions.conf", own.name, accountUsersText(own.cluster, own.logins)),
     ...others.map(({ name }) => fileOf(`account-${name}.conf`, name, "")),
   ];
+}
+
+export function servesApplications({ roles }: PlannedLogin): boolean {
+  return roles.includes("gateway") || roles.includes("fanout");
+}
+
+/** Returns the list of the exports and imports, for accounts that `nsc` keeps. */
+export function streamsFile(own: ClusterAccount, others: readonly ImportingAccount[]): WrittenFile {
+  const streams = others.flatMap((other) => accountStreams(own, other));
+  return {
+    name: "streams.txt",
+    text: streams.map(({ from, to, subject }) => `${from} ${to} ${subject}\n`).join(""),
+    use: "each line is FROM TO SUBJECT: with nsc, let FROM export this stream privately, and TO import it",
+  };
 }

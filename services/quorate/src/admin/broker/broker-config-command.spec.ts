@@ -2,7 +2,12 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFi
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { textOf } from "@quorate/base";
-import { permissionsFileText, plannedLogins, writeBrokerConfig } from "./broker-config-command";
+import {
+  brokerConfigCommand,
+  permissionsFileText,
+  plannedLogins,
+  writeBrokerConfig,
+} from "./broker-config-command";
 import { applicationLogins, brokerUsersText } from "@quorate/broker";
 import { parseClusterName } from "@quorate/protocol";
 
@@ -31,15 +36,16 @@ describe("users of a broker", () => {
   });
 
   it("are bound to a member id only for members", () => {
-    const logins = plannedLogins({ nodes: "n1=0A1", gateways: "g" });
+    const logins = plannedLogins({ nodes: "n1=0A1,n2", gateways: "g" });
     expect(logins).toEqual([
       { name: "node-n1", roles: ["node"], member: "a1" },
+      { name: "node-n2", roles: ["node"], member: "*" },
       { name: "gateway-g", roles: ["gateway"] },
     ]);
   });
 
   it.each([
-    [{ nodes: "n1" }, /NAME=ID/],
+    [{ nodes: "n1=xyz" }, /NAME=ID/],
     [{ gateways: "g=a1" }, /not a name/],
     [{ clients: "a,a" }, /named twice/],
     [{ clients: "../x/y" }, /not a name/],
@@ -93,6 +99,56 @@ describe("quorate broker-config", () => {
     expect(write(flags)).toEqual([expect.stringContaining("Kept --events")]);
     expect(read("permissions.conf")).toBe(first);
   });
+
+  it.each(["nodes", "members", "gateways", "fanouts", "clients", "admins", "backups", "importers", "events"])(
+    "adds up a repeated --%s",
+    (flag) => {
+      const command = brokerConfigCommand();
+      command.parseOptions([`--${flag}=a,b`, `--${flag}=b,c`]);
+      expect(command.opts()).toEqual({ [flag]: "a,b,c" });
+    },
+  );
+
+  it("asks for a longer max_control_line only if a JWT needs it", () => {
+    const printed = (users: object): string =>
+      writeBrokerConfig(
+        { cluster: "prod", out, account: "Q", operatorMode: true, ...users },
+        () => undefined,
+      );
+    expect(printed({ nodes: "n", gateways: "g", fanouts: "f", backups: "b" })).not.toContain(
+      "max_control_line",
+    );
+    expect(printed({ members: "all" })).toContain("max_control_line: 8192");
+  });
+
+  it("tells which JWTs of nsc must be revoked", () => {
+    const flags = { account: "Q", operatorMode: true };
+    write({ ...flags, clients: "a,b,c", events: "a=x/,b=x/" });
+    const warnings = write({ ...flags, events: "a=x/y/,b=x/" }).join("\n");
+    expect(warnings.match(/\S+(?= --revoke)/g)).toEqual(["prod-client-a", "prod-client-c"]);
+  });
+
+  it("keeps --events for other accounts in operator mode", () => {
+    write({ ...importers, operatorMode: true, events: "A=x/" });
+    const first = read("streams.txt");
+    expect(first).toContain("A Q quorate.prod.inbox.member-all.*.s.*");
+    expect(write({ ...importers, operatorMode: true })).toEqual([expect.stringContaining("Kept --events")]);
+    expect(read("streams.txt")).toBe(first);
+  });
+
+  it("does not replace the credentials of another operator", () => {
+    const flags = { account: "Q", ownOperator: true, clients: undefined };
+    write(flags);
+    const creds = read("credentials/member-all.creds");
+    rmSync(join(out, "operator-keys"), { recursive: true });
+    expect(() => write(flags)).toThrow(/member-all.creds was not signed/);
+    expect(read("credentials/member-all.creds")).toBe(creds);
+  });
+
+  it.each([
+    [{ operatorMode: true }, /needs --account/],
+    [{ ...importers, ownOperator: true }, /no other accounts/],
+  ])("refuses %j", (flags, message) => expect(() => write(flags)).toThrow(message));
 
   it("keeps --events for the accounts of nsc", () => {
     write(importers);

@@ -1,4 +1,4 @@
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
 import { BrokerAccessError, identityIn, type BrokerIdentity } from "@quorate/transport-nats";
@@ -12,25 +12,68 @@ import {
   listApplications,
   notedPrefixes,
   noteHeardPrefixes,
+  type ImportingAccount,
   type PlannedLogin,
   secretPathOf,
   streamsText,
   writeNewCredentials,
 } from "@quorate/broker";
 import {
+  type ClusterName,
   EVENT_PREFIX_FORM,
   eventPrefixBytes,
   isBelowAny,
   isEventPrefix,
   parseClusterName,
 } from "@quorate/protocol";
-import { accountFiles, importingAccounts, type AccountFlags } from "./account-files";
-import { heardIn, removals, replacedSecrets, widenings, writtenRights, type Rights } from "./written-rights";
+import { repeatedList } from "../../terminal/repeated-list";
+import {
+  accountFiles,
+  importingAccounts,
+  servesApplications,
+  streamsFile,
+  type AccountFlags,
+  type WrittenFile,
+} from "./account-files";
+import { jwtUsers, nscScript, usersFile } from "./operator-files";
+import { hasOwnOperator, signUsers } from "./own-operator";
+import {
+  heardIn,
+  narrowedUsers,
+  removals,
+  replacedSecrets,
+  widenings,
+  writtenRights,
+  type Rights,
+} from "./written-rights";
 
 interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags {
   readonly cluster: string;
   readonly out: string;
   readonly events?: string;
+  readonly operatorMode?: boolean;
+  readonly ownOperator?: boolean;
+}
+
+interface User extends PlannedLogin {
+  /** The path of its credentials. */
+  readonly secret: string;
+  /** The token of its inboxes. */
+  readonly inbox: string;
+}
+
+/** Everybody who gets access to the cluster. */
+interface Access {
+  readonly cluster: ClusterName;
+  readonly users: readonly User[];
+  readonly accounts: readonly ImportingAccount[];
+  readonly anonymousHears: readonly Uint8Array[] | undefined;
+}
+
+/** Who signs the users' JWTs in operator mode. */
+interface Operator {
+  readonly kind: "nsc" | "own";
+  readonly account: string;
 }
 
 /** The kind of users that a flag names. */
@@ -61,26 +104,39 @@ export function brokerConfigCommand(): Command {
     )
     .option(
       "--nodes <list>",
-      "raft-nodes: NAME=ID,NAME=ID with their --member-id; NAME=* for --auto-heal, which draws new ids",
+      "raft-nodes: NAME,NAME. NAME=ID limits a user to one --member-id, which rules out --auto-heal",
+      repeatedList,
     )
     .option(
       "--members <list>",
-      "quorate member processes that use these brokers: NAME=ID,... as member list shows, or NAME=* for any number of them, also with --auto-heal",
+      "quorate member processes that use these brokers: NAME,NAME, where members may share a name. NAME=ID limits a user to one member id",
+      repeatedList,
     )
-    .option("--gateways <names>", "kv-gateways: NAME,NAME")
-    .option("--fanouts <names>", "watch-fanouts")
-    .option("--clients <names>", "applications")
-    .option("--admins <names>", "operators: they may change members and alarms as well")
-    .option("--backups <names>", "backup agents")
+    .option("--gateways <names>", "kv-gateways: NAME,NAME", repeatedList)
+    .option("--fanouts <names>", "watch-fanouts", repeatedList)
+    .option("--clients <names>", "applications", repeatedList)
+    .option("--admins <names>", "operators: they may change members and alarms as well", repeatedList)
+    .option("--backups <names>", "backup agents", repeatedList)
     .option("--any-client", "accept clients without credentials as applications")
     .option("--account <name>", "write the users for this account of the brokers")
     .option(
+      "--operator-mode",
+      "for brokers with an operator: write the permissions for each user's JWT, and a script for nsc",
+    )
+    .option(
+      "--own-operator",
+      "operator mode without nsc, for new brokers: make an operator and the account, and sign the users",
+    )
+    .option(
       "--importers <list>",
       "applications in other accounts: ACCOUNT=USER,... with a user's name or public key",
+      repeatedList,
     )
     .option(
       "--events <list>",
       "who hears which changes: NAME=PREFIX,... with a client, admin or account. Users who are not named hear no changes. Later runs keep the list, until you give --events all",
+      (given: string, earlier: string | undefined) =>
+        given === "all" || earlier === "all" ? given : repeatedList(given, earlier),
     )
     .action((flags: Flags) => {
       process.stdout.write(writeBrokerConfig(flags, (line) => void process.stderr.write(`${line}\n`)));
@@ -100,45 +156,36 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const folder = join(out, "credentials");
   const planned = plannedLogins(flags);
   const accounts = importingAccounts(flags);
+  const operator = operatorOf(flags, out);
   const applications = planned.filter(isApplication);
   const before = writtenRights(out, flags.account);
   const kept = flags.events === undefined ? keptPrefixes(before, folder, applications) : undefined;
   const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
   const heardBy = kept ?? heardPrefixes(flags.events === "all" ? undefined : flags.events, names);
   const hears = (name: string): Uint8Array[] | undefined => heardBy(name)?.map(eventPrefixBytes);
-  const logins = planned.map((login): BrokerLogin => ({
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const users = planned.map((login): User => ({
     ...login,
-    ...identityOf(secretPathOf(folder, login.name)),
+    ...(operator === undefined ? keptOrNewSecret(folder, login.name) : plannedCreds(folder, login.name)),
     ...(isApplication(login) && { hears: hears(givenName(login)) }),
   }));
-  const tokens = [...logins.map(inboxTokenOf), ...accounts.flatMap((account) => account.logins)];
+  const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.logins)];
   const shared = tokens.find((token, at) => tokens.indexOf(token) < at);
   if (shared !== undefined)
     throw usageError(`The user ${shared} is given twice. Each needs an inbox of its own.`);
   for (const login of applications) noteHeardPrefixes(folder, login.name, heardBy(givenName(login)));
+  const access: Access = {
+    cluster,
+    users,
+    accounts: accounts.map((account) => ({ ...account, hears: hears(account.name) })),
+    anonymousHears: hears(""),
+  };
   const files =
-    flags.account === undefined
-      ? [
-          {
-            name: "permissions.conf",
-            text: permissionsFileText({
-              cluster,
-              logins,
-              allowsAnonymous: flags.anyClient ?? false,
-              anonymousHears: hears(""),
-            }),
-            use: "include it in the configuration of every broker, then reload (nats-server --signal reload)",
-          },
-        ]
-      : accountFiles(
-          { cluster, name: flags.account, logins },
-          accounts.map((account) => ({ ...account, hears: hears(account.name) })),
-        );
-  for (const { name, text } of files) {
+    operator === undefined ? configurationFiles(access, flags) : operatorFiles(access, operator, out, warn);
+  for (const { name, text, isSecret } of files) {
     const path = join(out, name);
-    const hasPasswords = name === "permissions.conf" && logins.some((login) => "password" in login);
-    if (hasPasswords) rmSync(path, { force: true }); // an existing file would keep its mode
-    writeFileSync(path, text, hasPasswords ? { mode: 0o600 } : {});
+    if (isSecret === true) rmSync(path, { force: true }); // an existing file would keep its mode
+    writeFileSync(path, text, isSecret === true ? { mode: 0o600 } : {});
   }
   if (kept !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
@@ -149,6 +196,10 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
         `New secret for ${who}. The old one works until the files are copied and the brokers are reloaded.`,
       );
     for (const line of widenings(before, after)) warn(line);
+    for (const who of operator?.kind === "nsc" ? narrowedUsers(before, after) : [])
+      warn(
+        `The old JWT of ${who} keeps its permissions. Before you run nsc-users.sh, revoke it: nsc delete user --account ${flags.account} --name ${cluster}-${who} --revoke && nsc push --account ${flags.account}`,
+      );
     for (const who of removals(before, after)) {
       warn(`No longer admitted: ${who}.`);
       // With a removed account's old imports, a broker refuses the reload, and everybody keeps their access.
@@ -156,8 +207,8 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
       if (who.startsWith("account-") && existsSync(imports)) writeFileSync(imports, streamsText(who, []));
     }
   }
-  const users = planned.map(({ name }) => name);
-  for (const path of listApplications(folder, users, [...(before?.keys() ?? [])]))
+  const userNames = planned.map(({ name }) => name);
+  for (const path of listApplications(folder, userNames, [...(before?.keys() ?? [])]))
     warn(
       `${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients. At a member of an earlier release, delete this secret and restart the member.`,
     );
@@ -165,15 +216,83 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
   return [
     ...files.map(({ name, use }) => `${join(out, name)}: ${use}`),
-    ...logins.map(
+    ...users.map(
       (login) =>
-        `${secretPathOf(folder, login.name)}: --broker-credentials of ${login.name}${isApplication(login) ? `; ${inbox(inboxTokenOf(login))}` : ""}`,
+        `${login.secret}: --broker-credentials of ${login.name}${isApplication(login) ? `; ${inbox(login.inbox)}` : ""}`,
     ),
     ...accounts.flatMap(({ name, logins }) =>
       logins.map((token) => `${token} of ${name} keeps its secret; ${inbox(token)}`),
     ),
     "",
   ].join("\n");
+}
+
+/** An own operator also counts without its flag. Otherwise a later run would seem to remove a user, and leave its JWT valid. */
+function operatorOf(
+  { operatorMode, ownOperator, account, importers }: Flags,
+  out: string,
+): Operator | undefined {
+  const isOwn = ownOperator === true || hasOwnOperator(out);
+  if (!isOwn && operatorMode !== true) return undefined;
+  if (account === undefined) throw usageError("Operator mode needs --account, the account of the cluster.");
+  if (isOwn && importers !== undefined)
+    throw usageError(
+      "--own-operator makes no other accounts. Name the applications in --clients, not in --importers.",
+    );
+  return { kind: isOwn ? "own" : "nsc", account };
+}
+
+/** Returns the files for brokers whose configuration lists the users. */
+function configurationFiles(
+  { cluster, users, accounts, anonymousHears }: Access,
+  flags: Flags,
+): WrittenFile[] {
+  const logins = users.map((user): BrokerLogin => ({ ...user, ...identityOf(user.secret) }));
+  const files =
+    flags.account === undefined
+      ? [
+          {
+            name: "permissions.conf",
+            text: permissionsFileText({
+              cluster,
+              logins,
+              allowsAnonymous: flags.anyClient ?? false,
+              anonymousHears,
+            }),
+            use: "include it in the configuration of every broker, then reload (nats-server --signal reload)",
+          },
+        ]
+      : accountFiles({ cluster, name: flags.account, logins }, accounts);
+  const hasPasswords = logins.some((login) => "password" in login);
+  return files.map((file) => ({ ...file, isSecret: hasPasswords && file.name === "permissions.conf" }));
+}
+
+/** The users' file comes last, because the next run compares its permissions with those in the newest file. */
+function operatorFiles(
+  { cluster, users, accounts }: Access,
+  { kind, account }: Operator,
+  out: string,
+  warn: (line: string) => void,
+): WrittenFile[] {
+  const permissions = jwtUsers(cluster, users);
+  if (kind === "own") return [signUsers(out, account, permissions, warn), usersFile(permissions)];
+  const servers = users.filter(servesApplications).map(({ inbox }) => inbox);
+  return [
+    nscScript(cluster, account, permissions),
+    streamsFile({ cluster, name: account, servers }, accounts),
+    usersFile(permissions),
+  ];
+}
+
+function keptOrNewSecret(folder: string, name: string): Pick<User, "secret" | "inbox"> {
+  const secret = secretPathOf(folder, name);
+  return { secret, inbox: inboxTokenOf(identityOf(secret)) };
+}
+
+/** A new user has no key yet, so its inbox has its name. An existing user keeps its inbox, on which a process may be listening. */
+function plannedCreds(folder: string, name: string): Pick<User, "secret" | "inbox"> {
+  const secret = join(folder, `${name}.creds`);
+  return { secret, inbox: existsSync(secret) ? inboxTokenOf(identityOf(secret)) : name.replaceAll(".", "_") };
 }
 
 /** Writes a new secret if there is none. */
@@ -252,10 +371,11 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
     const list = flags[flag];
     if (list === undefined) return [];
     return list.split(",").map((given) => {
-      const [, name = "", id = ""] = /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}|\*))?$/.exec(given) ?? [];
+      const [, name = "", id = hasMember === true ? "*" : ""] =
+        /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}|\*))?$/.exec(given) ?? [];
       if (name === "" || (id !== "") !== (hasMember === true))
         throw usageError(
-          `--${flag} "${given}" is not ${hasMember === true ? "NAME=ID with a hexadecimal id or *" : "a name"}.`,
+          `--${flag} "${given}" is not ${hasMember === true ? "a name, or NAME=ID with a hexadecimal id" : "a name"}.`,
         );
       // The kind is part of the name, because a node and a gateway may both be called n1.
       const login = { name: `${flag.slice(0, -1)}-${name}`, roles };
@@ -269,7 +389,7 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
   return planned;
 }
 
-function clusterNameOf(text: string): ReturnType<typeof parseClusterName> {
+function clusterNameOf(text: string): ClusterName {
   try {
     return parseClusterName(text);
   } catch (cause) {

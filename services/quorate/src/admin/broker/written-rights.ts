@@ -1,6 +1,8 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { subjectMatches } from "@quorate/transport";
+import { CommandError } from "../../terminal/command-error";
+import { USERS_FILE, type JwtUsers } from "./operator-files";
 
 /** What each user (`client-app`) or importing account (`account-A`) may do, such as `publish SUBJECT`. */
 export type Rights = ReadonlyMap<string, readonly string[]>;
@@ -15,11 +17,32 @@ const SHOWN_MAX = 3;
  * @returns `undefined` if there are no such files.
  */
 export function writtenRights(out: string, own: string | undefined): Rights | undefined {
-  const [newest] = ["permissions.conf", "streams.txt"]
+  const [newest] = [USERS_FILE, "permissions.conf", "streams.txt"]
     .map((name) => join(out, name))
     .filter((path) => existsSync(path))
     .sort((one, other) => statSync(other).mtimeMs - statSync(one).mtimeMs);
-  return newest === undefined ? undefined : rightsIn(readFileSync(newest, "utf8"), own);
+  if (newest === undefined) return undefined;
+  const rightsAt = (path: string): Rights => rightsIn(readFileSync(path, "utf8"), own);
+  if (!newest.endsWith(USERS_FILE)) return rightsAt(newest);
+  const streams = join(out, "streams.txt");
+  return new Map([...jwtRightsAt(newest), ...(existsSync(streams) ? rightsAt(streams) : [])]);
+}
+
+function jwtRightsAt(path: string): Rights {
+  const text = readFileSync(path, "utf8");
+  try {
+    return new Map(
+      Object.entries(JSON.parse(text) as JwtUsers).map(([who, { pub, sub }]) => [
+        who,
+        [
+          ...pub.allow.map((subject) => `publish ${subject}`),
+          ...sub.allow.map((subject) => `subscribe ${subject}`),
+        ],
+      ]),
+    );
+  } catch (cause) {
+    throw new CommandError(`${path} is not as this command wrote it. Move it away.`, 1, { cause });
+  }
 }
 
 function rightsIn(text: string, own: string | undefined): Rights {
@@ -89,6 +112,15 @@ export function widenings(before: Rights, after: Rights): string[] {
 /** Returns the users and accounts that have lost their access. */
 export function removals(before: Rights, after: Rights): string[] {
   return [...before.keys()].filter((who) => who !== ANONYMOUS && !after.has(who));
+}
+
+/** Returns the users that have lost some or all of their rights. */
+export function narrowedUsers(before: Rights, after: Rights): string[] {
+  return [...before].flatMap(([who, rights]) => {
+    if (who === ANONYMOUS || who.startsWith("account-")) return [];
+    const kept = after.get(who) ?? [];
+    return rights.every((right) => kept.some((now) => covers(now, right))) ? [] : [who];
+  });
 }
 
 function covers(old: string, right: string): boolean {

@@ -2,6 +2,7 @@ import { isIP } from "node:net";
 import { resolve, join } from "node:path";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { repeatedList } from "../../terminal/repeated-list";
 import { CertificateFolder, type Owner } from "./certificate-folder";
 import { shellWord } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
@@ -45,7 +46,7 @@ function createCommand(): Command {
       (given: string, others: readonly string[]) => [...others, given],
       [],
     )
-    .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd")
+    .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd", repeatedList)
     .option("--days <days>", "how long new certificates are valid", DAYS)
     .option("--ca-days <days>", "how long a new CA is valid", AUTHORITY_DAYS)
     .action((flags: CreateFlags) => {

@@ -1,0 +1,42 @@
+import { nkeys } from "nats";
+
+export type NkeyKind = "Operator" | "Account" | "User";
+
+interface KeyPair {
+  getPublicKey(): string;
+  getSeed(): Uint8Array;
+  sign(data: Uint8Array): Uint8Array;
+}
+
+/** The `nats` package has no types for these functions. */
+type Nkeys = Record<`create${NkeyKind}`, () => KeyPair> & { fromSeed(seed: Uint8Array): KeyPair };
+
+/** The claims of a JWT of NATS, without its issuer. */
+export interface NatsClaims {
+  readonly name: string;
+  /** The public key that the JWT describes. */
+  readonly sub: string;
+  readonly iat?: number;
+  readonly nats: object;
+}
+
+export function newNkeySeed(kind: NkeyKind): string {
+  return Buffer.from((nkeys as Nkeys)[`create${kind}`]().getSeed()).toString();
+}
+
+/** @throws {Error} The seed is invalid. */
+export function publicKeyOfSeed(seed: string): string {
+  return (nkeys as Nkeys).fromSeed(Buffer.from(seed)).getPublicKey();
+}
+
+/** Signs a JWT for a broker in operator mode. Equal claims give an equal JWT. */
+export function signNatsJwt(issuerSeed: string, claims: NatsClaims): string {
+  const issuer = (nkeys as Nkeys).fromSeed(Buffer.from(issuerSeed));
+  const text = [
+    { typ: "JWT", alg: "ed25519-nkey" },
+    { ...claims, iss: issuer.getPublicKey() },
+  ]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+    .join(".");
+  return `${text}.${Buffer.from(issuer.sign(Buffer.from(text))).toString("base64url")}`;
+}

@@ -1,0 +1,88 @@
+import { permissionLists, type PermissionLists, type PlannedLogin } from "@quorate/broker";
+import type { ClusterName } from "@quorate/protocol";
+import { brokerPermissions } from "@quorate/wire";
+import { shellWord } from "../../terminal/command-name";
+import type { WrittenFile } from "./account-files";
+
+/** The permissions for the JWT of each user, by the user's name. */
+export type JwtUsers = Readonly<Record<string, PermissionLists>>;
+
+export const USERS_FILE = "jwt-permissions.json";
+
+/** The default of nats-server's `max_control_line`. */
+const CONTROL_LINE_BYTES = 4096;
+/** What a login has besides the permissions: the other claims, two signatures and the client's settings. */
+const LOGIN_OVERHEAD_BYTES = 1536;
+
+/** No user gets a response permission. It would expire, and the permissions for the inboxes already cover every answer. */
+export function jwtUsers(
+  cluster: ClusterName,
+  users: readonly (PlannedLogin & { readonly inbox: string })[],
+): JwtUsers {
+  return Object.fromEntries(
+    users.map((user) => [
+      user.name,
+      permissionLists(brokerPermissions(cluster, { ...user, user: user.inbox })),
+    ]),
+  );
+}
+
+/** Returns the `max_control_line` that the brokers need, because a client sends its JWT in one line. */
+export function controlLineBytes(users: JwtUsers): number {
+  const sizes = Object.values(users).map((permissions) => {
+    // nsc is written in Go, whose JSON escapes this character.
+    const json = JSON.stringify(permissions).replaceAll(">", String.raw`\u003e`);
+    return Buffer.from(json).toString("base64url").length + LOGIN_OVERHEAD_BYTES;
+  });
+  return Math.ceil(Math.max(...sizes) / CONTROL_LINE_BYTES) * CONTROL_LINE_BYTES;
+}
+
+export function usersFile(users: JwtUsers): WrittenFile {
+  return {
+    name: USERS_FILE,
+    text: `${JSON.stringify(users, undefined, 2)}\n`,
+    use: "the permissions in each user's JWT",
+  };
+}
+
+/** Returns the script that creates the users. Their names in `nsc` begin with the cluster's, because clusters may share an account. */
+export function nscScript(cluster: ClusterName, account: string, users: JwtUsers): WrittenFile {
+  const calls = Object.entries(users).map(([name, { pub, sub }]) => {
+    const lists = { "--allow-pub": pub.allow, "--allow-sub": sub.allow, "--deny-sub": sub.deny };
+    const flags = Object.entries(lists).flatMap(([flag, subjects]) =>
+      subjects.map((subject) => `${flag} ${shellWord(csvField(subject))}`),
+    );
+    return [`user ${name}`, ...flags].join(" \\\n  ");
+  });
+  const lineBytes = controlLineBytes(users);
+  const advice =
+    lineBytes > CONTROL_LINE_BYTES ? `. Set max_control_line: ${lineBytes} or more on every broker` : "";
+  const user = `--account ${account} --name "${cluster}-$name"`;
+  return {
+    name: "nsc-users.sh",
+    text: `#!/bin/sh
+# Adds the users of the cluster ${cluster} to the account ${account}. Written by \`quorate broker-config\`: to change it, run that again.
+set -eu
+umask 077
+credentials=$(dirname "$0")/credentials
+mkdir -p "$credentials"
+
+user() {
+  name=$1
+  shift
+  if nsc describe user ${user} > /dev/null 2>&1; then verb=edit; else verb=add; fi
+  nsc "$verb" user ${user} "$@"
+  nsc generate creds ${user} > "$credentials/$name.new"
+  mv "$credentials/$name.new" "$credentials/$name.creds"
+}
+
+${calls.join("\n\n")}
+`,
+    use: `run it with sh where nsc has the account ${account}; it writes the .creds files${advice}`,
+  };
+}
+
+/** `nsc` reads the value of a flag as a line of CSV. */
+function csvField(text: string): string {
+  return /[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
