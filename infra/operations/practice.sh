@@ -62,6 +62,7 @@ start_unit() {
   command=$(sed -n 's#^ExecStart=/usr/local/bin/##p' <<< "$line" | tail -n 1)
   # shellcheck disable=SC2046,SC2086 # a word for each variable and flag
   env -u QUORATE_NATS_URL ETCD_LISTEN_NATS_URL="$(translate <<< nats://127.0.0.1:4222)" \
+    $(sed -n 's/^Environment=//p' <<< "$line") \
     $([ -z "$file" ] || grep '^[A-Z]' "$file" | tr -d '"') $command >> "$PRACTICE/$MACHINE/log" 2>&1 < /dev/null &
   echo $! > "$PRACTICE/$MACHINE/$1.pid"
 }

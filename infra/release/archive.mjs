@@ -28,6 +28,7 @@ QUORATE_CALLED_AS=\${0##*/} PATH="$here:$PATH" exec "$here/../lib/node_modules/q
 `;
 /** Parts of the dependencies that only their builds, or other systems, need. */
 const NEEDLESS = {
+  quorate: ["infra"], // the archive has the units at its top
   "@nxtedition/rocksdb": ["deps", "prebuilds.zip", "prebuilds", "binding.cc", "build.sh"],
   "@koromix/koffi-linux-x64": ["musl_x64"],
   "@koromix/koffi-linux-arm64": ["musl_arm64"],

@@ -1,4 +1,4 @@
-// The Debian package: the program in /usr/lib/quorate, a unit with a user and a data folder of its own, completions and manual pages.
+// The Debian package: the program in /usr/lib/quorate, the units with their user and data directory, completions and manual pages.
 import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ARCHITECTURES } from "../images/docker.mjs";
@@ -23,7 +23,8 @@ Description: replicated key-value store for cluster state, compatible with etcd
  clients use it unmodified. It brings ${SHIPPED_TEXT}.
  .
  "systemctl start quorate" runs one member. Its settings are in
- /etc/default/quorate.
+ /etc/default/quorate. The units raft-node@, kv-gateway@, watch-fanout@,
+ backup-agent@ and quorate-broker run separate services.
 `;
 const COPYRIGHT = `Quorate. Copyright 2026 The Quorate developers.
 It has the Apache License 2.0: /usr/share/common-licenses/Apache-2.0.
@@ -36,7 +37,13 @@ const changelog = () => `quorate (${VERSION}) stable; urgency=medium
 
  -- ${MAINTAINER}  ${new Date().toUTCString().replace("GMT", "+0000")}
 `;
-/** Starting it is up to the administrator: an etcd may still use the ports. */
+const UNITS = join(root, "infra/systemd");
+const BROKER_UNIT = "quorate-broker.service";
+const unitFiles = readdirSync(UNITS).filter((file) => file.endsWith(".service"));
+const installedName = (file) => file.replace("quorate-member", "quorate");
+/** These match every instance of a template. */
+const unitPatterns = unitFiles.map((file) => installedName(file).replace("@", "@*"));
+/** Starts and restarts are up to the administrator: an etcd may still use the ports, and members must restart one at a time. */
 const AFTER_INSTALL = `#!/bin/sh
 set -e
 if ! getent passwd quorate >/dev/null; then
@@ -47,7 +54,24 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
 `;
 const BEFORE_REMOVAL = `#!/bin/sh
 set -e
-if [ -d /run/systemd/system ] && [ "$1" = remove ]; then systemctl stop quorate || true; fi
+if [ -d /run/systemd/system ] && [ "$1" = remove ]; then
+  systemctl stop ${unitPatterns
+    .filter((name) => name !== BROKER_UNIT)
+    .map((name) => `'${name}'`)
+    .join(" ")} || true
+  # The services need their broker to stop gracefully.
+  systemctl stop ${BROKER_UNIT} || true
+fi
+`;
+/** Even a purge keeps the data, the backups, the files in /etc/quorate, and the user who owns them. */
+const AFTER_REMOVAL = `#!/bin/sh
+set -e
+if [ "$1" = purge ] && cd /etc/systemd/system/multi-user.target.wants 2>/dev/null; then
+  for link in ${unitPatterns.join(" ")}; do
+    [ -e "$link" ] || rm -f "$link"
+  done
+fi
+if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
 `;
 const SETTINGS = `# Settings of the member that "systemctl start quorate" runs: ETCD_* and QUORATE_* variables, one in each line.
 # All of them: quorate member run --help
@@ -69,8 +93,10 @@ export async function debianPackage(target, program, work, { arch, system }) {
   write("DEBIAN/conffiles", "/etc/default/quorate\n");
   write("DEBIAN/postinst", AFTER_INSTALL, 0o755);
   write("DEBIAN/prerm", BEFORE_REMOVAL, 0o755);
+  write("DEBIAN/postrm", AFTER_REMOVAL, 0o755);
   write("etc/default/quorate", SETTINGS);
-  write("usr/lib/systemd/system/quorate.service", unit());
+  mkdirSync(join(work, "etc/quorate"));
+  for (const file of unitFiles) write(`usr/lib/systemd/system/${installedName(file)}`, unit(file));
   for (const name of ["bin", "lib", "VERSIONS", LICENCES_FILE])
     cpSync(join(program, name), join(work, "usr/lib/quorate", name), {
       recursive: true,
@@ -127,10 +153,11 @@ async function librariesNeeded(work, architecture, system) {
   return /^shlibs:Depends=(.+)$/m.exec(output)[1];
 }
 
-/** The unit for a member, with the paths of the package. */
-function unit() {
-  return readFileSync(join(root, "infra/systemd/quorate-member.service"), "utf8")
+/** A unit with the paths of the package. */
+function unit(file) {
+  return readFileSync(join(UNITS, file), "utf8")
     .replace("The example is member.env.", "All of them have defaults.")
     .replace("EnvironmentFile=/etc/quorate/member.env", "EnvironmentFile=-/etc/default/quorate")
-    .replace("/usr/local/bin/quorate", "/usr/bin/quorate");
+    .replace("/usr/local/bin/quorate", "/usr/bin/quorate")
+    .replaceAll("/usr/local/bin/nats-server", "/usr/lib/quorate/bin/nats-server");
 }

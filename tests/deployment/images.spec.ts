@@ -44,6 +44,17 @@ describe("the programs in the image", () => {
     WITHIN_MS,
   );
 
+  it.each(["raft-node", "kv-gateway", "watch-fanout", "backup-agent"])(
+    "run %s as a command of quorate",
+    async (name) => {
+      const { stdout } = await run(nodeExecutable, [program("quorate"), name, "--help"], {
+        timeoutMs: WITHIN_MS,
+      });
+      expect(stdout).toMatch(new RegExp(`^Usage: .*${name} [^]*--nats-url`));
+    },
+    WITHIN_MS,
+  );
+
   it(
     "print the version as etcd does, if called by its name",
     async () => {

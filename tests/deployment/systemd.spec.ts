@@ -52,7 +52,7 @@ describe("the systemd units", () => {
 
   it("use options that the programs accept", () => {
     const variables = environmentOf("member.env");
-    const { options, warnings } = parseMemberOptions(flagsOf("quorate-member.service").slice(1), variables);
+    const { options, warnings } = parseMemberOptions(flagsOf("quorate-member.service"), variables);
     expect(warnings).toEqual([]);
     expect(options).toMatchObject({ name: "m1", dataDir: "/var/lib/quorate/member", clientCertAuth: true });
     const node = ["NAME=m1", "MEMBER_ID=a1", "CLUSTER=prod", "CLUSTER_ID=c1", "INITIAL_CLUSTER=m1=a1"];
@@ -95,7 +95,7 @@ describe("the systemd units", () => {
         const path = join(place.path, file.replace("@.", "@1."));
         copyFileSync(join(folder, file), path);
         // systemd-analyze also looks for the program, which is not installed here.
-        writeFileSync(path, textOf(file).replace(/^ExecStart=\S+/m, "ExecStart=/bin/true"));
+        writeFileSync(path, textOf(file).replace(/^(Exec\w+)=\S+/gm, "$1=/bin/true"));
         const { exitCode, stderr } = await run("systemd-analyze", ["verify", "--man=no", path], {
           timeoutMs: 30_000,
         });
@@ -114,9 +114,9 @@ function settingOf(file: string, name: string): string | undefined {
   return new RegExp(`^${name}=(.*)$`, "m").exec(textOf(file))?.[1];
 }
 
-/** The arguments for instance 1 of a template unit. */
+/** The flags for instance 1 of a template unit. */
 function flagsOf(file: string): string[] {
-  return settingOf(file, "ExecStart")!.replaceAll("%i", "1").split(" ").slice(1);
+  return settingOf(file, "ExecStart")!.replaceAll("%i", "1").split(" ").slice(2);
 }
 
 function environmentOf(file: string): Record<string, string> {

@@ -1,8 +1,10 @@
-import { existsSync } from "node:fs";
-import { basename, dirname } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 
 import { isRequired, whatIsMissing } from "../containers/docker-access";
+import { stepsOf } from "../e2e/walk-through";
 import { succeed } from "../harness/child-process";
+import { repositoryRoot } from "../harness/repository";
 import { Container } from "./container";
 import { debianImage } from "./debian-image";
 import { useMember, WITHIN_MS } from "./installed-member";
@@ -12,6 +14,16 @@ const INSTALL_AND_USE_MS = 3 * WITHIN_MS;
 const missing = whatIsMissing();
 const isSkipped = missing !== undefined && !isRequired();
 
+const UNITS = ["quorate-broker", "raft-node@n1", "kv-gateway@g1", "watch-fanout@f1", "backup-agent@a1"];
+/** Uses every directory that the units make writable. */
+const SETTINGS = String.raw`cd /etc/quorate
+printf '%s\n' 'listen: 127.0.0.1:4222' 'lame_duck_grace_period: "1s"' > broker.conf
+settings() { printf 'QUORATE_%s\n' CLUSTER=prod NATS_URL=nats://127.0.0.1:4222 LOG_OUTPUTS=/var/log/quorate/$1.log $2 > $1.env; }
+settings raft-node-n1
+settings kv-gateway-g1 AUDIT_LOG=/var/lib/quorate/audit.log
+settings watch-fanout-f1
+settings backup-agent-a1 TARGET=/var/lib/quorate-backups`;
+
 // Goal: what isn't for npm works, too. Method: in containers that reach no network and no file of this machine but the release.
 (isSkipped ? describe.skip : describe)("a release in containers", () => {
   (existsSync("/usr/bin/dpkg-deb") ? it : it.skip)(
@@ -20,14 +32,7 @@ const isSkipped = missing !== undefined && !isRequired();
       const stopwatch = new Stopwatch("Debian package");
       const file = await releaseFile(/amd64\.deb$/);
       await using image = await debianImage();
-      await using machine = await Container.start(image.tag, {
-        // systemd mounts and writes control groups.
-        flags: ["--cap-add=SYS_ADMIN", "--security-opt=apparmor=unconfined", "--cgroupns=private"].concat([
-          "--tmpfs=/run",
-          "--tmpfs=/tmp",
-          `--volume=${dirname(file)}:/release:ro`,
-        ]),
-      });
+      await using machine = await startSystemd(image.tag, file);
       await machine.untilAnswers("systemctl", "is-system-running", "--wait");
       const installing = machine.run("apt-get", "install", "--yes", `/release/${basename(file)}`);
       await stopwatch.measure("installed in", () => installing);
@@ -46,6 +51,53 @@ const isSkipped = missing !== undefined && !isRequired();
       expect(await machine.run("sh", "-c", "pgrep --list-full --euid quorate || ls /var/lib/quorate")).toBe(
         "member\n",
       );
+    },
+    INSTALL_AND_USE_MS,
+  );
+
+  (existsSync("/usr/bin/dpkg-deb") ? it : it.skip).each([
+    ["Debian package", /amd64\.deb$/],
+    ["archive", /linux-x64\.tar\.gz$/],
+  ])(
+    "has units in the %s that run the separate services",
+    async (kind, pattern) => {
+      const file = await releaseFile(pattern);
+      await using image = await debianImage();
+      await using machine = await startSystemd(image.tag, file);
+      const sh = (script: string): Promise<string> => machine.run("sh", "-ec", script);
+      await machine.untilAnswers("systemctl", "is-system-running", "--wait");
+      const { commands } = stepsOf(readFileSync(join(repositoryRoot, "infra/systemd/README.md"), "utf8"))[0]!;
+      const installation =
+        kind === "archive"
+          ? `mkdir -p /opt /usr/local/bin; tar -xzf /release/${basename(file)} -C /opt; cd /opt/quorate-*; ${commands}`
+          : `dpkg --install /release/${basename(file)}`;
+      await sh(installation);
+      await sh(SETTINGS);
+      expect(await sh(`systemd-analyze verify ${UNITS.join(".service ")}.service 2>&1`)).toBe("");
+
+      await machine.run("systemctl", "enable", "--now", ...UNITS);
+      const quorate =
+        "PATH=$PATH:/usr/local/bin QUORATE_CLUSTER=prod QUORATE_NATS_URL=nats://127.0.0.1:4222 quorate";
+      await machine.untilAnswers("sh", "-c", `${quorate} put greeting hello`);
+      await machine.untilAnswers("sh", "-c", `${quorate} backup now`);
+      expect(await sh(`${quorate} backup verify --all`)).toContain("is whole");
+      await sh(
+        `ln -s "$(PATH=$PATH:/usr/local/bin command -v quorate)" /tmp/etcdctl; /tmp/etcdctl snapshot save /tmp/saved.db`,
+      );
+      await machine.untilAnswers("grep", "greeting", "/var/lib/quorate/audit.log");
+      await machine.run("systemctl", "reload", "quorate-broker");
+      const states = (): Promise<string> =>
+        machine.run("systemctl", "show", "--property=MainPID,NRestarts,ActiveState", ...UNITS);
+      const running = await states();
+      expect(running.match(/NRestarts=0\nActiveState=active/g)).toHaveLength(UNITS.length);
+      if (kind === "archive") return;
+
+      await sh(installation); // as an upgrade
+      expect(await states()).toBe(running);
+      await machine.run("dpkg", "--purge", "quorate");
+      expect(await sh("pgrep --list-full --euid quorate || find /etc/systemd/system -xtype l")).toBe("");
+      expect(await sh("ls /var/lib/quorate")).toContain("raft-node-n1");
+      expect(await sh(`grep -l '"stopped"' /var/log/quorate/* | wc -l`)).toBe("4\n");
     },
     INSTALL_AND_USE_MS,
   );
@@ -76,3 +128,15 @@ const isSkipped = missing !== undefined && !isRequired();
     INSTALL_AND_USE_MS,
   );
 });
+
+/** Starts a machine that has the directory of `file` as /release. */
+function startSystemd(image: string, file: string): Promise<Container> {
+  return Container.start(image, {
+    // systemd mounts and writes control groups.
+    flags: ["--cap-add=SYS_ADMIN", "--security-opt=apparmor=unconfined", "--cgroupns=private"].concat([
+      "--tmpfs=/run",
+      "--tmpfs=/tmp",
+      `--volume=${dirname(file)}:/release:ro`,
+    ]),
+  });
+}
