@@ -1,4 +1,6 @@
-# stacked: each member brings its broker. external: brokers, gateways and fan-outs are pods of their own.
+# stacked: each member has all services, and brings its broker.
+# services: raft-nodes, gateways, fan-outs and backup agents are pods of their own. `members` then describes the raft-nodes.
+# external: like services, but with whole members in place of raft-nodes.
 topology: stacked
 
 image:
@@ -41,6 +43,7 @@ members:
   readScale: auto
   # Flags of `quorate member` by their names: quota-backend-bytes: 4294967296
   # auto-compaction-mode is space, unless it or auto-compaction-retention is given. auto-heal is on.
+  # Services in pods of their own get the settings that concern them, such as audit-log.
   settings: {}
   storage:
     # Three times the quota, plus 4Gi. Default: 30Gi for a new release, and unchanged in an upgrade.
@@ -69,7 +72,7 @@ members:
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
-  # More environment variables, such as OTEL_EXPORTER_OTLP_ENDPOINT. QUORATE_* and ETCD_* have no effect: members read a file.
+  # More environment variables. OTEL_* reach all services. Use settings in place of QUORATE_* and ETCD_*.
   env: []
   volumes: []
   volumeMounts: []
@@ -105,7 +108,7 @@ networkPolicy:
   monitoring: []
   # Peers at which members reach the API server for members.readScale, on port 443 or 6443. Empty: any address.
   apiServers: []
-  # More egress rules for members, for example to a trace collector.
+  # More egress rules for all pods, for example to S3 or a trace collector.
   egress: []
 
 podDisruptionBudget:
@@ -130,7 +133,7 @@ prometheusRule:
   # Default: those of the ServiceMonitor.
   labels: {}
 
-# Backup agents: beside each member's broker (stacked), or pods of their own (external). One of them makes the backups.
+# Backup agents: beside each member's broker (stacked), or pods of their own. One of them makes the backups.
 backups:
   enabled: false
   # s3://bucket/prefix?region=…&endpoint=…; networkPolicy.egress must allow it. Not used with a claim.
@@ -145,7 +148,9 @@ backups:
   restore: ""
   # Flags of `backup-agent` by their names: full-schedule: "0 3 * * *"
   settings: {}
-  # For the external topology.
+  # More environment variables.
+  env: []
+  # Not for the stacked topology.
   replicas: 2
   resources:
     requests:
@@ -154,7 +159,7 @@ backups:
     limits:
       memory: 512Mi
 
-# The rest is for the external topology only.
+# The rest is for the topologies services and external.
 brokers:
   # Brokers that exist already, such as tls://nats.nats.svc:4222. The chart then runs none.
   urls: []
@@ -164,6 +169,16 @@ brokers:
   clientCertSecret: ""
   # A Secret with what `quorate broker-config` writes. The chart's README has the command.
   usersSecret: ""
+  # Or, for brokers that exist, a Secret for each service with its .creds file. A renewed Secret needs no restart.
+  credentialsSecrets:
+    members: ""
+    gateways: ""
+    fanouts: ""
+    backups: ""
+    # Optional, for the `quorate` commands that you run in a member's pod.
+    admin: ""
+  # The key of the file in each of these Secrets.
+  credentialsKey: user.creds
   image: nats:2.15.1
   replicas: 3
   resources:
@@ -175,6 +190,11 @@ brokers:
 
 gateways:
   replicas: 2
+  # Flags of `kv-gateway` by their names. These four values add to what the pods get from `members`, and win over it.
+  settings: {}
+  env: []
+  volumes: []
+  volumeMounts: []
   resources:
     requests:
       cpu: 100m
@@ -184,6 +204,11 @@ gateways:
 
 fanouts:
   replicas: 2
+  # Flags of `watch-fanout` by their names. These four values add to what the pods get from `members`, and win over it.
+  settings: {}
+  env: []
+  volumes: []
+  volumeMounts: []
   resources:
     requests:
       cpu: 100m

@@ -69,6 +69,22 @@ const RESTORING = over(EXTERNAL, {
   backups: { restore: "some-id" },
   members: { readScale: false, replicas: 5 },
 });
+const SERVICES = over(OWN_BROKERS, {
+  topology: "services",
+  prometheusRule: { enabled: true },
+  witness: { claimName: "backups" },
+  backups: { restore: "some-id" },
+  members: {
+    settings: { "audit-log": "/audit/log", "max-request-bytes": 33554432, "auto-heal": true },
+    env: [{ name: "OTEL_EXPORTER_OTLP_ENDPOINT", value: "http://collector:4318" }],
+  },
+  fanouts: { settings: { "streams-max": 2000000 } },
+  brokers: {
+    urls: ["tls://a.example:4222"],
+    usersSecret: "",
+    credentialsSecrets: { members: "m", gateways: "g", fanouts: "f", backups: "b", admin: "a" },
+  },
+});
 const CASES = [
   ["stacked, with certificates", SECURE],
   ["stacked, in the clear", PLAIN],
@@ -77,6 +93,8 @@ const CASES = [
   ["external, from a backup", RESTORING],
   ["external, with TLS and users for its brokers", OWN_BROKERS],
   ["external, on brokers that exist", OTHER_BROKERS],
+  ["services, on brokers that exist", SERVICES],
+  ["services, in the clear", over(PLAIN, { topology: "services" })],
 ] as const;
 
 const schema = readChartFile("values.schema.json");
@@ -185,7 +203,7 @@ describe("the values of the chart", () => {
   });
 
   it("are all used: each of them changes the rendered text", () => {
-    const bases = [SECURE, EXTERNAL, PLAIN].map(
+    const bases = [SECURE, EXTERNAL, PLAIN, SERVICES].map(
       (values) => [values, JSON.stringify(renderChartTexts(values))] as const,
     );
     const unused = leavesOf(readChartFile("values.yaml")).filter(([path, value]) => {
@@ -213,7 +231,9 @@ describe("the values of the chart", () => {
 });
 
 describe("the members of the chart", () => {
-  it.each(CASES)("get options that `quorate member` accepts without a warning: %s", async (_, values) => {
+  const cases = CASES.filter(([, values]) => values["topology"] !== "services");
+
+  it.each(cases)("get options that `quorate member` accepts without a warning: %s", async (_, values) => {
     for (const { file, options, warnings } of await optionsOfPods(values)) {
       expect(warnings).toEqual([]);
       expect(file).toBe(`${options.name}.yaml`);

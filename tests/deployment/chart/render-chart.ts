@@ -50,15 +50,22 @@ export function manifestsOf(text: string): Manifest[] {
     .filter((manifest) => manifest !== null);
 }
 
+let parsed: ReturnType<typeof parseTemplates> | undefined;
+
+function parseTemplates(): { readonly files: readonly string[]; readonly templates: Templates } {
+  const folder = join(chartFolder, "templates");
+  const files = readdirSync(folder).sort();
+  const templates: Templates = new Map();
+  for (const file of files) parseTemplate(file, readFileSync(join(folder, file), "utf8"), templates);
+  return { files, templates };
+}
+
 /** The rendered text of each file of `templates`. */
 export function renderChartTexts(
   given: Mapping,
   installed: readonly Manifest[] = [],
 ): Readonly<Record<string, string>> {
-  const folder = join(chartFolder, "templates");
-  const files = readdirSync(folder).sort();
-  const templates: Templates = new Map();
-  for (const file of files) parseTemplate(file, readFileSync(join(folder, file), "utf8"), templates);
+  const { files, templates } = (parsed ??= parseTemplates());
   const chart = readChartFile("Chart.yaml");
   const dot = {
     Values: valuesOf(given),

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { posix } from "node:path";
 import { parse, stringify } from "yaml";
 
 /** The chart refuses its values. */
@@ -6,6 +7,7 @@ export class ChartFailure extends Error {
   override readonly name = "ChartFailure";
 }
 
+type Dictionary = Readonly<Record<string, unknown>>;
 type TemplateFunction = (...args: readonly unknown[]) => unknown;
 
 /** The functions of Go and Helm that the chart uses, with their original meaning. The renderer adds `include`. */
@@ -23,10 +25,28 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   mulf: (a, b) => numberOf(a) * numberOf(b),
   divf: (a, b) => numberOf(a) / numberOf(b),
   ceil: (arg) => Math.ceil(numberOf(arg)),
+  min: (...args) => Math.min(...args.map(numberOf)),
+  max: (...args) => Math.max(...args.map(numberOf)),
+  atoi: (text) => (/^\d+$/.test(text as string) ? Number(text) : 0),
+  len: (text) => (text as string).length,
   until: (count) => Array.from({ length: numberOf(count) }, (_, at) => at),
   list: (...args) => args,
   append: (list, item) => [...(list as readonly unknown[]), item],
-  index: (map, key) => (map as Readonly<Record<string, unknown>>)[String(key)],
+  prepend: (list, item) => [item, ...(list as readonly unknown[])],
+  concat: (...lists) => lists.flat(),
+  reverse: (list) => (list as readonly unknown[]).toReversed(),
+  uniq: (list) => [
+    ...new Map((list as readonly unknown[]).map((item) => [JSON.stringify(item), item])).values(),
+  ],
+  first: (list) => (list as readonly unknown[])[0],
+  keys: (map) => Object.keys(map as object),
+  values: (map) => Object.values(map as Dictionary),
+  hasKey: (map, key) => Object.hasOwn(map as object, key as string),
+  get: (map, key) => (map as Dictionary)[key as string] ?? "",
+  dig: (...args) =>
+    args.slice(0, -2).reduce((map, key) => (map as Dictionary | undefined)?.[key as string], args.at(-1)) ??
+    args.at(-2),
+  index: (map, key) => (map as Dictionary)[String(key)],
   dict: (...args) =>
     Object.fromEntries(args.flatMap((key, at) => (at % 2 === 0 ? [[key as string, args[at + 1]]] : []))),
   set: (map, key, value) => Object.assign(map as object, { [key as string]: value }),
@@ -36,7 +56,9 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
     !Array.isArray(value) &&
     typeof value === { bool: "boolean", string: "string", map: "object" }[kind as string],
   toJson: (value) => JSON.stringify(value),
-  fromYaml: (text) => parse(text as string) as unknown,
+  // Most templates return JSON, which is much faster to read as such.
+  fromYaml: (text): unknown =>
+    (text as string).startsWith("{") ? JSON.parse(text as string) : parse(text as string),
   replace: (part, other, text) => (text as string).replaceAll(part as string, other as string),
   regexMatch: (pattern, text) => new RegExp(pattern as string).test(text as string),
   regexReplaceAll: (pattern, text, other) =>
@@ -47,6 +69,15 @@ export const TEMPLATE_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   last: (list) => (list as readonly unknown[]).at(-1),
   trim: (text) => (text as string).trim(),
   contains: (part, text) => (text as string).includes(part as string),
+  lower: (text) => (text as string).toLowerCase(),
+  upper: (text) => (text as string).toUpperCase(),
+  regexFind: (pattern, text) => new RegExp(pattern as string).exec(text as string)?.[0] ?? "",
+  dir: (path) => posix.dirname(path as string),
+  base: (path) => posix.basename(path as string),
+  clean: (path) => posix.join(path as string, "."),
+  hasPrefix: (prefix, text) => (text as string).startsWith(prefix as string),
+  trimPrefix: (prefix, text) =>
+    (text as string).startsWith(prefix as string) ? (text as string).slice((prefix as string).length) : text,
   hasSuffix: (suffix, text) => (text as string).endsWith(suffix as string),
   default: (fallback, given) => (isTrue(given) ? given : fallback),
   ternary: (yes, no, test) => (isTrue(test) ? yes : no),

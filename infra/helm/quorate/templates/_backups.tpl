@@ -1,4 +1,4 @@
-{{- /* A backup agent as a container: a dictionary with root and natsUrl, and brokerCredentials if it runs in a member's pod. */ -}}
+{{- /* A backup agent as a container: a dictionary with root, natsUrl, added (see quorate.serviceAdditions), and brokerCredentials if it runs in a member's pod. */ -}}
 {{- define "quorate.backupAgent" -}}
 {{- $backups := .root.Values.backups -}}
 {{- $isBesideMember := ne .brokerCredentials "" -}}
@@ -52,14 +52,13 @@ args:
   {{- if $backups.encryptionSecret }}
   - --encryption-key-file=/encryption/key
   {{- end }}
-  {{- range $name, $value := $backups.settings }}
-  - {{ printf "--%s=%s" $name (include "quorate.flagValue" (dict "name" $name "value" $value)) | quote }}
-  {{- end }}
+  {{- include "quorate.items" (list 2 .added.args) }}
 env:
   - name: POD_NAME
     valueFrom:
       fieldRef:
         fieldPath: metadata.name
+  {{- include "quorate.items" (list 2 .added.env) }}
 {{- with $backups.credentialsSecret }}
 envFrom:
   - secretRef:
@@ -91,10 +90,11 @@ volumeMounts:
     mountPath: /data
     readOnly: true
   {{- end }}
-  {{- with include "quorate.brokerMounts" .root }}
+  {{- with include "quorate.brokerMounts" (dict "root" .root "users" (list "backup")) }}
   {{- trim . | nindent 2 }}
   {{- end }}
   {{- include "quorate.backupMounts" .root | nindent 2 }}
+  {{- include "quorate.items" (list 2 .added.mounts) }}
 {{- end -}}
 
 {{- /* The claim and the Secrets of the backups, for an agent or for a member that restores. */ -}}

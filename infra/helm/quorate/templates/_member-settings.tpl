@@ -35,7 +35,7 @@ listen-client-urls: {{ include "quorate.clientScheme" . }}://0.0.0.0:2379
 listen-peer-urls: {{ include "quorate.peerScheme" . }}://0.0.0.0:2380
 listen-metrics-urls: http://0.0.0.0:2381
 direct-connections: 2383
-{{- if eq .Values.topology "external" }}
+{{- if ne .Values.topology "stacked" }}
 nats-url: {{ include "quorate.brokerUrls" . }}
 {{- include "quorate.brokerLogin" (dict "root" . "user" "member" "format" "%s: %s") }}
 {{- end }}

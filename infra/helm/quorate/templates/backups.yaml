@@ -1,5 +1,6 @@
-{{- if and .Values.backups.enabled (eq .Values.topology "external") }}
+{{- if and .Values.backups.enabled (ne .Values.topology "stacked") }}
 {{- $part := dict "root" . "component" "backups" }}
+{{- $added := fromYaml (include "quorate.podAdditions" (dict "root" . "program" "backup-agent" "own" .Values.backups)) }}
 # One of several agents makes the backups. In the stacked topology there is one in each member's pod, beside its broker.
 apiVersion: apps/v1
 kind: Deployment
@@ -28,7 +29,7 @@ spec:
       {{- end }}
       {{- include "quorate.spread" $part | nindent 6 }}
       containers:
-        - {{- include "quorate.backupAgent" (dict "root" . "natsUrl" (include "quorate.brokerUrls" .) "brokerCredentials" "") | nindent 10 }}
+        - {{- include "quorate.backupAgent" (dict "root" . "added" $added "natsUrl" (include "quorate.brokerUrls" .) "brokerCredentials" "") | nindent 10 }}
       volumes:
         - name: scratch
           emptyDir: {}
@@ -36,4 +37,5 @@ spec:
         {{- with include "quorate.brokerVolumes" (dict "root" . "users" (list "backup")) }}
         {{- trim . | nindent 8 }}
         {{- end }}
+        {{- include "quorate.items" (list 8 $added.volumes) }}
 {{- end }}

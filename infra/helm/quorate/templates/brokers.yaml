@@ -1,4 +1,4 @@
-{{- if and (eq .Values.topology "external") (not .Values.brokers.urls) }}
+{{- if and (ne .Values.topology "stacked") (not .Values.brokers.urls) }}
 {{- $brokers := .Values.brokers }}
 {{- $root := . }}
 {{- $name := printf "%s-brokers" (include "quorate.name" .) }}

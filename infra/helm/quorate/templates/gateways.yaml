@@ -1,8 +1,8 @@
-{{- if eq .Values.topology "external" }}
-{{- $root := . }}
+{{- if ne .Values.topology "stacked" }}
 {{- $name := include "quorate.name" . }}
 {{- $tls := .Values.tls.client }}
-{{- $brokerMounts := include "quorate.brokerMounts" . }}
+{{- $brokerMounts := include "quorate.brokerMounts" (dict "root" . "users" (list "gateway")) }}
+{{- $added := fromYaml (include "quorate.podAdditions" (dict "root" . "program" "kv-gateway" "own" .Values.gateways)) }}
 {{- $gateway := dict "root" . "component" "gateway" }}
 {{- $fanout := dict "root" . "component" "fanout" }}
 # Gateways: the client port.
@@ -56,11 +56,13 @@ spec:
             - --client-cert-auth
             {{- end }}
             {{- end }}
+            {{- include "quorate.items" (list 12 $added.args) }}
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            {{- include "quorate.items" (list 12 $added.env) }}
           ports:
             - name: client
               containerPort: 2379
@@ -83,6 +85,7 @@ spec:
             {{- with $brokerMounts }}
             {{- trim . | nindent 12 }}
             {{- end }}
+            {{- include "quorate.items" (list 12 $added.mounts) }}
       volumes:
         - name: tmp
           emptyDir: {}
@@ -95,8 +98,12 @@ spec:
         {{- with include "quorate.brokerVolumes" (dict "root" . "users" (list "gateway")) }}
         {{- trim . | nindent 8 }}
         {{- end }}
+        {{- include "quorate.items" (list 8 $added.volumes) }}
+{{- $brokerMounts = include "quorate.brokerMounts" (dict "root" . "users" (list "fanout")) }}
+{{- $added = fromYaml (include "quorate.podAdditions" (dict "root" . "program" "watch-fanout" "own" .Values.fanouts)) }}
+{{- $hasProbes := eq .Values.topology "services" }}
 ---
-# Fan-outs serve watchers. They listen on no port, so there is nothing to probe: a fan-out that can't go on ends by itself.
+# Fan-outs serve watchers. One that can't go on ends by itself.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -139,19 +146,32 @@ spec:
             {{- with .Values.cluster.eventPrefixes }}
             - {{ printf "--event-prefixes=%s" (join "," .) | quote }}
             {{- end }}
+            {{- if $hasProbes }}
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- end }}
+            {{- include "quorate.items" (list 12 $added.args) }}
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            {{- include "quorate.items" (list 12 $added.env) }}
+          {{- if $hasProbes }}
+          ports:
+            - name: metrics
+              containerPort: 2381
+          {{- include "quorate.probes" . | nindent 10 }}
+          {{- end }}
           securityContext:
             {{- include "quorate.containerSecurity" . | nindent 12 }}
           resources:
             {{- toYaml .Values.fanouts.resources | nindent 12 }}
-      {{- if $brokerMounts }}
+      {{- if or $brokerMounts $added.mounts $added.volumes }}
           volumeMounts:
             {{- trim $brokerMounts | nindent 12 }}
+            {{- include "quorate.items" (list 12 $added.mounts) }}
       volumes:
         {{- include "quorate.brokerVolumes" (dict "root" . "users" (list "fanout")) | trim | nindent 8 }}
+        {{- include "quorate.items" (list 8 $added.volumes) }}
       {{- end }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- include "quorate.rules" . }}
 {{- $root := . }}
 {{- $name := include "quorate.name" . }}
+{{- $isNode := eq .Values.topology "services" }}
 # The members that Helm knows. A leader that can't ask Kubernetes removes those without a file. Pods of earlier charts start from these files.
 apiVersion: v1
 kind: ConfigMap
@@ -10,8 +11,12 @@ metadata:
     {{- include "quorate.labels" (dict "root" . "component" "member") | nindent 4 }}
 data:
   {{- range $ordinal := until (int .Values.members.replicas) }}
+  {{- if $isNode }}
+  {{ $name }}-{{ $ordinal }}.yaml: ""
+  {{- else }}
   {{ $name }}-{{ $ordinal }}.yaml: |
     {{- include "quorate.memberSettings" (dict "root" $root "ordinal" $ordinal) | nindent 4 }}
+  {{- end }}
   {{- end }}
 ---
 # The file that each pod starts from, also for the pods that `kubectl scale` may add. A cluster with one founder must not grow.
@@ -24,6 +29,11 @@ metadata:
 data:
   {{- $mayGrow := and (ne (include "quorate.readsScale" .) "") (ne (int .Values.members.founders) 1) }}
   {{- range $ordinal := until (ternary 9 (int .Values.members.replicas) $mayGrow) }}
+  {{- if $isNode }}
+  {{ $name }}-{{ $ordinal }}.env: |
+    {{- include "quorate.nodeVariables" (dict "root" $root "ordinal" $ordinal) | nindent 4 }}
+  {{- else }}
   {{ $name }}-{{ $ordinal }}.yaml: |
     {{- include "quorate.memberSettings" (dict "root" $root "ordinal" $ordinal) | nindent 4 }}
+  {{- end }}
   {{- end }}

@@ -5,6 +5,16 @@
 {{- $restores := include "quorate.initialBackup" . }}
 {{- $witness := default (dict) (index .Values "witness") }}
 {{- $readsScale := include "quorate.readsScale" . }}
+{{- $isNode := eq .Values.topology "services" }}
+{{- $logins := dict "root" . "users" (list (ternary "node" "member" $isNode) "admin") }}
+{{- $volumes := default (list) $members.volumes }}
+{{- $mounts := default (list) $members.volumeMounts }}
+{{- with $witness.claimName }}
+{{- $volumes = prepend $volumes (dict "name" "witness" "persistentVolumeClaim" (dict "claimName" .)) }}
+{{- $mounts = prepend $mounts (dict "name" "witness" "mountPath" "/witness") }}
+{{- end }}
+{{- $backupsClaim := and (or $hasAgent $restores) .Values.backups.claimName }}
+{{- $added := fromYaml (include "quorate.oncePerClaim" (dict "backups" $backupsClaim "volumes" $volumes "mounts" $mounts)) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,8 +38,12 @@ spec:
     metadata:
       labels:
         {{- include "quorate.podLabels" $part | nindent 8 }}
+      {{- if or (not $isNode) $members.podAnnotations }}
       annotations:
+      {{- end }}
+        {{- if not $isNode }}
         checksum/settings: {{ include "quorate.sharedSettings" . | sha256sum }}
+        {{- end }}
         {{- with $members.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -61,11 +75,15 @@ spec:
       {{- end }}
       {{- include "quorate.spread" $part | nindent 6 }}
       containers:
-        - name: member
+        - name: {{ ternary "raft-node" "member" $isNode }}
           image: {{ include "quorate.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- if $isNode }}
+          {{- include "quorate.nodeCommand" . | nindent 10 }}
+          {{- else }}
           command: [quorate, member]
           args: ["--config-file=/etc/quorate-settings/$(POD_NAME).yaml"]
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -88,7 +106,7 @@ spec:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
             {{- end }}
-            {{- if eq .Values.topology "external" }}
+            {{- if ne .Values.topology "stacked" }}
             - name: QUORATE_BROKER_WAIT_MS
               value: {{ include "quorate.brokerWaitMs" . | quote }}
             {{- end }}
@@ -99,12 +117,12 @@ spec:
             # For `kubectl exec {{ $name }}-0 -- quorate member list`; the member itself does not read it.
             - name: QUORATE_CLUSTER
               value: {{ .Values.cluster.token | quote }}
-            {{- if eq .Values.topology "external" }}
+            {{- if ne .Values.topology "stacked" }}
             - name: QUORATE_NATS_URL
               value: {{ include "quorate.brokerUrls" . }}
-            {{- if .Values.brokers.usersSecret }}
+            {{- with include "quorate.credentialsFile" (dict "root" . "user" "admin") }}
             - name: QUORATE_BROKER_CREDENTIALS
-              value: /brokers/users/admin-all.nkey
+              value: {{ . }}
             {{- end }}
             {{- if .Values.brokers.tlsSecret }}
             - name: QUORATE_BROKER_TRUSTED_CA_FILE
@@ -134,10 +152,12 @@ spec:
             {{- end }}
           {{- end }}
           ports:
+            {{- if not $isNode }}
             - name: client
               containerPort: 2379
             - name: peer
               containerPort: 2380
+            {{- end }}
             - name: metrics
               containerPort: 2381
             - name: direct
@@ -164,13 +184,9 @@ spec:
             {{- if $restores }}
             {{- include "quorate.backupMounts" . | nindent 12 }}
             {{- end }}
-            {{- if $witness.claimName }}
-            - name: witness
-              mountPath: /witness
-            {{- end }}
             - name: tmp
               mountPath: /tmp
-            {{- if .Values.tls.client.secretName }}
+            {{- if and (not $isNode) .Values.tls.client.secretName }}
             - name: client-tls
               mountPath: /tls/client
               readOnly: true
@@ -180,14 +196,14 @@ spec:
               mountPath: /tls/peer
               readOnly: true
             {{- end }}
-            {{- with include "quorate.brokerMounts" . }}
+            {{- with include "quorate.brokerMounts" $logins }}
             {{- trim . | nindent 12 }}
             {{- end }}
-            {{- with $members.volumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "quorate.items" (list 12 $added.mounts) }}
         {{- if $hasAgent }}
-        - {{- include "quorate.backupAgent" (dict "root" . "natsUrl" "nats://127.0.0.1:4222" "brokerCredentials" "/data/quorate/broker/backup.nkey") | nindent 10 }}
+        {{- $agent := fromYaml (include "quorate.serviceAdditions" (dict "root" . "program" "backup-agent" "own" .Values.backups)) }}
+        {{- $once := fromYaml (include "quorate.oncePerClaim" (dict "backups" $backupsClaim "volumes" $volumes "mounts" $agent.mounts)) }}
+        - {{- include "quorate.backupAgent" (dict "root" . "added" (set $agent "mounts" $once.mounts) "natsUrl" "nats://127.0.0.1:4222" "brokerCredentials" "/data/quorate/broker/backup.nkey") | nindent 10 }}
         {{- end }}
       volumes:
         {{- if $hasAgent }}
@@ -218,14 +234,9 @@ spec:
                       fieldRef:
                         fieldPath: metadata.namespace
         {{- end }}
-        {{- with $witness.claimName }}
-        - name: witness
-          persistentVolumeClaim:
-            claimName: {{ . | quote }}
-        {{- end }}
         - name: tmp
           emptyDir: {}
-        {{- with .Values.tls.client.secretName }}
+        {{- with and (not $isNode) .Values.tls.client.secretName }}
         - name: client-tls
           secret:
             secretName: {{ . | quote }}
@@ -237,12 +248,10 @@ spec:
             secretName: {{ . | quote }}
             defaultMode: 0440
         {{- end }}
-        {{- with include "quorate.brokerVolumes" (dict "root" . "users" (list "member" "admin")) }}
+        {{- with include "quorate.brokerVolumes" $logins }}
         {{- trim . | nindent 8 }}
         {{- end }}
-        {{- with $members.volumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "quorate.items" (list 8 $added.volumes) }}
   volumeClaimTemplates:
     - metadata:
         name: data

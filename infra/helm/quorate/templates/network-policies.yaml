@@ -1,15 +1,24 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $root := . }}
 {{- $name := include "quorate.name" . }}
-{{- $isExternal := eq .Values.topology "external" }}
+{{- $isApart := ne .Values.topology "stacked" }}
 {{- $servers := list "member" }}
 {{- $onBrokers := list }}
-{{- if $isExternal }}
+{{- if $isApart }}
 {{- $servers = list "member" "gateway" }}
 {{- $onBrokers = list "member" "gateway" "fanout" }}
 {{- if .Values.backups.enabled }}
 {{- $onBrokers = append $onBrokers "backups" }}
 {{- end }}
+{{- end }}
+{{- /* The pods without a client port, with their ports for metrics. */}}
+{{- $others := dict }}
+{{- if eq .Values.topology "services" }}
+{{- $servers = list "gateway" }}
+{{- $others = dict "member" 2381 "fanout" 2381 }}
+{{- end }}
+{{- if and $isApart .Values.backups.enabled }}
+{{- $_ := set $others "backups" 2382 }}
 {{- end }}
 {{- /* Clients reach the client port, monitoring the metrics port, and nobody the rest. Policies do not hold up the kubelet's probes. */}}
 {{- range $component := $servers }}
@@ -38,31 +47,31 @@ spec:
     {{- with $root.Values.networkPolicy.monitoring }}
     - ports:
         - port: 2381
-        {{- if and $root.Values.backups.enabled (not $isExternal) }}
+        {{- if and $root.Values.backups.enabled (not $isApart) }}
         - port: 2382
         {{- end }}
       from:
         {{- toYaml . | nindent 8 }}
     {{- end }}
 {{- end }}
-{{- if and $isExternal .Values.backups.enabled .Values.networkPolicy.monitoring }}
+{{- range $component, $port := ternary (dict) $others (not .Values.networkPolicy.monitoring) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ $name }}-backups-metrics
+  name: {{ $name }}-{{ $component }}-metrics
   labels:
-    {{- include "quorate.labels" (dict "root" . "component" "backups") | nindent 4 }}
+    {{- include "quorate.labels" (dict "root" $root "component" $component) | nindent 4 }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "quorate.selector" (dict "root" . "component" "backups") | nindent 6 }}
+      {{- include "quorate.selector" (dict "root" $root "component" $component) | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
     - ports:
-        - port: 2382
+        - port: {{ $port }}
       from:
-        {{- toYaml .Values.networkPolicy.monitoring | nindent 8 }}
+        {{- toYaml $root.Values.networkPolicy.monitoring | nindent 8 }}
 {{- end }}
 ---
 # Members, and services in pods of their own, connect only to their brokers, and directly to members.
@@ -78,7 +87,7 @@ spec:
       app.kubernetes.io/name: quorate
       app.kubernetes.io/instance: {{ .Release.Name | quote }}
   policyTypes: [Ingress, Egress]
-  {{- if $isExternal }}
+  {{- if $isApart }}
   ingress: []
   {{- else }}
   ingress:
@@ -96,7 +105,7 @@ spec:
           protocol: UDP
         - port: 53
           protocol: TCP
-    {{- if and $isExternal .Values.brokers.urls }}
+    {{- if and $isApart .Values.brokers.urls }}
     # A policy can't name hosts, so only the ports of the brokers count.
     - ports:
         {{- range $url := .Values.brokers.urls }}
@@ -104,7 +113,7 @@ spec:
         {{- end }}
     {{- else }}
     - ports:
-        {{- if $isExternal }}
+        {{- if $isApart }}
         - port: 4222
         - port: 6222
         {{- else }}
@@ -114,9 +123,9 @@ spec:
       to:
         - podSelector:
             matchLabels:
-              {{- include "quorate.selector" (dict "root" . "component" (ternary "broker" "member" $isExternal)) | nindent 14 }}
+              {{- include "quorate.selector" (dict "root" . "component" (ternary "broker" "member" $isApart)) | nindent 14 }}
     {{- end }}
-    {{- if $isExternal }}
+    {{- if $isApart }}
     - ports:
         - port: 2383
       to:
@@ -127,7 +136,7 @@ spec:
     {{- with .Values.networkPolicy.egress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-{{- if $isExternal }}
+{{- if $isApart }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,7 +1,7 @@
 {{- if .Values.podDisruptionBudget.enabled }}
 {{- $root := . }}
 {{- $parts := list "member" }}
-{{- if eq .Values.topology "external" }}
+{{- if ne .Values.topology "stacked" }}
 {{- $parts = list "member" "gateway" "fanout" }}
 {{- if not .Values.brokers.urls }}
 {{- $parts = append $parts "broker" }}

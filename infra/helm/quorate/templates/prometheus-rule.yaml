@@ -4,6 +4,12 @@
 {{- /* Each rule looks only at this release, by labels that the Prometheus operator adds. Kubernetes' own etcd has metrics of the same names. */}}
 {{- $members := printf "namespace=%q,service=%q" .Release.Namespace (printf "%s-peers" $name) }}
 {{- $allPods := printf "namespace=%q,service=~%q" .Release.Namespace (printf "%s-(peers|gateway-metrics|backups-metrics)" $name) }}
+{{- $ofAllPods := "Gateway|Backup|Certificate|Credential|Watcher|WritesFail" }}
+{{- if eq .Values.topology "services" }}
+{{- $allPods = replace "|gateway-" "|fanout-metrics|gateway-" $allPods }}
+{{- /* Gateways measure these, and a raft-node has none in its process. */}}
+{{- $ofAllPods = printf "%s|Quota|Queue" $ofAllPods }}
+{{- end }}
 {{- /* Unlike the file of the rules, the chart knows which pods should run. So it also notices that all of them are gone. */}}
 {{- $ifGone := dict "QuorateWithoutLeader" " or absent(up)" }}
 {{- if .Values.backups.enabled }}
@@ -13,7 +19,7 @@
 {{- range $spec.groups }}
 {{- range .rules }}
 {{- /* A gateway in a pod of its own repeats the metrics of a member, so most rules leave it out. */}}
-{{- $scope := ternary $allPods $members (regexMatch "Gateway|Backup|Certificate|Watcher|WritesFail" .alert) }}
+{{- $scope := ternary $allPods $members (regexMatch $ofAllPods .alert) }}
 {{- $expr := printf "%s%s" .expr (default "" (index $ifGone .alert)) }}
 {{- $expr = regexReplaceAll "\\b(up\\b|etcd_\\w+|quorate_\\w+)" $expr (printf "$1{%s}" $scope) }}
 {{- $_ := set . "expr" ($expr | replace "}{" "," | replace "job=\"quorate\"" "endpoint!=\"backups\"") }}

@@ -1,5 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- $name := include "quorate.name" . }}
+{{- $ports := dict "gateway" 2381 }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -24,18 +25,25 @@ spec:
           targetLabel: job
           replacement: {{ quote . }}
       {{- end }}
-    {{- if eq .Values.topology "external" }}
+    {{- if ne .Values.topology "stacked" }}
     - port: gateway
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
     {{- end }}
+    {{- if eq .Values.topology "services" }}
+    {{- $_ := set $ports "fanout" 2381 }}
+    - port: fanout
+      path: /metrics
+      interval: {{ .Values.serviceMonitor.interval }}
+    {{- end }}
     {{- if .Values.backups.enabled }}
+    {{- $_ := set $ports "backups" 2382 }}
     - port: backups
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
     {{- end }}
-{{- if eq .Values.topology "external" }}
-{{- range $component, $port := ternary (dict "gateway" 2381) (dict "gateway" 2381 "backups" 2382) (not .Values.backups.enabled) }}
+{{- if ne .Values.topology "stacked" }}
+{{- range $component, $port := $ports }}
 {{- $part := dict "root" $ "component" $component }}
 ---
 # A ServiceMonitor finds pods only through a Service.

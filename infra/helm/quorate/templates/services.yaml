@@ -1,6 +1,6 @@
 {{- $name := include "quorate.name" . }}
 {{- $part := dict "root" . "component" "member" }}
-{{- $door := dict "root" . "component" (ternary "gateway" "member" (eq .Values.topology "external")) }}
+{{- $door := dict "root" . "component" (ternary "gateway" "member" (ne .Values.topology "stacked")) }}
 # Names of single members. They find each other before any of them is ready.
 apiVersion: v1
 kind: Service
@@ -14,10 +14,12 @@ spec:
   selector:
     {{- include "quorate.selector" $part | nindent 4 }}
   ports:
+    {{- if ne .Values.topology "services" }}
     - name: peer
       port: 2380
     - name: client
       port: 2379
+    {{- end }}
     - name: metrics
       port: 2381
     {{- if and .Values.backups.enabled (eq .Values.topology "stacked") }}
