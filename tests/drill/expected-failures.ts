@@ -30,12 +30,6 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
     dependsOn: "what was held at the last revision that is kept",
   },
   {
-    fault: "The client library doesn't read a replaced NATS secret.",
-    topologies: TOPOLOGIES,
-    events: ["rotate-nats-secrets"],
-    findings: LIBRARY_CUT_OFF,
-  },
-  {
     fault:
       "Separate services can be recovered or restored only under a new name, which cuts off the applications on NATS.",
     topologies: ["services"],

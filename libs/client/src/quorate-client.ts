@@ -30,6 +30,7 @@ import {
   type SharedConnectionOptions,
 } from "./connection/connect";
 import { checkConnectOptions } from "./connection/connect-options";
+import { AnswerCheck } from "./connection/answer-check";
 import { PingAfterSilence } from "./connection/ping-after-silence";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
@@ -297,17 +298,19 @@ export class QuorateClient implements AsyncDisposable {
     }
     const { cluster, denials, ...connected } = found;
     const { transport } = connected;
-    const requests = new PingAfterSilence(
-      denials.guard(transport),
-      transport,
-      dependencies.clock ?? systemClock,
-    );
+    const clock = dependencies.clock ?? systemClock;
+    const pinged = new PingAfterSilence(denials.guard(transport), transport, clock);
+    const requests = new AnswerCheck(pinged, found, new PublicSubjects(parseClusterName(cluster)), clock);
+    // A client that may not send its password learns that, and what to do, from its first call.
+    const mayCall = options.credentials === undefined || found.secrecy() === undefined;
+    if (options.checkCluster !== false && mayCall) await requests.warnIfSilent();
     const named = options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
       withName(named),
       { ...dependencies, ...connected, requests },
       async () => {
         requests.stopChecking();
+        pinged.stopChecking();
         await transport[Symbol.asyncDispose]();
       },
     );

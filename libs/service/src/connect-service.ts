@@ -54,7 +54,7 @@ export interface ServiceConnectionDependencies {
 export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
 
 /**
- * Connects a service to one of its brokers. Reads the credentials each time, because they may have been replaced.
+ * Connects a service to one of its brokers.
  *
  * @throws {BrokerAccessError} The credentials can't be used.
  * @throws {BrokerUnreachableError} No broker answered within `brokerWaitMs`.

@@ -6,6 +6,7 @@ export {
   readCertificates,
   readNow,
   type CertificateFiles,
+  type Certificates,
 } from "./certificate-files";
 export { isForHost, isForServer } from "./host-names";
 export {

@@ -51,7 +51,8 @@ describe("brokerAccess", () => {
   it("reads a user and a password from a file, and makes one token of any name", () => {
     const brokerCredentials = file("password", "app.*@shop:p:a ss\n");
     const expected = { user: "app.*@shop", pass: "p:a ss", login: "app%2e%2a%40shop" };
-    expect(brokerAccess({ natsUrl: ["a:1"], brokerCredentials })).toMatchObject(expected);
+    const { authenticator, login } = brokerAccess({ natsUrl: ["a:1"], brokerCredentials });
+    expect({ ...(authenticator!() as object), login }).toEqual(expected);
     expect(brokerAccess({ natsUrl: ["app.*%40shop:p%3Aa%20ss@a:1"] })).toMatchObject(expected);
   });
 

@@ -1,48 +1,30 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-import { X509Certificate } from "node:crypto";
+/* eslint-disable quorate/no-blocking-calls -- `nats` asks for the secret synchronously, at each login */
 import { readFileSync, statSync } from "node:fs";
-import { isIP } from "node:net";
 import { resolve } from "node:path";
-import {
-  checkServerIdentity,
-  type ConnectionOptions,
-  type PeerCertificate,
-  type SecureContext,
-} from "node:tls";
 import { messageOf } from "@quorate/base";
-import type { TlsOptions } from "nats";
+import type { Auth } from "nats";
+import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerAccessError } from "./errors";
-import type { NatsTransportOptions } from "./options";
-import {
-  readCertificates,
-  TlsFilesError,
-  type CertificateFiles,
-  isForServer,
-  secureContextOf,
-} from "@quorate/tls";
-import { loginOfJwt } from "./user-jwt";
+import type { CredentialsFile, NatsTransportOptions } from "./options";
+import { Renewable } from "./renewable";
+import { expiryOfJwt, loginOfJwt } from "./user-jwt";
 import { UserKey } from "./user-key";
 
 /**
  * The brokers' addresses and the credentials, as given by command line flags. Files are in PEM format, except the
  * credentials.
  */
-export interface BrokerSettings {
+export interface BrokerSettings extends BrokerTlsSettings {
   /** `nats://host:port`, or `nats://user:password@host:port`. */
   readonly natsUrl: readonly string[];
   /** A file with the seed of an nkey or with `user:password`, or a creds file from `nsc`. */
   readonly brokerCredentials?: string | undefined;
-  /** The CA that signed the brokers' certificates. */
-  readonly brokerTrustedCaFile?: string | undefined;
-  /** This client's certificate, for brokers that require one. */
-  readonly brokerCertFile?: string | undefined;
-  readonly brokerKeyFile?: string | undefined;
 }
 
 /** The options of a transport that depend on {@link BrokerSettings}. */
 export interface BrokerAccess extends Pick<
   NatsTransportOptions,
-  "servers" | "user" | "pass" | "authenticator" | "tls"
+  "servers" | "user" | "pass" | "authenticator" | "credentialsFile" | "tls"
 > {
   /** A token that identifies the user in inbox subjects; `undefined` for anonymous. */
   readonly login: string | undefined;
@@ -52,25 +34,21 @@ export interface BrokerAccess extends Pick<
 const LOGIN_CHARACTERS = 16;
 /** The token in a creds file. */
 const USER_JWT = /-----BEGIN NATS USER JWT-----\s+(\S+)\s/;
-const TLS_FLAGS = {
-  cert: "--broker-cert-file",
-  key: "--broker-key-file",
-  trustedCa: "--broker-trusted-ca-file",
-};
 const USER_AND_PASSWORD = /^([^\s:]{1,64}):(.+)$/;
 
 /**
- * Reads the files that the settings name.
+ * Reads the files that the settings name. The result is for one connection, which reads them again whenever it reconnects.
  *
  * @throws {BrokerAccessError} A file is missing, invalid, or readable by all users, or two settings contradict each
  *   other.
  */
 export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const { natsUrl, brokerCredentials } = settings;
-  const tls = tlsOf(settings);
   const urls = natsUrl.map(splitCredentials);
+  const servers = urls.map(({ server }) => server);
+  const tls = BrokerTls.of(servers, settings);
   const [inUrl] = urls.flatMap(({ user, pass }) => (user === undefined ? [] : [{ user, pass }]));
-  const access = { servers: urls.map(({ server }) => server), ...(tls && { tls }) };
+  const access = { servers, ...(tls && { tls }) };
   if (brokerCredentials !== undefined) {
     if (inUrl !== undefined)
       throw new BrokerAccessError("Give the broker's credentials as a file or in its URL, not both");
@@ -135,20 +113,57 @@ export function identityIn(path: string): BrokerIdentity {
   };
 }
 
-function credentialsIn(path: string): Pick<BrokerAccess, "authenticator" | "user" | "pass" | "login"> {
+/** The content of a file of credentials. */
+type Secret = { readonly login: string } & (
+  | { readonly user: string; readonly pass: string }
+  | { readonly key: UserKey; readonly jwt: string | undefined }
+);
+
+function credentialsIn(given: string): Pick<BrokerAccess, "authenticator" | "credentialsFile" | "login"> {
+  const first = secretIn(given);
+  const path = resolve(given);
+  // A pipe can be read only once.
+  const isPipe = statSync(path, { throwIfNoEntry: false })?.isFile() === false;
+  const secret = new Renewable(first, () => (isPipe ? first : secretIn(path)));
+  const credentialsFile: CredentialsFile = {
+    refresh: () => secret.refresh(),
+    accept: () => secret.accept(),
+    inboxPrefix: (prefix) =>
+      prefix.endsWith(`.inbox.${first.login}`)
+        ? prefix.slice(0, -first.login.length) + secret.offered.login
+        : prefix,
+    whyRefused: () => secret.problem ?? whyRefused(secret.newest, path),
+  };
+  return {
+    authenticator: (nonce = "") => proofOf(secret.offer(), nonce),
+    credentialsFile,
+    login: first.login,
+  };
+}
+
+function secretIn(path: string): Secret {
   const content = contentOf(path);
   const [, user, pass = ""] = USER_AND_PASSWORD.exec(content) ?? [];
   if (user !== undefined) return { user, pass, login: loginOfUser(user) };
   const key = keyIn(content, path);
   const jwt = USER_JWT.exec(content)?.[1];
-  return {
-    authenticator: (nonce = "") => ({
-      nkey: key.publicKey,
-      sig: key.sign(nonce),
-      ...(jwt !== undefined && { jwt }),
-    }),
-    login: loginOfJwt(jwt ?? "", loginOf(key.publicKey)),
-  };
+  const ofKey = loginOf(key.publicKey);
+  return { key, jwt, login: jwt === undefined ? ofKey : loginOfJwt(jwt, ofKey) };
+}
+
+function proofOf(secret: Secret, nonce: string): Auth {
+  if ("user" in secret) return { user: secret.user, pass: secret.pass };
+  const { key, jwt } = secret;
+  return { nkey: key.publicKey, sig: key.sign(nonce), ...(jwt !== undefined && { jwt }) };
+}
+
+/** A broker gives the same error for all causes. */
+function whyRefused(secret: Secret, path: string): string {
+  if ("user" in secret || secret.jwt === undefined) return `the broker doesn't know the secret in ${path}`;
+  const expiry = expiryOfJwt(secret.jwt) ?? Infinity;
+  return expiry <= Date.now()
+    ? `the JWT in ${path} expired at ${new Date(expiry).toISOString()}`
+    : `the user in ${path} may be revoked, or its account unknown or expired`;
 }
 
 function contentOf(path: string): string {
@@ -178,58 +193,6 @@ function keyIn(content: string, path: string): UserKey {
       `${path} contains no user credentials: it must have the seed of an nkey (SU...) or USER:PASSWORD in one line, or be a creds file from nsc`,
     );
   return key;
-}
-
-/** The files are read again for each connection, so replaced ones count from the next one on. */
-function tlsOf(settings: BrokerSettings): TlsOptions | undefined {
-  const { natsUrl, brokerTrustedCaFile: ca, brokerCertFile: certFile, brokerKeyFile: keyFile } = settings;
-  if ((certFile === undefined) !== (keyFile === undefined))
-    throw new BrokerAccessError("Give both --broker-cert-file and --broker-key-file, or neither");
-  // The library ignores the scheme, and would send the password to a broker without TLS.
-  if (ca === undefined && certFile === undefined && !natsUrl.some((url) => url.startsWith("tls://")))
-    return undefined;
-  const [trustedCa, cert, key] = [ca, certFile, keyFile].map((path) => path && resolve(path));
-  const files = { trustedCa, cert, key, flags: TLS_FLAGS };
-  let context = contextOf(files);
-  const options: TlsOptions & Pick<ConnectionOptions, "checkServerIdentity" | "secureContext"> = {
-    // The library copies these options for each connection.
-    get secureContext() {
-      context = contextOf(files, context);
-      return context;
-    },
-    checkServerIdentity: identityCheck(natsUrl),
-  };
-  return options;
-}
-
-/** @param last Stays in use while the files are being replaced. */
-function contextOf(files: CertificateFiles, last?: SecureContext): SecureContext {
-  try {
-    return secureContextOf(readCertificates(files));
-  } catch (cause) {
-    if (!(cause instanceof TlsFilesError)) throw cause;
-    if (last === undefined) throw new BrokerAccessError(cause.message, { cause });
-    return last;
-  }
-}
-
-/** The library doesn't tell Node the IP address of a broker, so Node would look for `localhost` in its certificate. */
-function identityCheck(urls: readonly string[]): typeof checkServerIdentity {
-  const addresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
-  return (host: string, shown: PeerCertificate) => {
-    const certificate = new X509Certificate(shown.raw);
-    const hosts = host === "localhost" ? [host, ...addresses] : [host];
-    return hosts.some((each) => isForServer(certificate, each))
-      ? undefined
-      : checkServerIdentity(host, shown);
-  };
-}
-
-function hostOf(url: string): string {
-  return splitCredentials(url)
-    .server.replace(/^[a-z]+:\/\//, "")
-    .replace(/:\d+$/, "")
-    .replace(/^\[|\]$/g, "");
 }
 
 /** Removes the user from a URL. The `nats` package doesn't do it, and would show the password in errors. */

@@ -1,6 +1,6 @@
-import { connect } from "node:net";
-import { startTimer } from "@quorate/base";
+import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerUnreachableError } from "./errors";
+import { readGreeting } from "./read-greeting";
 
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {
@@ -15,42 +15,30 @@ export interface BrokerInfo {
   readonly isLameDuck: boolean;
 }
 
-/** Even with hundreds of brokers the line is below 32 KiB. */
-const LINE_BYTES_MAX = 64 * 1024;
-const DEFAULT_PORT = 4222;
-
 /**
  * Reads the INFO of a broker without logging in.
  *
  * @param url `nats://HOST:PORT`, as for services.
+ * @param settings For a broker that greets only after the TLS handshake.
  * @throws {BrokerUnreachableError} There was no answer within `timeoutMs`, or it wasn't from a NATS broker.
  */
-export function askBroker(url: string, timeoutMs: number): Promise<BrokerInfo> {
-  const { hostname, port } = new URL(/^[a-z]+:\/\//.test(url) ? url : `nats://${url}`);
-  return new Promise((resolve, reject) => {
-    const socket = connect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || DEFAULT_PORT) });
-    const fail = (cause: unknown): void => {
-      timer.cancel();
-      socket.destroy();
-      reject(new BrokerUnreachableError([withoutLogin(url)], timeoutMs, { cause }));
-    };
-    const timer = startTimer(timeoutMs, () => fail(new Error("no answer")));
-    let received = "";
-    socket.on("error", fail).on("end", () => fail(new Error("it closed the connection")));
-    socket.setEncoding("utf8").on("data", (text: string) => {
-      received += text;
-      const end = received.indexOf("\r\n");
-      if (end < 0 && received.length < LINE_BYTES_MAX) return;
-      try {
-        const info = infoOf(received.slice(0, end));
-        timer.cancel();
-        socket.destroy();
-        resolve(info);
-      } catch (error) {
-        fail(error);
-      }
-    });
-  });
+export async function askBroker(
+  url: string,
+  timeoutMs: number,
+  settings: BrokerTlsSettings = {},
+): Promise<BrokerInfo> {
+  const server = withoutLogin(url);
+  const done = new AbortController();
+  try {
+    const tls = BrokerTls.of([server], settings);
+    const plain = readGreeting(server, { timeoutMs, signal: done.signal });
+    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, done.signal).catch(() => plain);
+    return infoOf(await Promise.race([plain, encrypted ?? plain]));
+  } catch (cause) {
+    throw new BrokerUnreachableError([server], timeoutMs, { cause });
+  } finally {
+    done.abort();
+  }
 }
 
 /**
@@ -62,8 +50,11 @@ export function askBroker(url: string, timeoutMs: number): Promise<BrokerInfo> {
 export async function independentBrokers(
   urls: readonly string[],
   timeoutMs: number,
+  settings?: BrokerTlsSettings,
 ): Promise<number | undefined> {
-  const answers = await Promise.all(urls.map((url) => askBroker(url, timeoutMs).catch(() => undefined)));
+  const answers = await Promise.all(
+    urls.map((url) => askBroker(url, timeoutMs, settings).catch(() => undefined)),
+  );
   const known = answers.filter((answer) => answer !== undefined);
   if (known.length === 0) return undefined;
   if (known.some(({ cluster }) => cluster !== undefined)) return Math.max(2, known.length);

@@ -73,6 +73,8 @@ class PermissionMonitor {
   ) {}
 
   readonly onNotice = (notice: TransportNotice): void => {
+    if (notice.kind === "login-failed")
+      return this.logger.warn("cannot log in to the broker; trying again", { reason: notice.reason });
     if (notice.kind !== "permission-denied" || this.needs === undefined || !isNeeded(notice, this.needs))
       return this.logger.warn("broker notice", { notice });
     const { operation, subject } = notice;
@@ -113,6 +115,9 @@ export interface BrokerNeeds {
   readonly probes: readonly string[];
 }
 
+/** The subscription for answers. After a renewal it may be that of another user than `needs` names. */
+const OWN_INBOX = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
+
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;
 
 /**
@@ -124,6 +129,7 @@ export function isNeeded({ operation, subject }: Denial, needs: BrokerNeeds): bo
     patterns.some((pattern) => pattern === subject || subjectMatches(pattern, subject));
   return (
     (operation !== "subscription" && (covers(needs.publish) || needs.probes.includes(subject))) ||
-    (operation !== "publish" && covers(needs.subscribe))
+    (operation !== "publish" && covers(needs.subscribe)) ||
+    (operation === "subscription" && OWN_INBOX.test(subject))
   );
 }

@@ -28,10 +28,11 @@ export class BrokerRefusedError extends Error {
 
   constructor(
     readonly servers: readonly string[],
-    options: { readonly cause: unknown },
+    options: { readonly cause: unknown; readonly why?: string | undefined },
   ) {
     super(
       `Cannot log in to the NATS broker at ${servers.join(", ")} (${messageOf(options.cause)}): ` +
+        (options.why === undefined ? "" : `${options.why}; `) +
         "check user, password, token, TLS options and the secret in --broker-credentials (credentialsFile) against the broker's configuration",
       options,
     );

@@ -1,6 +1,7 @@
 export * from "./broker-access";
 export { askBroker, independentBrokers, type BrokerInfo } from "./broker-info";
 export { BrokerPings } from "./broker-pings";
+export type { BrokerTlsSettings } from "./broker-tls";
 export * from "./connect-patiently";
 export * from "./errors";
 export { readHeaderBlock, writeHeaderBlock } from "./header-block";

@@ -16,6 +16,7 @@ import type { BrokerPings, PingedConnection } from "./broker-pings";
 import { endpointStatsOf, guardDiscovery, type ClientInternals } from "./client-internals";
 import { UnsendableSubjectError } from "./errors";
 import { leaveLameDuck, type LameDuckOptions } from "./lame-duck";
+import type { LoginAttempts } from "./login-attempts";
 import { natsHeaders, NatsMessage } from "./nats-message";
 import type { TransportNotice } from "./notice";
 import { reportStatus } from "./status-events";
@@ -24,7 +25,7 @@ import { reportStatus } from "./status-events";
 const LARGE_BYTES = 64 * 1024;
 
 export interface NatsLinkOptions {
-  readonly inboxPrefix: string | undefined;
+  readonly logins: LoginAttempts;
   readonly inboxTag?: string | undefined;
   readonly onBroker?: ((info: ServerInfo) => void) | undefined;
   readonly drainTimeoutMs: number;
@@ -44,7 +45,7 @@ export interface NatsLinkOptions {
  *   would stop for good while the connection seems to work. So such an exception ends the process.
  */
 export class NatsLink implements BrokerLink {
-  readonly inbox: string;
+  inbox: string;
   readonly #connection: NatsConnection;
   readonly #internals: ClientInternals;
   readonly #clock: Clock;
@@ -63,19 +64,27 @@ export class NatsLink implements BrokerLink {
     this.#clock = clock;
     this.#connection = connection;
     this.#internals = internals;
-    this.inbox = createInbox(options.inboxPrefix).replace(
-      /[^.]+$/,
-      (name) => `${options.inboxTag ?? ""}${name}`,
-    );
+    const { logins } = options;
+    const name = createInbox().replace(/^.*\./, options.inboxTag ?? "");
+    this.inbox = `${logins.inboxPrefix}.${name}`;
+    logins.onAttempt = () => {
+      const inbox = `${logins.inboxPrefix}.${name}`;
+      if (inbox === this.inbox || this.#unusable) return;
+      this.inbox = inbox;
+      this.#statusChanged("disconnected");
+    };
     this.#tellBroker();
     this.#status = internals.connected ? "connected" : "disconnected";
     const onNotice = (notice: TransportNotice): void => {
       options.onNotice(notice);
       if (notice.kind === "lame-duck") this.#moveAway();
-      if (notice.kind === "permission-denied" && options.endsDeniedRequests)
-        this.#answerersLost(new Set([notice.subject]));
+      if (notice.kind !== "permission-denied") return;
+      if (options.endsDeniedRequests) this.#answerersLost(new Set([notice.subject]));
+      // A JWT has its permissions in it, so the new one may allow more.
+      if (logins.hasNewSecret()) internals.destroySocket();
     };
     internals.onStatus((status) => {
+      if (logins.follow(status)) return;
       reportStatus(status, { ...options, onNotice }, { connection, internals, changed: this.#change });
     });
     const pinged: PingedConnection = {
@@ -87,6 +96,7 @@ export class NatsLink implements BrokerLink {
     options.pings.add(pinged);
     void connection.closed().then(() => {
       options.pings.remove(pinged);
+      logins.endSearch();
       this.#change("closed");
     });
   }
@@ -247,7 +257,11 @@ export class NatsLink implements BrokerLink {
 
   readonly #change = (status: TransportStatus): void => {
     if (status === this.#status || this.#status === "closed") return;
-    if (status === "connected") this.#tellBroker();
+    if (status === "connected") {
+      if (this.#closing !== undefined) return; // listeners could no longer subscribe
+      this.options.logins.succeeded();
+      this.#tellBroker();
+    }
     this.#status = status;
     this.#statusChanged(status);
   };

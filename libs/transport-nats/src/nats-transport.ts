@@ -4,17 +4,17 @@ import { connect, NatsError, type NatsConnection } from "nats";
 import { BrokerPings } from "./broker-pings";
 import { internalsOf } from "./client-internals";
 import { BrokerRefusedError, BrokerUnreachableError } from "./errors";
+import { LoginAttempts } from "./login-attempts";
 import { NatsLink } from "./nats-link";
 import {
   checkOptions,
   checkPayloadLimit,
-  connectionOptions,
   connectTimeoutMsOf,
   neededPayloadBytes,
   reconnectWaitMsOf,
   type NatsTransportOptions,
 } from "./options";
-import { tlsErrorOf, withCertificateHint, type BrokerTlsError } from "./tls-advice";
+import { tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
 
 export interface NatsTransportDependencies {
   readonly clock: Clock;
@@ -37,7 +37,7 @@ export const NatsTransport = {
   async connect(options: NatsTransportOptions, dependencies: NatsTransportDependencies): Promise<Transport> {
     const { clock, shortWay } = dependencies;
     checkOptions(options);
-    const connection = await dial(options, clock);
+    const { connection, logins } = await dial(options, clock);
     try {
       checkPayloadLimit(options, connection.info?.max_payload ?? 0);
       const internals = internalsOf(connection);
@@ -47,7 +47,7 @@ export const NatsTransport = {
       internals.reserveSplitPayloads();
       const link = new NatsLink(
         {
-          inboxPrefix: options.inboxPrefix,
+          logins,
           inboxTag: options.inboxTag,
           onBroker: options.onBroker,
           drainTimeoutMs: options.drainTimeoutMs ?? 1000,
@@ -66,7 +66,10 @@ export const NatsTransport = {
       );
       const joined = shortWay?.join(link) ?? link;
       const core = new TransportCore(options, { clock, link: joined, scheduler: { post: queueMicrotask } });
-      return Object.assign(core, { broker: () => brokerOf(connection) });
+      return Object.assign(core, {
+        broker: () => brokerOf(connection),
+        inboxPrefix: () => logins.inboxPrefix,
+      });
     } catch (error) {
       await connection.close();
       throw error;
@@ -79,9 +82,14 @@ function brokerOf(connection: NatsConnection): ReturnType<NonNullable<Transport[
   return info && { name: info.server_name, version: info.version, address: connection.getServer() };
 }
 
-async function dial(options: NatsTransportOptions, clock: Clock): Promise<NatsConnection> {
+async function dial(
+  options: NatsTransportOptions,
+  clock: Clock,
+): Promise<{ readonly connection: NatsConnection; readonly logins: LoginAttempts }> {
   const withinMs = connectTimeoutMsOf(options);
-  const deadline = clock.now() + withinMs;
+  const firstDeadline = clock.now() + withinMs;
+  // The time starts again when the brokers turn out to have `handshake_first`.
+  let deadline = firstDeadline;
   let cause: unknown = "no answer";
   let tlsError: BrokerTlsError | undefined;
   let wasRefused = false;
@@ -89,15 +97,28 @@ async function dial(options: NatsTransportOptions, clock: Clock): Promise<NatsCo
     const leftMs = deadline - clock.now();
     if (leftMs <= 0)
       throw new BrokerUnreachableError(options.servers, withinMs, {
-        cause: tlsError ?? (options.tls === undefined ? cause : withCertificateHint(cause)),
+        cause: tlsError ?? withTlsHint(cause, options.tls !== undefined),
       });
-    const dialled = connect(connectionOptions(options));
+    const logins = new LoginAttempts(options, clock);
+    const dialled = connect(logins.connectionOptions);
+    const unlessWrong = logins.hasWrongOrder().then((isWrong) => {
+      if (!isWrong) return dialled;
+      deadline = Math.min(clock.now(), firstDeadline) + withinMs;
+      throw new Error("no answer in time");
+    });
     try {
-      return await within(leftMs, dialled, clock);
+      const connection = await within(leftMs, Promise.race([dialled, unlessWrong]), clock);
+      logins.succeeded();
+      return { connection, logins };
     } catch (error) {
+      logins.endSearch();
       if (error instanceof NatsError && error.isAuthError()) {
         // While nats-server reads a changed configuration, it refuses correct logins, too.
-        if (wasRefused) throw new BrokerRefusedError(options.servers, { cause: error });
+        if (wasRefused)
+          throw new BrokerRefusedError(options.servers, {
+            cause: error,
+            why: options.credentialsFile?.whyRefused(),
+          });
         wasRefused = true;
       }
       cause = error;

@@ -8,7 +8,9 @@ export type TransportNotice =
       readonly operation: "publish" | "subscription" | "unknown";
       readonly subject: string;
     }
-  /** Any other error from the broker, such as an expired login. */
+  /** The transport can't log in again, and keeps trying. Reported once for each reason. */
+  | { readonly kind: "login-failed"; readonly reason: string }
+  /** Any other error from the broker. */
   | { readonly kind: "broker-error"; readonly error: string }
   /** The broker doesn't answer pings, so the connection is closed. */
   | { readonly kind: "stale-connection"; readonly server: string }

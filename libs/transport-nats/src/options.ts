@@ -1,7 +1,19 @@
 import { DEFAULT_FRAGMENT_BYTES, type TransportCoreOptions } from "@quorate/transport";
-import type { Authenticator, ConnectionOptions, ServerInfo, TlsOptions } from "nats";
+import type { Authenticator, ConnectionOptions, ServerInfo } from "nats";
+import type { BrokerTls } from "./broker-tls";
 import { TransportConfigurationError } from "./errors";
 import type { TransportNotice } from "./notice";
+
+/** A file of credentials that may be replaced while the connection exists. */
+export interface CredentialsFile {
+  /** Reads the file. @returns True if it has a new secret. */
+  refresh(): boolean;
+  /** Notes that the last login has succeeded. */
+  accept(): void;
+  /** Turns the inbox prefix of the file's first user into that of the user who has logged in last. */
+  inboxPrefix(first: string): string;
+  whyRefused(): string;
+}
 
 export interface NatsTransportOptions extends TransportCoreOptions {
   /** `host:port` or `nats://host:port`. One is chosen at random; the others are tried if it fails. */
@@ -13,9 +25,11 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly user?: string;
   readonly pass?: string;
   readonly token?: string;
-  /** Logs in with a key instead of a password. */
+  /** Gives the secret for each login, in place of `user` and `pass`. */
   readonly authenticator?: Authenticator;
-  readonly tls?: TlsOptions;
+  /** The file that `authenticator` reads. */
+  readonly credentialsFile?: CredentialsFile;
+  readonly tls?: BrokerTls;
   /** The prefix of the private reply subjects. The user needs permission for `<prefix>.>`. Default `_INBOX`. */
   readonly inboxPrefix?: string;
   /** The beginning of the inbox's name, which follows the prefix. Default: none. */
@@ -69,7 +83,6 @@ export function reconnectWaitMsOf(options: NatsTransportOptions): number {
 
 /** Sets every relevant option of the library, because its defaults (2 minutes of silence, 10 attempts) don't fit. */
 export function connectionOptions(options: NatsTransportOptions): ConnectionOptions {
-  const waitMs = reconnectWaitMsOf(options);
   return {
     servers: [...options.servers],
     ignoreClusterUpdates: options.onlyGivenServers ?? false,
@@ -77,15 +90,11 @@ export function connectionOptions(options: NatsTransportOptions): ConnectionOpti
     ...(options.user === undefined ? {} : { user: options.user }),
     ...(options.pass === undefined ? {} : { pass: options.pass }),
     ...(options.token === undefined ? {} : { token: options.token }),
-    ...(options.authenticator === undefined ? {} : { authenticator: options.authenticator }),
-    ...(options.tls === undefined ? {} : { tls: options.tls }),
+    ...(options.tls === undefined ? {} : { tls: options.tls.options }),
     ...(options.inboxPrefix === undefined ? {} : { inboxPrefix: options.inboxPrefix }),
     pingInterval: NEVER_MS, // see `BrokerPings`
     reconnect: true,
     maxReconnectAttempts: -1,
-    reconnectTimeWait: waitMs,
-    reconnectJitter: waitMs,
-    reconnectJitterTLS: waitMs,
     timeout: connectTimeoutMsOf(options),
     // Creating a stack trace would be the most expensive part of a request.
     noAsyncTraces: true,

@@ -17,10 +17,13 @@ export function tlsErrorOf(cause: unknown): BrokerTlsError | undefined {
   return advice === undefined ? undefined : new BrokerTlsError(advice, { cause });
 }
 
-/** With TLS 1.3 a broker refuses a certificate after the handshake. The library misses that, and waits until its timeout. */
-export function withCertificateHint(cause: unknown): unknown {
+/** Explains silence. With TLS 1.3 a broker refuses a certificate after the handshake. The library misses that, and waits until its timeout. */
+export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
+  const advice = hasTls
+    ? CLIENT_CERTIFICATE_ADVICE
+    : "the broker hangs, or has handshake_first and needs a tls:// address";
   return /no answer|TIMEOUT/.test(messageOf(cause))
-    ? new Error(`no answer in time; perhaps ${CLIENT_CERTIFICATE_ADVICE}`, { cause })
+    ? new Error(`no answer in time; perhaps ${advice}`, { cause })
     : cause;
 }
 

@@ -16,7 +16,7 @@ import type {
 export interface BrokerLink {
   /**
    * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other client uses
-   * it.
+   * it. It changes if the link logs in as another user. The link then reports "disconnected" once more.
    */
   readonly inbox: string;
   readonly connected: boolean;
@@ -101,10 +101,10 @@ export interface LinkServiceHandle extends ServiceHandle {
 
 /** What a link that sends some messages another way leaves to the link below it. */
 export abstract class LinkLayer implements Omit<BrokerLink, "send"> {
-  readonly inbox: string;
+  protected constructor(protected readonly link: BrokerLink) {}
 
-  protected constructor(protected readonly link: BrokerLink) {
-    this.inbox = link.inbox;
+  get inbox(): string {
+    return this.link.inbox;
   }
 
   get connected(): boolean {

@@ -10,6 +10,8 @@ export interface Transport extends AsyncDisposable {
   readonly wholeBytesMax?: number | undefined;
   /** The broker of the last connection. */
   broker?(): { readonly name: string; readonly version: string; readonly address: string } | undefined;
+  /** The prefix of the subjects on which the broker lets this client receive. It may be another after a reconnect. */
+  inboxPrefix?(): string;
   /** The listener is called on each change, in order. */
   onStatus(listener: (status: TransportStatus) => void): Subscription;
 
@@ -83,6 +85,7 @@ export interface Subscription {
 }
 
 export interface Inbox extends Subscription {
+  /** It may be another after a reconnect. */
   readonly subject: string;
 }
 
@@ -140,7 +143,7 @@ export type RequestResult =
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }
   /** The request was not sent, because there is no connection or too many requests are pending. */
-  | { readonly kind: "not-sent" }
+  | { readonly kind: "not-sent"; readonly reason?: string }
   /**
    * The outcome is unknown: the request may have been received and executed. "disconnected" means that the connection
    * broke meanwhile.

@@ -23,13 +23,11 @@ import { BackupAgent } from "./agent";
 import { cronSchedule } from "./cron-schedule";
 import { firstConnection } from "./first-connection";
 import type { AgentProcessOptions } from "./options";
-import { RenewedTransport } from "./renewed-transport";
 import { systemWallClock } from "./wall-clock";
 
 const TRANSFERS = 2 ** 47;
 /** Time between attempts to reconnect, in milliseconds. A backup can wait, and frequent attempts would load the broker. */
 const RECONNECT_MS = 1000;
-const RENEWAL = { reconnectMs: 5000, backOff: { firstMs: 500, maxMs: 10_000 } };
 
 /**
  * Starts an agent, connected to a broker and to the store for backups.
@@ -112,9 +110,8 @@ async function startBound(
   const first = await firstConnection(options, { clock: systemClock, connect, waiting, signal });
   if (first === undefined) return { stop: () => Promise.resolve() };
   later.waitsFor = undefined;
-  const transport = (later.transport = stack.use(
-    new RenewedTransport(RENEWAL, { clock: systemClock, logger, connect }, first),
-  ));
+  const transport = (later.transport = stack.use(first));
+  transport.onStatus((status) => logger.info("broker connection changed", { status }));
   const subjects = new Subjects(cluster);
   stack.use(await binding.watch(transport, subjects));
   const agent = (later.agent = new BackupAgent(

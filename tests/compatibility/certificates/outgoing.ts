@@ -52,7 +52,7 @@ export const OUTGOING = {
       brokerKeyFile: key,
       brokerTrustedCaFile: ca,
     });
-    return connect({ servers: [...servers], tls: tls!, reconnect: false });
+    return connect({ servers: [...servers], tls: tls!.options, reconnect: false });
   },
 } satisfies Record<string, Client>;
 

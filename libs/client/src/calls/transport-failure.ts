@@ -63,7 +63,7 @@ export function attemptResultOf(result: RequestResult, subject?: string): Attemp
       return {
         kind: "failed",
         code: "UNAVAILABLE",
-        message: "not connected to the broker",
+        message: result.reason ?? "not connected to the broker",
         unknownOutcome: false,
         isUnsent: true,
       };

@@ -16,6 +16,7 @@ import {
   requestPayload,
   type Headers,
   type InboundMessage,
+  type Inbox,
   type RequestOptions,
   type RequestResult,
   type Subscription,
@@ -51,7 +52,7 @@ export interface WatchConnectionOptions {
   readonly nearOpenSubject?: string | undefined;
   /** Returns the subject of the fan-out that serves the stream. */
   readonly controlSubject: (source: SourceId) => string;
-  /** The subject for deliveries. No other stream may use it. */
+  /** The subject for deliveries. No other stream may use it. It may be another after a reconnect. */
   readonly deliverSubject: string;
   /** Bytes of events that may be in flight or not consumed yet. */
   readonly windowBytes: number;
@@ -120,7 +121,7 @@ const ACK_DELIVERIES = 32;
  */
 export class WatchConnection {
   readonly #subscriber = new WatchSubscriber();
-  readonly #subscription: Subscription;
+  #subscription: Inbox;
   readonly #status: Subscription;
   #timer: Timer | undefined;
   #isSendPosted = false;
@@ -154,9 +155,18 @@ export class WatchConnection {
     private readonly dependencies: WatchConnectionDependencies,
   ) {
     const { transport } = dependencies;
-    this.#subscription = transport.subscribe(options.deliverSubject, (message) => this.#receive(message));
+    this.#subscription = this.#subscribe();
+    // The next login may be that of another user, to whom the broker would deny this subscription. So it lasts for one connection.
+    const mayMove = transport.inboxPrefix !== undefined;
+    if (mayMove && transport.status !== "connected") this.#subscription.unsubscribe();
     this.#status = transport.onStatus((status) => {
+      const { subject } = this.#subscription;
+      if (mayMove) {
+        this.#subscription.unsubscribe();
+        if (status === "connected") this.#subscription = this.#subscribe();
+      }
       if (status !== "connected" || this.#subscriber.stream === undefined) return;
+      if (subject !== this.#subscription.subject) return this.#reopen();
       if (this.#isReopening || this.#subscriber.source === undefined) this.#open();
       else this.#sendHeartbeat();
     });
@@ -234,6 +244,12 @@ export class WatchConnection {
     this.#subscription.unsubscribe();
     this.#status.unsubscribe();
     this.#closeStream();
+  }
+
+  #subscribe(): Inbox {
+    const subject = this.options.deliverSubject;
+    const subscription = this.dependencies.transport.subscribe(subject, (message) => this.#receive(message));
+    return { subject, unsubscribe: () => subscription.unsubscribe() };
   }
 
   get #hasRoom(): boolean {

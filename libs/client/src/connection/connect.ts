@@ -2,6 +2,7 @@ import type { Clock } from "@quorate/base";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { DEFAULT_FRAGMENT_BYTES, TransportCore, type Transport } from "@quorate/transport";
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
+import { warnOnce } from "../warnings";
 import { ApplicationLink } from "./application-link";
 import { privacyError, type BrokerGreeting, type PrivacyCheck } from "./broker-privacy";
 import { Denials } from "./denials";
@@ -13,7 +14,7 @@ export interface BrokerOptions {
   readonly servers: string | readonly string[];
   /** The name of the service. The broker's monitoring shows it, too. */
   readonly name?: string | undefined;
-  /** A file with the client's credentials: the seed of an nkey, or a creds file of `nsc`. */
+  /** A file with the client's credentials: the seed of an nkey, USER:PASSWORD, or a creds file of `nsc`. It is read for each login. */
   readonly credentialsFile?: string | undefined;
   /** PEM files for brokers with TLS. */
   readonly tls?:
@@ -116,9 +117,15 @@ async function connectToBroker(
       ...access,
       inboxPrefix,
       name: options.name ?? "quorate-client",
-      onBroker: (info) => (broker = info),
+      onBroker: (info) => {
+        broker = info;
+        denials.whyLoginFails = undefined;
+      },
       onNotice: (notice) => {
         if (notice.kind === "permission-denied") denials.notice(notice.subject);
+        if (notice.kind !== "login-failed") return;
+        denials.whyLoginFails = `cannot log in to the broker: ${notice.reason}`;
+        warnOnce("QUORATE_LOGIN_FAILED", `The client ${denials.whyLoginFails}. It keeps trying.`);
       },
     },
     { clock },

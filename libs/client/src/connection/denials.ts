@@ -13,12 +13,17 @@ export class Denials {
   collected: Set<string> | undefined;
   /** Set by `connect` if the broker had only other clusters. It holds until the cluster has answered. */
   whyNobodyAnswers: string | undefined;
+  /** Why the last login has failed. */
+  whyLoginFails: string | undefined;
+  /** Returns true if it takes a denial as that of its own probe. The application didn't ask for those either. */
+  takenByProbe: ((subject: string) => boolean) | undefined;
   readonly #answered = new Set<string>();
   readonly #unanswered = new Map<string, Unanswered>();
 
   constructor(private readonly onDenied: ((subject: string) => void) | undefined) {}
 
   readonly notice = (subject: string): void => {
+    if (this.takenByProbe?.(subject) === true) return;
     if (this.collected !== undefined) return void this.collected.add(subject);
     this.onDenied?.(subject);
     const waiting = this.#unanswered.get(subject);

@@ -95,12 +95,15 @@ function connectIn(span: ClientSpan, ports: WatchPorts, listener: WatchListener)
 function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
   const { transport, subjects, inboxPrefix, randomId } = ports;
   if ("openWatch" in transport) return transport.openWatch(listener, ports.login);
+  const name = randomId().toString(36);
   return new WatchConnection(
     {
       named: ports.named,
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
-      deliverSubject: `${inboxPrefix}.${randomId().toString(36)}`,
+      get deliverSubject() {
+        return `${transport.inboxPrefix?.() ?? inboxPrefix}.${name}`;
+      },
       windowBytes: WINDOW_BYTES,
       heartbeatMs: HEARTBEAT_MS,
       answerMs: ANSWER_MS,

@@ -7,10 +7,19 @@ export const FRAGMENT_HEADER = "Quorate-Fragment";
 export const IGNORED_HEADERS = { [FRAGMENT_HEADER]: "none" } as const;
 
 /**
+ * A request with these headers shows whether answers arrive. It offers a message that is too large to be kept. The transport of every
+ * release answers the offer, holds no memory for it, and tells its service nothing.
+ */
+export const ECHO_HEADERS = { [FRAGMENT_HEADER]: "echo-0 0 2 999999999999 0 offer" } as const;
+
+/**
  * The header of the answer to an offered first part. Its value is the fragmented message's id. The sender must send
  * the other parts to the subject in `reply`.
  */
 export const ACCEPT_HEADER = "Quorate-Fragment-Accept";
+
+/** Marks the answer to an offer that has come through a service import, for which the broker has replaced the reply subject. */
+export const IMPORTED_HEADER = "Quorate-Imported";
 
 export interface Fragment {
   /** Unique among all senders. */

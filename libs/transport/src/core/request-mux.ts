@@ -130,7 +130,8 @@ export class RequestMux {
     if (headers === undefined && message.payload.length > 0) return this.#answer(request, message, undefined);
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
-    if (headers?.[ACCEPT_HEADER] !== undefined)
+    // A request without further parts is accepted only if it has `ECHO_HEADERS`.
+    if (headers?.[ACCEPT_HEADER] !== undefined && request.rest.length > 0)
       return this.#sendRest(request, headers[ACCEPT_HEADER], message.reply);
     const header = headers?.[FRAGMENT_HEADER];
     if (header === undefined) return this.#answer(request, message, headers);

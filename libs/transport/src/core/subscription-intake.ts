@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
-import { ACCEPT_HEADER, decodeFragment, FRAGMENT_HEADER, type Fragment } from "./fragment";
+import { ACCEPT_HEADER, decodeFragment, FRAGMENT_HEADER, IMPORTED_HEADER, type Fragment } from "./fragment";
 import type { Reassembler, RequestRoom } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
@@ -53,6 +53,7 @@ export class SubscriptionIntake {
     if (!fragment.offered || message.reply === undefined) return;
     this.link.send(message.reply, EMPTY_BYTES, `${this.link.inbox}.${scope}`, {
       [ACCEPT_HEADER]: fragment.id,
+      ...(message.reply.startsWith("_R_.") && { [IMPORTED_HEADER]: "service" }),
     });
   }
 }

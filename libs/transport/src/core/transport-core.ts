@@ -69,8 +69,8 @@ export class TransportCore implements Transport {
   readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
   readonly #messageBytesMax: number;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
-  readonly #tokenAt: number;
   readonly #acceptsReply: (reply: string, subject: string) => boolean;
+  #inbox: Inbox;
   #subscribed = 0;
   #status: TransportStatus;
 
@@ -100,11 +100,10 @@ export class TransportCore implements Transport {
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
     );
-    this.#tokenAt = link.inbox.length + 1;
     this.#acceptsReply = (reply, subject) =>
       isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
     link.attach(this.#statusChanged, (subjects) => this.#mux.answerersLost(subjects));
-    link.subscribe(`${link.inbox}.*.*`, undefined, this.#receivePrivate);
+    this.#inbox = this.#subscribeInbox();
   }
 
   get status(): TransportStatus {
@@ -176,7 +175,13 @@ export class TransportCore implements Transport {
 
   openInbox(handler: (message: InboundMessage) => void): Inbox {
     const { scope } = this.#openIntake(handler, "i");
-    return { subject: `${this.#link.inbox}.${scope}`, unsubscribe: () => this.#closeIntake(scope) };
+    const link = this.#link;
+    return {
+      get subject() {
+        return `${link.inbox}.${scope}`;
+      },
+      unsubscribe: () => this.#closeIntake(scope),
+    };
   }
 
   request(
@@ -242,7 +247,17 @@ export class TransportCore implements Transport {
     this.#intakes.clear();
   }
 
+  #subscribeInbox(): Inbox {
+    const subject = this.#link.inbox;
+    const subscription = this.#link.subscribe(`${subject}.*.*`, undefined, this.#receivePrivate);
+    return { subject, unsubscribe: () => subscription.unsubscribe() };
+  }
+
   readonly #statusChanged = (status: TransportStatus): void => {
+    if (status === "disconnected" && this.#inbox.subject !== this.#link.inbox) {
+      this.#inbox.unsubscribe();
+      this.#inbox = this.#subscribeInbox();
+    }
     if (status === this.#status || this.#status === "closed") return;
     this.#status = status;
     // The status changes first. So a callback that immediately sends again gets "not-sent" instead of the same failure
@@ -258,7 +273,7 @@ export class TransportCore implements Transport {
   };
 
   readonly #receivePrivate = (message: LinkMessage): void => {
-    const token = message.subject.slice(this.#tokenAt);
+    const token = message.subject.slice(this.#inbox.subject.length + 1);
     if (token.startsWith("r.")) this.#mux.receive(token, message);
     else this.#intakes.get(token)?.receive(message);
   };

@@ -1,6 +1,12 @@
 import { messageOf, systemClock } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
-import { askBroker, brokerAccess, BrokerUnreachableError, connectWithRetry } from "@quorate/transport-nats";
+import {
+  askBroker,
+  brokerAccess,
+  BrokerUnreachableError,
+  connectWithRetry,
+  type BrokerTlsSettings,
+} from "@quorate/transport-nats";
 import { brokerUserOptions, Subjects, type BrokerRole } from "@quorate/wire";
 import type { CheckPlan } from "./check-plan";
 import { failure, ok, warning, type Finding, ANSWER_MS } from "./finding";
@@ -17,8 +23,8 @@ const ROLES: Readonly<Record<CheckPlan["service"], BrokerRole>> = {
 };
 
 /** Checks the brokers that must run already. */
-export async function checkBrokers(urls: readonly string[]): Promise<Finding[]> {
-  const findings = await Promise.all(urls.map(checkBroker));
+export async function checkBrokers(urls: readonly string[], tls?: BrokerTlsSettings): Promise<Finding[]> {
+  const findings = await Promise.all(urls.map((url) => checkBroker(url, tls)));
   const isAnyUsable = findings.some(({ state }) => state !== "error");
   // If one of several brokers works, the others may be down.
   return findings.map((finding) =>
@@ -53,10 +59,10 @@ export async function checkBrokerLogin({
   }
 }
 
-async function checkBroker(url: string): Promise<Finding> {
+async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
   const subject = `broker ${url.replace(/\/\/[^@/]*@/, "//")}`;
   try {
-    const { version, cluster, payloadBytesMax, isLameDuck, others } = await askBroker(url, ANSWER_MS);
+    const { version, cluster, payloadBytesMax, isLameDuck, others } = await askBroker(url, ANSWER_MS, tls);
     if (payloadBytesMax < PAYLOAD_BYTES_MIN)
       return failure(subject, {
         text: `it accepts messages of up to ${payloadBytesMax} bytes, and ${PAYLOAD_BYTES_MIN} are needed`,

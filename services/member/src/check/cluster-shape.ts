@@ -5,12 +5,13 @@ import { ok, warning, type Finding, ANSWER_MS } from "./finding";
 
 /** Checks the numbers of voters and brokers, which decide how many failures the cluster survives. */
 export async function checkClusterShape(
-  plan: Pick<CheckPlan, "voters" | "witness" | "brokers" | "startsBroker">,
+  plan: Pick<CheckPlan, "voters" | "witness" | "brokers" | "startsBroker"> &
+    Partial<Pick<CheckPlan, "brokerLogin">>,
 ): Promise<Finding[]> {
   const { voters, brokers, startsBroker } = plan;
   if (voters === undefined) return [];
   const members = voterCountAdvice(voters, plan.witness !== undefined);
-  const independent = startsBroker ? voters : await independentBrokers(brokers, ANSWER_MS);
+  const independent = startsBroker ? voters : await independentBrokers(brokers, ANSWER_MS, plan.brokerLogin);
   const single = independent === undefined ? undefined : brokerCountAdvice(voters, independent);
   return [
     members === undefined

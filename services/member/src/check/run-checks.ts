@@ -21,7 +21,7 @@ export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Findin
   const directory = data === undefined ? [] : checkDataDirectory(data);
   const isUsable = directory.every(({ state }) => state !== "error");
   const members = await runningMembers(plan);
-  const brokers = await checkBrokers(plan.brokers);
+  const brokers = await checkBrokers(plan.brokers, plan.brokerLogin);
   return withoutRepeats([
     ...checkPrograms(plan),
     ...directory,

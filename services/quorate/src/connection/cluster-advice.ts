@@ -58,11 +58,11 @@ export async function statusRemarks(
  */
 export async function clusterAdvice(
   members: readonly Pick<Member, "isLearner">[],
-  { servers, isDevelopment }: ReachedCluster,
+  { servers, isDevelopment, tls }: ReachedCluster,
   { witness }: Pick<MemberStatus, "witness"> = {},
 ): Promise<Advice[]> {
   const voters = members.filter(({ isLearner }) => !isLearner).length;
-  const brokers = isDevelopment ? undefined : await independentBrokers(servers, BROKER_ANSWER_MS);
+  const brokers = isDevelopment ? undefined : await independentBrokers(servers, BROKER_ANSWER_MS, tls);
   return [
     voterCountAdvice(voters, witness !== undefined),
     brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { QuorateClient, type Credentials } from "@quorate/client";
+import type { BrokerTlsSettings } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT, readClusterFile, serviceCredentialsPath, type ClusterFile } from "./cluster-file";
 import { EndpointPool } from "../endpoints/endpoint-pool";
@@ -17,6 +18,7 @@ import { flagOf } from "../terminal/command-name";
 export interface ReachedCluster {
   /** The brokers' addresses. None if the cluster was reached at a client address. */
   readonly servers: readonly string[];
+  readonly tls?: BrokerTlsSettings;
   /** Whether it is the cluster of `quorate dev`. */
   readonly isDevelopment: boolean;
   /** The cluster's name. Client addresses don't tell it. */
@@ -44,7 +46,9 @@ export async function withClient<T>(
   const { servers, cluster, isDevelopment } = address;
   const denied = new DeniedRequest();
   await using client = await connect(address, { denied, credentials });
-  return await denied.orResultOf(work(client, { servers: servers.split(","), isDevelopment, cluster }));
+  return await denied.orResultOf(
+    work(client, { servers: servers.split(","), tls: address.flags, isDevelopment, cluster }),
+  );
 }
 
 async function loginOf(

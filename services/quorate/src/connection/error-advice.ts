@@ -44,8 +44,14 @@ export function adviceOn({ message }: Pick<QuorateError, "message">): string | u
   return failure && ADVICE[failure]?.replaceAll("`quorate ", `\`${commandName()} `);
 }
 
+/** Returns the client library's explanation of why no answer arrives, if the message has one. */
+export function lostAnswersIn(message: string): string | undefined {
+  return /no gateway's answer arrives .*/.exec(message)?.[0];
+}
+
 /** True if only a look at the cluster tells why the call failed. */
 export function needsLook({ code, message }: Pick<QuorateError, "code" | "message">): boolean {
+  if (lostAnswersIn(message) !== undefined) return false;
   const failure = failureOf(message);
   return code === "DEADLINE_EXCEEDED" || failure === "timeout" || failure === "no-leader";
 }

@@ -1,4 +1,4 @@
-import { askBroker } from "@quorate/transport-nats";
+import { askBroker, type BrokerTlsSettings } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../terminal/command-error";
 import { commandName } from "../terminal/command-name";
 import { localNatsUrl, NATS_PORTS } from "@quorate/member";
@@ -46,7 +46,7 @@ export async function localCluster(
 
 /** Returns the cluster of the brokers at `servers`. */
 export async function clusterAt(servers: string, flags: ConnectionFlags): Promise<string> {
-  return await clusterOf(await answersOf(servers.split(",")), flags);
+  return await clusterOf(await answersOf(servers.split(","), flags), flags);
 }
 
 /**
@@ -72,10 +72,10 @@ async function clusterOf(answers: readonly Answer[], flags: ConnectionFlags): Pr
 }
 
 /** Asks brokers for their names. One that is too busy to answer has none. */
-async function answersOf(urls: readonly string[]): Promise<Answer[]> {
+async function answersOf(urls: readonly string[], tls?: BrokerTlsSettings): Promise<Answer[]> {
   const answers = await Promise.all(
     urls.map((url) =>
-      askBroker(url, ANSWER_MS).then(
+      askBroker(url, ANSWER_MS, tls).then(
         ({ cluster }) => [{ url, name: cluster }],
         (error: unknown) => (isRefused((error as Error).cause) ? [] : [{ url, name: undefined }]),
       ),
@@ -89,8 +89,10 @@ function isRefused(cause: unknown): boolean {
 }
 
 /** Returns where applications reach `servers` and the brokers that are connected to them, with commas. */
-export async function brokersAround(servers: readonly string[]): Promise<string> {
-  const infos = await Promise.all(servers.map((url) => askBroker(url, ANSWER_MS).catch(() => undefined)));
+export async function brokersAround(servers: readonly string[], tls?: BrokerTlsSettings): Promise<string> {
+  const infos = await Promise.all(
+    servers.map((url) => askBroker(url, ANSWER_MS, tls).catch(() => undefined)),
+  );
   const known = servers.map((url) => url.replace(/^([a-z]+:\/\/)?([^@/]*@)?/, ""));
   return [...new Set([...known, ...infos.flatMap((info) => info?.others ?? [])])].sort().join();
 }

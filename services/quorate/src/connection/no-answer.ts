@@ -1,8 +1,10 @@
+import { messageOf } from "@quorate/base";
 import { AccessError, type QuorateClient } from "@quorate/client";
 import { leaderlessAdvice } from "./cluster-advice";
 import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { clusterAddressOf, endpointFlagsOf, withClient } from "./connection";
+import { lostAnswersIn } from "./error-advice";
 import { withoutLogin } from "./unreachable-broker";
 
 const STATUS_MS = 2000;
@@ -11,10 +13,11 @@ const STATUS_MS = 2000;
 export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string> {
   const flags = { ...given, healthIsEnough: true, isOverviewOptional: true };
   const leaderId = await leaderOf(flags).catch((error: unknown) =>
-    error instanceof AccessError ? "refused" : undefined,
+    error instanceof AccessError ? "refused" : lostAnswersIn(messageOf(error)),
   );
   if (leaderId === "refused")
     return "A member answers, but it may see no leader. `status` tells that to a --user with a valid password.";
+  if (typeof leaderId === "string") return `${capitalized(leaderId)}.`;
   if (leaderId === 0n) {
     const { text, remedy } = await withClient(flags, leaderlessAdvice);
     return `${capitalized(text)}. ${remedy}`;

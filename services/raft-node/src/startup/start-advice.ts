@@ -7,7 +7,7 @@ import {
   voterCountAdvice,
   type Advice,
 } from "@quorate/service";
-import { independentBrokers } from "@quorate/transport-nats";
+import { independentBrokers, type BrokerTlsSettings } from "@quorate/transport-nats";
 import type { NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";
 
@@ -18,13 +18,14 @@ const BROKER_ANSWER_MS = 2000;
  * member from serving.
  */
 export async function startAdvice(
-  options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes" | "witness"> & {
-    readonly autoHeal?: boolean;
-  },
+  options: Pick<NodeOptions, "dataDir" | "natsUrl" | "quotaBytes" | "witness"> &
+    BrokerTlsSettings & {
+      readonly autoHeal?: boolean;
+    },
   status: Pick<NodeStatus, "members" | "dbSizeBytes" | "witness">,
 ): Promise<Advice[]> {
   const voters = status.members.filter(hasVote).length;
-  const brokers = await independentBrokers(options.natsUrl, BROKER_ANSWER_MS);
+  const brokers = await independentBrokers(options.natsUrl, BROKER_ANSWER_MS, options);
   const hasWitness = (options.witness ?? status.witness) !== undefined;
   const found = [
     voterCountAdvice(voters, hasWitness),

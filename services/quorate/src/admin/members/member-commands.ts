@@ -197,7 +197,8 @@ export function statusCommand(): Command {
           const own = await client.status();
           const { servers } = reached;
           return {
-            status: servers.length === 0 ? own : { ...own, brokers: await brokersAround(servers) },
+            status:
+              servers.length === 0 ? own : { ...own, brokers: await brokersAround(servers, reached.tls) },
             ...(await statusRemarks(client, own, reached)),
           };
         },

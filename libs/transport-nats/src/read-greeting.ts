@@ -1,0 +1,51 @@
+import { connect, isIP } from "node:net";
+import { connect as connectTls, type SecureContext } from "node:tls";
+import { startTimer } from "@quorate/base";
+
+/** Even with hundreds of brokers the line is below 32 KiB. */
+const LINE_BYTES_MAX = 64 * 1024;
+const DEFAULT_PORT = 4222;
+
+export interface GreetingOptions {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** Begins with a TLS handshake. The broker's certificate isn't checked: no secret is sent, and a plain greeting proves nothing either. */
+  readonly secureContext?: SecureContext;
+}
+
+/** Returns the first line that a broker sends. */
+export async function readGreeting(
+  server: string,
+  { timeoutMs, signal, secureContext }: GreetingOptions,
+): Promise<string> {
+  const { hostname, port } = new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`);
+  const host = hostname.replace(/^\[|\]$/g, "");
+  const address = { host, port: Number(port || DEFAULT_PORT) };
+  const socket =
+    secureContext === undefined
+      ? connect(address)
+      : connectTls({
+          ...address,
+          secureContext,
+          rejectUnauthorized: false,
+          ...(isIP(host) === 0 && { servername: host }),
+        });
+  const giveUp = (): void => void socket.destroy(new Error("no answer"));
+  const timer = startTimer(timeoutMs, giveUp);
+  signal.addEventListener("abort", giveUp);
+  try {
+    return await new Promise((resolve, reject) => {
+      let received = "";
+      socket.on("error", reject).on("end", () => reject(new Error("it closed the connection")));
+      socket.setEncoding("utf8").on("data", (text: string) => {
+        received += text;
+        const end = received.indexOf("\r\n");
+        if (end >= 0 || received.length >= LINE_BYTES_MAX) resolve(received.slice(0, end));
+      });
+    });
+  } finally {
+    timer.cancel();
+    signal.removeEventListener("abort", giveUp);
+    socket.destroy();
+  }
+}
