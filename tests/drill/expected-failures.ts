@@ -37,12 +37,6 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
     findings: LIBRARY_CUT_OFF,
   },
   {
-    fault: "A gateway doesn't follow its raft-node through a healing, and answers Status with an error.",
-    topologies: ["services"],
-    events: ["wiped-disk"],
-    findings: /^health: .*Status: 14 etcdserver: server stopped/,
-  },
-  {
     fault: "Separate services need --force-new-cluster, which uses the revisions of lost writes again.",
     topologies: ["services"],
     events: ["quorum-loss"],

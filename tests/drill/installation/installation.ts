@@ -133,7 +133,6 @@ export abstract class Installation implements OperatedCluster {
     const [old, next] = [this.secretGeneration, (this.secretGeneration += 1)];
     await this.#admitSecrets([old, next]);
     this.profile.handOutSecrets(this.secretKinds, next);
-    await this.restartInTurn(this.units.filter((unit) => !this.brokers.includes(unit)));
     await this.#admitSecrets([next]);
   }
 

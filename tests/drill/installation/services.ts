@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { clientPaths } from "../../harness/certificate-folder";
 import { repositoryRoot } from "../../harness/repository";
 import { NATS_SERVER } from "../../harness/team-brokers";
-import { follow } from "../../lifecycle/advice";
 import { Installation } from "./installation";
 import { MEMORY_LIMIT, NODE_FLAGS, type SecretKind } from "./profile";
 import { HEALTH_PORTS, type Machine, type Service } from "./unit";
@@ -12,10 +11,9 @@ import { HEALTH_PORTS, type Machine, type Service } from "./unit";
 /** A raft-node, a gateway, a fan-out and one of the user's own brokers on each machine, as in docs/tasks/services-apart.md. */
 export class Services extends Installation {
   protected readonly secretKinds = ["client", "node", "gateway", "fanout", "backup"] as const;
-  /** Counts the clusters that have run on these machines. Each needs new ids. */
+  /** Counts the clusters that have run on these machines. Each needs a new name. */
   #generation = 1;
-  readonly #memberIds = new Map(this.machines.map((machine, at) => [machine, `1a${at + 1}`]));
-  #initialState = "new";
+  #mustJoin = false;
 
   /** "Without quorate recover" in docs/tasks/recovery.md */
   async recover(survivor: Machine): Promise<number> {
@@ -24,14 +22,8 @@ export class Services extends Installation {
     await this.#rename();
     this.unitsOn([survivor], "raft-node")[0]!.start("--force-new-cluster");
     this.boot([survivor]);
-    this.#initialState = "join";
-    for (const machine of this.machines.filter((one) => one !== survivor)) {
-      const add = `quorate member add ${machine.name} --learner --peer-urls=https://${machine.ip}:2380`;
-      const id = /QUORATE_MEMBER_ID="?(\w+)/.exec(await follow(this.operator, survivor.name, add))![1]!;
-      this.#memberIds.set(machine, id);
-      this.boot([machine]);
-      await follow(this.operator, survivor.name, `quorate member promote ${id}`);
-    }
+    this.#mustJoin = true;
+    this.boot(this.machines);
     return Number(header!.revision);
   }
 
@@ -43,9 +35,7 @@ export class Services extends Installation {
       `--backup=${backup}`,
     ];
     await this.#rename();
-    this.#initialState = "existing";
-    for (const [at, machine] of this.machines.entries())
-      this.#memberIds.set(machine, `${this.#generation}a${at + 1}`);
+    this.#mustJoin = false;
     for (const machine of this.machines)
       await this.commandOn(
         machine,
@@ -73,20 +63,29 @@ export class Services extends Installation {
     if (service === "kv-gateway")
       return [
         ...[...as("gateway"), MEMORY_LIMIT, ...this.profile.gatewayFlags(machine)],
-        ...[`--listen-client-url=${clientUrl}`, `--home-member=${this.#memberIds.get(machine)}`],
+        ...[
+          `--listen-client-url=${clientUrl}`,
+          `--home-member=${this.#needsIds ? idOf(machine) : machine.name}`,
+        ],
       ];
     return [
       ...[...as("node"), MEMORY_LIMIT, ...NODE_FLAGS, ...this.#identityFlags(machine)],
-      ...[`--client-urls=${clientUrl}`, `--initial-cluster-state=${this.#initialState}`],
+      `--client-urls=${clientUrl}`,
     ];
   }
 
+  /** The last release can't find its ids itself. The upgrade drops them from the flags. */
+  get #needsIds(): boolean {
+    return this.build !== repositoryRoot;
+  }
+
   #identityFlags(machine: Machine): string[] {
-    const members = [...this.#memberIds].map(([{ name }, id]) => `${name}=${id}`);
+    const dataDir = `--data-dir=${machine.disk}`;
+    if (!this.#needsIds)
+      return [dataDir, this.#mustJoin ? "--join" : `--initial-cluster=${this.names.join()}`];
     return [
-      ...[`--data-dir=${machine.disk}`, `--member-id=${this.#memberIds.get(machine)}`],
-      `--cluster-id=c${this.#generation}`,
-      ...(this.#initialState === "join" ? [] : [`--initial-cluster=${members.join()}`]),
+      ...[dataDir, `--member-id=${idOf(machine)}`, "--cluster-id=c1", "--initial-cluster-state=new"],
+      `--initial-cluster=${this.machines.map((one) => `${one.name}=${idOf(one)}`).join()}`,
     ];
   }
 
@@ -112,4 +111,8 @@ export class Services extends Installation {
     writeFileSync(path, `${lines.join("\n")}\n`);
     return path;
   }
+}
+
+function idOf({ name }: Machine): string {
+  return name.replace(/\D+/, "1a");
 }

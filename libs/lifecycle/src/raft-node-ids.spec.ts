@@ -1,0 +1,47 @@
+import { asks, EMPTY, FENCE, IDENTITY, LEADER, next, RAFT_NODE, RUN, says } from "../testing/starting-member";
+
+const NODE = { ...RAFT_NODE, givenIds: undefined, givenCluster: "c" };
+
+describe("a raft-node with data, and no ids in its flags", () => {
+  const anchor = { memberId: 5n, clusterId: 6n };
+
+  it("runs as its record says, if the anchor agrees", () => {
+    expect(next(NODE, { anchor: IDENTITY })).toMatchObject({ kind: "run", identity: { memberId: 1n } });
+  });
+
+  it.each([undefined, IDENTITY])("takes its ids and its cluster from the log otherwise", (identity) => {
+    const folder = { anchor, record: { ...RUN, identity } };
+    expect(next(NODE, folder)).toMatchObject(asks("log"));
+    const log = { ...anchor, cluster: "stored" };
+    expect(next(NODE, folder, { log })).toMatchObject({ record: { identity: log } });
+  });
+
+  it("does not open damaged data for that", () => {
+    expect(next(NODE, { anchor, fence: FENCE })).toMatchObject({ record: { identity: anchor } });
+  });
+
+  it("finishes an interrupted --force-new-cluster with the flag, and goes by the log without it", () => {
+    const identity = { ...IDENTITY, forced: { clusterId: 20n, token: "c" }, cluster: "former" };
+    const folder = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...RUN, identity } };
+    expect(next({ ...NODE, forceNewCluster: true }, folder)).toMatchObject({ data: "force" });
+    expect(next(NODE, folder)).toMatchObject(asks("log"));
+  });
+
+  it("refuses the data of another cluster", () => {
+    expect(next({ ...NODE, cluster: "d" }, { anchor: IDENTITY })).toMatchObject(says(/cluster c, not of d/));
+  });
+});
+
+describe("a raft-node without data and ids", () => {
+  it.each([false, true])("refuses a directory with other files (--join: %s)", (mustJoin) => {
+    expect(next({ ...NODE, mustJoin }, { ...EMPTY, contents: "other-files" })).toMatchObject(
+      says(/other files/),
+    );
+  });
+
+  it("takes its id as a late founder only if it has never run", () => {
+    const after = (past: string) => next(NODE, EMPTY, { notices: [LEADER], past });
+    expect(after("never-ran")).toMatchObject({ record: { identity: { memberId: 1n, origin: "joined" } } });
+    for (const past of ["has-run", "has-founded"]) expect(after(past)).toMatchObject(says(/has run before/));
+  });
+});

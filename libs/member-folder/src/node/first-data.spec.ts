@@ -1,0 +1,28 @@
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readNodeFolder } from "../node-folder";
+import { writeRecord } from "../record/record-file";
+import { placeStagedData } from "./first-data";
+
+const NAMES = ["founding.json", "lifecycle.json", "raft", "state"];
+
+it.each([0, 1, 2, 3, 4])(
+  "a start finishes placing the first data after a crash that left %i files moved",
+  (moved) => {
+    using stack = new DisposableStack();
+    const dir = stack.adopt(mkdtempSync(join(tmpdir(), "first-data-")), (path) =>
+      rmSync(path, { recursive: true }),
+    );
+    const whole = join(dir, "initial-backup.done");
+    writeRecord(dir, { hasBegun: false, directoryId: "d" });
+    writeRecord(whole, { hasBegun: true, directoryId: "d" });
+    for (const name of ["raft", "state"]) mkdirSync(join(whole, name));
+    for (const name of NAMES.slice(0, moved)) renameSync(join(whole, name), join(dir, name));
+
+    expect(readNodeFolder(dir).unfinished).toBe("initial-backup");
+    placeStagedData(dir);
+    expect(readNodeFolder(dir)).toMatchObject({ unfinished: undefined, contents: "member" });
+    expect(readdirSync(dir)).toEqual(NAMES);
+  },
+);
