@@ -53,7 +53,7 @@ export class NamedNodes implements AsyncDisposable {
     this.#run("broker", [NATS_SERVER, "-c", this.path("broker.conf")]);
     this.#run("gateway", [
       ...this.#commandOf("kv-gateway", "gateway"),
-      `--listen-client-url=http://${this.address}`,
+      `--listen-client-urls=http://${this.address}`,
     ]);
   }
 

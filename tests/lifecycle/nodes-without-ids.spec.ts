@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 
 import { succeed } from "../harness/child-process";
+import { etcdMethods } from "../harness/etcd-client";
 import { NamedNodes } from "../harness/named-nodes";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 
@@ -46,7 +47,7 @@ describe("raft-nodes without ids in their flags", () => {
       "member add n4 --learner --peer-urls=http://n4:2380",
     );
     await nodes.until("the addition", () =>
-      nodes.client.memberAdd({ peerURLs: ["http://n4:2380"], isLearner: true }),
+      nodes.client.call(etcdMethods.memberAdd, { peerURLs: ["http://n4:2380"], isLearner: true }),
     );
     nodes.start("n4", added);
     expect(await nodes.untilMembers("n1 n2 n3 n4:learner")).toMatchObject(founders);
