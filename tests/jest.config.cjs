@@ -25,7 +25,7 @@ const common = {
     "^@quorate/(member|raft-node|kv-gateway|watch-fanout|backup-agent)$": `${root}/services/$1/src/index.ts`,
     "^@quorate/([^/]+)$": `${root}/libs/$1/src/index.ts`,
     // An `import()` names the compiled file.
-    "^(\\.\\.?/[\\w/-]+)\\.js$": "$1",
+    "^(\\.\\.?/[\\w/-]+(?:\\.part)?)\\.js$": "$1",
   },
   modulePathIgnorePatterns: ["/dist/"],
 };

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "../release/licences.mjs";
 import { ownLibraries, placeEngines } from "../release/platforms.mjs";
-import { bundleProgram, PARTS, PROGRAMS, THREADS } from "../scripts/bundle-programs.mjs";
+import { bundleProgram, PARTS, PROGRAMS, TELEMETRY, THREADS } from "../scripts/bundle-programs.mjs";
 import { root } from "../scripts/projects.mjs";
 
 /** Their folder in the image. */
@@ -34,7 +34,7 @@ export async function bundlePrograms(folder, libraries) {
     ...PROGRAMS.map((name) => [name, `services/${name}/src/main.ts`]),
     ["quorate-health", "infra/images/health.mjs"],
   ]);
-  const packages = await bundleProgram({ ...entryPoints, ...PARTS, ...THREADS }, programs, {
+  const packages = await bundleProgram({ ...entryPoints, ...PARTS, ...THREADS, ...TELEMETRY }, programs, {
     banner: { js: "#!/usr/local/bin/node" },
     loader: { ".node": "copy" },
     assetNames: "[name]",

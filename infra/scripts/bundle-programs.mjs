@@ -17,6 +17,10 @@ export const PARTS = Object.fromEntries(
     `services/quorate/src/${name}.part.ts`,
   ]),
 );
+/** OpenTelemetry's SDK. These bundles are beside each program's file, and only a process that exports loads them. */
+export const TELEMETRY = Object.fromEntries(
+  ["tracing.part", "threads/otlp-thread"].map((name) => [name, `libs/service/src/telemetry/${name}.ts`]),
+);
 /** The threads of the services. A service looks for its threads in the folder `threads` beside the program's file. */
 const THREADS_OF = {
   "raft-node": ["threads/log-writer-thread", "threads/applier-thread", "threads/reader-thread"],
@@ -189,7 +193,11 @@ async function bundlePrograms() {
       ]),
     ),
   );
-  const packages = await bundleProgram(Object.fromEntries([...programs, ...parts, ...threads]), root, {
+  const telemetry = PROGRAMS.flatMap((program) =>
+    Object.entries(TELEMETRY).map(([name, source]) => [`services/${program}/dist/${name}`, source]),
+  );
+  const entryPoints = Object.fromEntries([...programs, ...parts, ...threads, ...telemetry]);
+  const packages = await bundleProgram(entryPoints, root, {
     external: NATIVE,
   });
   const folder = join(root, "services/quorate/dist");

@@ -19,3 +19,17 @@ describe("the bundle of a program", () => {
     expect(lines.filter((line) => /\P{ASCII}/u.test(line))).toEqual([]);
   });
 });
+
+// V8 keeps the whole text of a bundle in memory, so the SDK would also cost a process that exports nothing.
+describe("OpenTelemetry's SDK", () => {
+  it.each(["quorate", "raft-node", "kv-gateway", "watch-fanout", "backup-agent"])(
+    "is only in bundles of its own beside %s",
+    (program) => {
+      const built = dirname(serviceMain(program));
+      const withSdk = readdirSync(built, { recursive: true, encoding: "utf8" })
+        .filter((name) => /(?:^main|\.part|-thread)\.js$/.test(name))
+        .filter((name) => /telemetry\.sdk\.name|DiagAPI/.test(readFileSync(join(built, name), "utf8")));
+      expect(withSdk.sort()).toEqual(["threads/otlp-thread.js", "tracing.part.js"]);
+    },
+  );
+});

@@ -93,14 +93,7 @@ export { incompleteRequests, keepMemoryLimit, processMemory } from "./memory/pro
 export { residentBytes } from "./memory/resident-bytes";
 export { tuneV8 } from "./memory/tune-v8";
 export { keepHeap } from "./memory/thread-heap";
-export {
-  createLogger,
-  startLog,
-  flushLogs,
-  SILENT_LOGGER,
-  type LogFacts,
-  type Logger,
-} from "./telemetry/logger";
+export { createLogger, flushLogs, SILENT_LOGGER, type LogFacts, type Logger } from "./telemetry/logger";
 export { Histogram, LATENCY_SECONDS } from "@quorate/base";
 export {
   Counter,
@@ -114,6 +107,8 @@ export { registerProcessMetrics } from "./metrics/process-metrics";
 export { runStateless, STATELESS_EXIT, type ProcessEnvironment, type RunningService } from "./run-stateless";
 export { logRequestBug, onStopSignals, onUnexpectedError } from "./process-events";
 export { contained, onTelemetryFailure, telemetryFailed, type TelemetryPart } from "./telemetry/contain";
+export { exportMetrics, type MetricSource } from "./telemetry/metric-export";
+export { startLog } from "./telemetry/start-log";
 export { startTracing, type Tracing } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";
 export {

@@ -6,7 +6,8 @@ import { loggerOptionsOf, type LogSettings } from "./options/log-options";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 import { keepMemoryLimit } from "./memory/process-memory";
 import { tuneV8 } from "./memory/tune-v8";
-import { startLog, type Logger } from "./telemetry/logger";
+import type { Logger } from "./telemetry/logger";
+import { startLog } from "./telemetry/start-log";
 import { startTracing } from "./telemetry/start-tracing";
 import type { Tracer } from "./telemetry/tracer";
 

@@ -8,6 +8,7 @@ import {
   ClusterBinding,
   instantCheck,
   type Logger,
+  exportMetrics,
   MetricRegistry,
   StopNotice,
   type Tracer,
@@ -336,10 +337,12 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   });
 
   const background = starting.move();
+  const metricExport = exportMetrics(api.metrics);
   const stop = async (): Promise<void> => {
     stopNotice.give();
     gateway.health.stop();
     await pause(options.shutdownDelayMs);
+    await metricExport[Symbol.asyncDispose]();
     background.dispose();
     parts.clusterWatch[Symbol.dispose]();
     gateway.keepAliveStreams.stop();
@@ -380,11 +383,16 @@ function discoveryMetadata(options: GatewayProcessOptions): Readonly<Record<stri
 
 /** Logs failed calls. Only an unknown outcome is a warning, because other failures are for the caller to handle. */
 function failureLog(logger: Logger): FailureListener {
-  return (method, { code, message }, unknownOutcome) => {
+  return (method, { code, message }, unknownOutcome, traceparent) => {
     if (unknownOutcome)
-      logger.warn("outcome of a request is unknown", { method, code, text: unquotedText(message) });
+      logger.warn("outcome of a request is unknown", {
+        method,
+        code,
+        text: unquotedText(message),
+        traceparent,
+      });
     else if (logger.isEnabled("debug"))
-      logger.debug("request failed", { method, code, text: unquotedText(message) });
+      logger.debug("request failed", { method, code, text: unquotedText(message), traceparent });
   };
 }
 

@@ -4,7 +4,7 @@ import type { MetricRegistry } from "./metric-registry";
 import { processMemory } from "../memory/process-memory";
 import { residentBytes } from "../memory/resident-bytes";
 import { droppedLogLines } from "../telemetry/log-output";
-import { droppedSpans } from "../telemetry/span-queue";
+import { EXPORT_FAILURES } from "../telemetry/export-failures";
 
 /** Adds metrics of the process, with the names that Prometheus's client libraries use. */
 export function registerProcessMetrics(registry: MetricRegistry): void {
@@ -46,7 +46,13 @@ export function registerProcessMetrics(registry: MetricRegistry): void {
     "counter",
     "quorate_spans_dropped_total",
     "Spans that were dropped because the collector of traces did not take them.",
-    droppedSpans,
+    () => EXPORT_FAILURES.dropped.traces,
+  );
+  registry.observe(
+    "counter",
+    "quorate_log_records_dropped_total",
+    "Log records that were dropped because the collector of logs did not take them.",
+    () => EXPORT_FAILURES.dropped.logs,
   );
   registerMemoryMetrics(registry);
 }

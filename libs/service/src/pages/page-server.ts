@@ -4,6 +4,7 @@ import { systemClock, utf8 } from "@quorate/base";
 import { TlsTermination, type TlsDependencies, type TlsOptions } from "@quorate/tls";
 import { METRICS_CONTENT_TYPE, MetricRegistry } from "../metrics/metric-registry";
 import { registerProcessMetrics } from "../metrics/process-metrics";
+import { exportMetrics } from "../telemetry/metric-export";
 import { isEncryptedUrl } from "../options/listen-url";
 import { tlsOptionsOf, type TlsSettings } from "../options/tls-settings";
 import { answer, type HttpHandler } from "./http-exchange";
@@ -44,12 +45,13 @@ const CONNECTIONS_MAX = 256;
 
 /**
  * Serves `/livez`, `/readyz`, `/health` and `/metrics` of a process that serves nothing else over HTTP. `/livez` fails only for
- * faults that a restart can fix.
+ * faults that a restart can fix. The same metrics are exported by OTLP, also if the server has no address.
  */
 export class PageServer implements AsyncDisposable {
   readonly #listeners: Server[] = [];
   readonly #http: HttpServer;
   readonly #tls: TlsTermination | undefined;
+  #metricExport: AsyncDisposable | undefined;
 
   private constructor(handler: HttpHandler, tls: TlsOptions | undefined, logger: TlsDependencies["logger"]) {
     this.#http = createHttp1Server(LIMITS, handler);
@@ -92,6 +94,7 @@ export class PageServer implements AsyncDisposable {
       await server[Symbol.asyncDispose]();
       throw error;
     }
+    server.#metricExport = exportMetrics((done) => done(registry.text()));
     return server;
   }
 
@@ -103,6 +106,7 @@ export class PageServer implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const listener of this.#listeners.splice(0)) listener.close();
     this.#http.close().closeAllConnections();
+    await this.#metricExport?.[Symbol.asyncDispose]();
   }
 
   async #listen(url: string): Promise<void> {

@@ -4,9 +4,11 @@ import { join } from "node:path";
 import { TracerProvider, type SpanProcessor } from "@opentelemetry/sdk-trace";
 import { MetricRegistry } from "../metrics/metric-registry";
 import { contained, onTelemetryFailure, telemetryFailed } from "./contain";
-import { flushLogs, startLog } from "./logger";
+import { flushLogs } from "./logger";
+import { startLog } from "./start-log";
+import { otlpSettings } from "./otlp-settings";
 import { SdkTracer } from "./sdk-tracer";
-import { droppedSpans, spanQueue } from "./span-queue";
+import { spanQueue } from "./span-queue";
 
 function bug(): never {
   throw new Error("bug");
@@ -58,10 +60,12 @@ describe("an exception in telemetry", () => {
   });
 
   it("counts the spans of an exporter that throws as dropped", async () => {
-    const queue = spanQueue({ export: bug, shutdown: () => Promise.resolve() });
+    const { traces } = otlpSettings({ service: "", instance: "" }, { OTEL_TRACES_EXPORTER: "otlp" });
+    const dropped = jest.fn();
+    const queue = spanQueue({ export: bug, shutdown: () => Promise.resolve() }, traces!.batching, dropped);
     tracerWith(queue).startRequest("call", undefined)!.end();
     await expect(queue.shutdown()).rejects.toThrow("bug");
-    expect(droppedSpans()).toBe(1);
+    expect(dropped.mock.calls).toEqual([[1, expect.any(Error)]]);
     expect(failed).toHaveBeenCalledTimes(1);
   });
 });

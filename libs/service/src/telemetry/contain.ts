@@ -13,6 +13,10 @@ export function onTelemetryFailure(next: TelemetryFailureListener | undefined): 
   listener = next;
 }
 
+export function telemetryFailureListener(): TelemetryFailureListener | undefined {
+  return listener;
+}
+
 /** Reports an exception that was caught. Without a listener it is thrown again, so that specs and simulations still find the bug. */
 export function telemetryFailed(part: TelemetryPart, error: unknown): undefined {
   if (listener === undefined) throw error;

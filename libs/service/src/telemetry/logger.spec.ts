@@ -13,6 +13,13 @@ function recording(options: Partial<LoggerOptions> = {}) {
 }
 
 describe("createLogger", () => {
+  it("holds back a line that repeats in different traces", () => {
+    const write = jest.fn();
+    const logger = createLogger({ service: "s", name: "n", level: "info" }, { write });
+    for (const traceparent of "abcde") logger.error("failed", { traceparent });
+    expect(write).toHaveBeenCalledTimes(3);
+  });
+
   it("writes one JSON object per record", () => {
     const { logger, records } = recording();
     logger.info("became leader", { term: 7, member: 0xabcn });

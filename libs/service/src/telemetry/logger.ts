@@ -3,14 +3,15 @@ import { inspect } from "node:util";
 import { backgroundClock, hexId, printable, asError } from "@quorate/base";
 import pino from "pino";
 import pretty from "pino-pretty";
-import { onTelemetryFailure } from "./contain";
 import { LogOutput } from "./log-output";
 import { RepeatedLines } from "./repeated-lines";
-import { QUORATE_BUILD } from "./version";
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "silent";
 
-/** Fields beside the message. `error` is written with its stack and causes. A bigint is an id and is written in hex. */
+/**
+ * Fields beside the message. `error` is written with its stack and causes. A bigint is an id and is written in hex.
+ * `traceparent` links the record to a span.
+ */
 export type LogFacts = Readonly<Record<string, unknown>>;
 
 /** Writes the log of a service. The message is constant; values that vary go into the facts. */
@@ -39,6 +40,8 @@ export interface LoggerOptions {
    * output. Default: standard output.
    */
   readonly outputs?: readonly string[];
+  /** Also gets each line, always as JSON. */
+  readonly copy?: LogDestination | undefined;
 }
 
 export interface LogDestination {
@@ -54,7 +57,7 @@ export function flushLogs(): void {
   for (const flush of flushes) flush();
 }
 
-function flushAtExit(flush: () => void): void {
+export function flushAtExit(flush: () => void): void {
   if (flushes.push(flush) === 1) process.on("exit", flushLogs);
 }
 
@@ -76,10 +79,15 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
   const stream = streamFor(options, destination, (lines) =>
     logger.warn("the log could not be written, and lines were dropped", { lines }),
   );
-  const logger: Logger = new PinoLogger(pino(settings, stream), repeats, {
-    service: options.service,
-    name: options.name,
-  });
+  const { copy } = options;
+  const logger: Logger = new PinoLogger(
+    pino(settings, copy === undefined ? stream : allOf([stream, copy])),
+    repeats,
+    {
+      service: options.service,
+      name: options.name,
+    },
+  );
   return logger;
 }
 
@@ -142,9 +150,9 @@ class PinoLogger implements Logger {
   }
 }
 
-/** Returns a text that is equal for equal records. */
+/** Returns a text that is equal for equal records, also of different traces. */
 function lineOf(message: string, record: LogFacts): string {
-  const facts = Object.values(record).map((value) =>
+  const facts = Object.values<unknown>({ ...record, traceparent: undefined }).map((value) =>
     value instanceof Error ? value.message : inspect(value, { breakLength: Infinity }),
   );
   return `${message} ${facts.join(" ")}`;
@@ -162,11 +170,12 @@ function streamFor(
   if (outputs.length === 1 && typeof only === "number" && (options.pretty ?? isatty(only)))
     return prettyStream(outputStream(only, recovered), pretty.isColorSupported);
   const streams = outputs.map((dest) => outputStream(dest, recovered));
-  const all =
-    streams.length === 1
-      ? streams[0]!
-      : { write: (line: string) => streams.forEach((stream) => void stream.write(line)) };
+  const all = streams.length === 1 ? streams[0]! : allOf(streams);
   return options.pretty === true ? prettyStream(all) : all;
+}
+
+function allOf(streams: readonly LogDestination[]): LogDestination {
+  return { write: (line) => streams.forEach((stream) => stream.write(line)) };
 }
 
 const LAYOUT = {
@@ -218,14 +227,3 @@ export const SILENT_LOGGER: Logger = createLogger(
   { service: "", name: "", level: "silent", pretty: false },
   { write: () => undefined },
 );
-
-/** Like {@link createLogger}, for a whole process. Its first line says which build runs. It also gets the contained exceptions. */
-export function startLog(options: LoggerOptions): Logger {
-  const logger = createLogger(options);
-  logger.info(`Quorate ${QUORATE_BUILD} starts`);
-  // A warning, because the rate of warnings is limited even if each has other facts.
-  onTelemetryFailure((part, error) =>
-    logger.warn(`${part} has met a bug, and the process goes on`, { error }),
-  );
-  return logger;
-}

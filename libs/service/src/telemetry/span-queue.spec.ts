@@ -1,5 +1,6 @@
 import { TracerProvider, type SpanExporter } from "@opentelemetry/sdk-trace";
-import { droppedSpans, spanQueue } from "./span-queue";
+import { otlpSettings } from "./otlp-settings";
+import { spanQueue } from "./span-queue";
 
 describe("spanQueue", () => {
   it("keeps 2048 spans for a collector that hangs, and counts those that it loses", async () => {
@@ -8,12 +9,14 @@ describe("spanQueue", () => {
       export: (_spans, done) => void hang.promise.then(() => done({ code: 1, error: new Error("gone") })),
       shutdown: () => Promise.resolve(),
     };
-    const queue = spanQueue(exporter);
+    const { traces } = otlpSettings({ service: "", instance: "" }, { OTEL_TRACES_EXPORTER: "otlp" });
+    let dropped = 0;
+    const queue = spanQueue(exporter, traces!.batching, (count) => (dropped += count));
     const tracer = new TracerProvider({ spanProcessors: [queue] }).getTracer("test");
     for (let at = 0; at < 3000; at += 1) tracer.startSpan("call").end();
-    expect(droppedSpans()).toBe(3000 - 2048);
+    expect(dropped).toBe(3000 - 2048);
     hang.resolve(undefined);
     await queue.shutdown().catch(() => undefined);
-    expect(droppedSpans()).toBe(3000);
+    expect(dropped).toBe(3000);
   });
 });

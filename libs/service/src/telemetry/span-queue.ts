@@ -1,27 +1,23 @@
 import { BatchSpanProcessor, type SpanExporter, type SpanProcessor } from "@opentelemetry/sdk-trace";
 import { asError } from "@quorate/base";
 import { telemetryFailed } from "./contain";
+import type { Batching } from "./otlp-settings";
 
-/** The spans that may wait for a collector, or be on their way to it. */
-const WAITING_MAX = 2048;
 /** `ExportResultCode.FAILED`, whose package is no direct dependency. */
 const EXPORT_FAILED = 1;
 
-let dropped = 0;
-
-/** The spans that this process has dropped. */
-export function droppedSpans(): number {
-  return dropped;
-}
-
-/** Sends spans in batches, and counts those that are lost. The SDK's own queue drops them without a count. */
-export function spanQueue(exporter: SpanExporter): SpanProcessor {
+/** Sends spans in batches, and reports those that are lost. The SDK's own queue drops them without a count. */
+export function spanQueue(
+  exporter: SpanExporter,
+  batching: Batching,
+  dropped: (count: number, error?: Error) => void,
+): SpanProcessor {
   let waiting = 0;
   const counting: SpanExporter = {
     export: (spans, done) => {
       const finish: typeof done = (result) => {
         waiting -= spans.length;
-        if (result.error !== undefined) dropped += spans.length;
+        if (result.error !== undefined) dropped(spans.length, result.error);
         done(result);
       };
       try {
@@ -34,11 +30,11 @@ export function spanQueue(exporter: SpanExporter): SpanProcessor {
     },
     shutdown: () => exporter.shutdown(),
   };
-  const batches = new BatchSpanProcessor({ exporter: counting, maxQueueSize: WAITING_MAX });
+  const batches = new BatchSpanProcessor({ exporter: counting, ...batching });
   return {
     onStart: () => undefined,
     onEnd: (span) => {
-      if (waiting >= WAITING_MAX) return void (dropped += 1);
+      if (waiting >= batching.maxQueueSize) return dropped(1);
       waiting += 1;
       batches.onEnd(span);
     },

@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import { promisify } from "node:util";
 import { TraceCollector } from "@quorate/testing";
+import { EXPORT_FAILURES } from "./export-failures";
 import { startTracing, type Tracing } from "./start-tracing";
 import { traceIdsOf } from "./trace-context";
 import { NO_TRACER } from "./tracer";
@@ -28,35 +29,22 @@ describe("startTracing", () => {
     await shutdown();
   });
 
-  it.each<[Record<string, string>, boolean, string]>([
-    [{ OTEL_TRACES_EXPORTER: "zipkin" }, false, "zipkin: OTEL_TRACES_EXPORTER must be otlp or none"],
-    [{ OTEL_TRACES_EXPORTER: "console, otlp" }, true, "can't be sent by console"],
-    [
-      { OTEL_EXPORTER_OTLP_ENDPOINT: "nowhere" },
-      false,
-      "must be a URL such as http://HOST:4318, not nowhere",
-    ],
-    [{ OTEL_EXPORTER_OTLP_ENDPOINT: "localhost:4317" }, false, "not localhost:4317"],
-    [
-      { OTEL_EXPORTER_OTLP_PROTOCOL: "grpc" },
-      true,
-      "spans can't be sent by grpc (OTEL_EXPORTER_OTLP_PROTOCOL), only by http/protobuf",
-    ],
-    [{ OTEL_TRACES_SAMPLER: "jaeger_remote" }, true, 'OTEL_TRACES_SAMPLER is "jaeger_remote"'],
+  it.each<[Record<string, string>, string]>([
+    [{ OTEL_TRACES_SAMPLER: "jaeger_remote" }, 'OTEL_TRACES_SAMPLER is "jaeger_remote"'],
     [
       { OTEL_TRACES_SAMPLER: "traceidratio", OTEL_TRACES_SAMPLER_ARG: "half" },
-      true,
       'OTEL_TRACES_SAMPLER_ARG is "half"',
     ],
-  ])("warns of %j and goes on", async (env, isEnabled, warning) => {
+  ])("warns of %j and goes on", async (env, warning) => {
     const warnings: string[] = [];
-    const { tracer, shutdown } = startTracing(
-      { ...options, warn: (text) => warnings.push(text) },
-      { OTEL_EXPORTER_OTLP_ENDPOINT: "http://127.0.0.1:1", ...env },
-    );
-    expect(tracer.enabled).toBe(isEnabled);
+    EXPORT_FAILURES.logger = { warn: (text) => warnings.push(text) };
+    const { tracer, shutdown } = startTracing(options, {
+      OTEL_EXPORTER_OTLP_ENDPOINT: "http://127.0.0.1:1",
+      ...env,
+    });
+    expect(tracer.enabled).toBe(true);
     expect(warnings).toEqual([expect.stringContaining(warning)]);
-    if (isEnabled) expect(tracer.startRequest("put", undefined)).toBeDefined();
+    expect(tracer.startRequest("put", undefined)).toBeDefined();
     await shutdown();
   });
 

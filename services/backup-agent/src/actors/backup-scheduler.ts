@@ -280,7 +280,7 @@ export class BackupScheduler {
       metrics().durations[manifest.kind].observe(tookMs / 1000);
       metrics().bytes.value += manifest.data.bytes;
       const summary = summaryOf(manifest);
-      logger.info("backed up", { ...summary, tookMs });
+      logger.info("backed up", { ...summary, tookMs, traceparent: span?.context });
       publish("finished", { ...summary, made: true, tookMs });
       this.dependencies.made({ ...manifest, bytes: manifest.data.bytes });
       notify({ kind: "made", backup: summary });
@@ -289,7 +289,7 @@ export class BackupScheduler {
       due.failed(kind, wallStartedAt);
       this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#foundAt);
       metrics().runs.failed.value += 1;
-      notify({ kind: "failed", reason: this.#fail(`the ${kind} backup failed`, error) });
+      notify({ kind: "failed", reason: this.#fail(`the ${kind} backup failed`, error, span) });
       return;
     } finally {
       span?.end();
@@ -353,13 +353,13 @@ export class BackupScheduler {
       due.done("verify", now);
       metrics().verifications.passed.value += 1;
       const facts = { backups: chain.map(({ id }) => id), isCompared: last?.hashKv !== undefined };
-      logger.info("verified", facts);
+      logger.info("verified", { ...facts, traceparent: span?.context });
       publish("verified", facts);
     } catch (error) {
       span?.fail(error);
       due.failed("verify", now);
       metrics().verifications.failed.value += 1;
-      this.#fail("the verification failed", error);
+      this.#fail("the verification failed", error, span);
     } finally {
       span?.end();
     }
@@ -370,13 +370,13 @@ export class BackupScheduler {
     return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, { kind });
   }
 
-  #fail(what: string, error: unknown): string {
+  #fail(what: string, error: unknown, span?: Span): string {
     const { wall, logger, publish } = this.dependencies;
     const reason = messageOf(error);
     this.#failure = { at: wall.wallNow(), reason };
     if (error instanceof BlobStoreError) this.#targetFault = reason;
     if (this.#abort.signal.aborted) logger.info(what, { reason });
-    else logger.error(what, { reason });
+    else logger.error(what, { reason, traceparent: span?.context });
     publish("failed", { what, reason });
     if (!this.#abort.signal.aborted) this.dependencies.failed(`${what}: ${reason}`);
     return reason;

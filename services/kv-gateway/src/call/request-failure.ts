@@ -15,6 +15,8 @@ export interface RequestFailure {
    * which drop the error's code.
    */
   readonly indirect?: true;
+  /** The span of a sampled request, for the log. */
+  readonly traceparent?: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
 }
@@ -238,7 +240,12 @@ export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
 }
 
 /** Called for each call that failed. */
-export type FailureListener = (method: string, status: GrpcStatus, unknownOutcome: boolean) => void;
+export type FailureListener = (
+  method: string,
+  status: GrpcStatus,
+  unknownOutcome: boolean,
+  traceparent?: string,
+) => void;
 
 /**
  * Leaves out what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may

@@ -169,7 +169,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     if (!this.#open) return;
     if (failure !== undefined) {
       const status = grpcStatusOf(failure);
-      this.dependencies.failed(this.options.name, status, failure.unknownOutcome);
+      this.dependencies.failed(this.options.name, status, failure.unknownOutcome, failure.traceparent);
       return this.#finish(status, undefined);
     }
     this.#finish(this.#status, last);

@@ -8,6 +8,7 @@ import {
   type StopNotice,
   answer,
   METRICS_CONTENT_TYPE,
+  type MetricSource,
   answerJson,
   type LargeRequests,
   type IncompleteRequests,
@@ -74,6 +75,8 @@ export interface HttpApi {
   readonly everything: HttpHandler;
   /** Serves only the metrics, health and version pages, for `--listen-metrics-urls`. */
   readonly pages: HttpHandler;
+  /** The metrics that `pages` serves. */
+  readonly metrics: MetricSource;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
   /** Ends all streams with the error of a server that stops. */
@@ -136,6 +139,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     everything:
       options.servesJson === false ? pageHandler(clientPages) : apiHandler(rpcs.handlers, clientPages),
     pages: pageHandler(pages),
+    metrics: (done) => metrics.collect((text) => done(text + named())),
     liveChecks: checks.livez,
     stop: () => rpcs.stop(),
   };

@@ -52,7 +52,7 @@ function show(response: HttpResponse, name: string, outcome: CallOutcome, failed
   if (outcome.kind === "ok" && outcome.json !== undefined) return sendText(response, outcome.json);
   if (outcome.kind === "ok") return answerJson(response, 200, outcome.bytes);
   const status = statusOf(outcome.failure);
-  failed(name, status, outcome.failure.unknownOutcome);
+  failed(name, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
   answerError(response, status, outcome.failure.unknownOutcome ? { "Quorate-Outcome": "unknown" } : {});
 }
 

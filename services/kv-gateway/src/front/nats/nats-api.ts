@@ -187,7 +187,7 @@ export class NatsApi {
 
   #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
     const status = statusOf(failure);
-    this.failed(name, status, failure.unknownOutcome);
+    this.failed(name, status, failure.unknownOutcome, failure.traceparent);
     caller.countError(`${name}: ${publicTextOf(failure)}`);
     const headers = {
       ...serviceErrorHeaders({

@@ -123,7 +123,8 @@ function callIn(span: ServerSpan, method: ApiMethod): ApiMethod {
   return (request, context, done) => {
     const pending = method(request, within(span, context), (outcome) => {
       span.answered(request, outcome);
-      done(outcome);
+      if (outcome.kind !== "failed") return done(outcome);
+      done({ ...outcome, failure: { ...outcome.failure, traceparent: span.context } });
     });
     const abandon = (): void => {
       span.received(request);

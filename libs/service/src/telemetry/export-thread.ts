@@ -1,0 +1,90 @@
+// The last lines of a log say why its process ends, and most exits are immediate: after a broken invariant the event loop must not run
+// again. So another thread exports, and the exiting thread blocks for a short time until that one is done. It also keeps the encoding of
+// metrics away from Raft and from requests.
+import { join } from "node:path";
+import { Worker } from "node:worker_threads";
+import type { ExportFailures } from "./export-failures";
+import type { LogDestination } from "./logger";
+import type { MetricPage } from "./metric-export";
+import type { OtlpSettings } from "./otlp-settings";
+
+export type ExportRequest =
+  | { readonly kind: "line"; readonly line: string }
+  | { readonly kind: "metrics"; readonly page: MetricPage }
+  /** The thread sets `done[0]` once it has sent everything. */
+  | { readonly kind: "flush"; readonly done: Int32Array };
+
+/** The end of one export. */
+export interface ExportOutcome {
+  readonly signal: "metrics" | "logs";
+  /** The number of log lines in it. */
+  readonly lines: number;
+  readonly failure: string | undefined;
+}
+
+/** The characters of all lines that may wait for the collector. */
+const WAITING_LENGTH_MAX = 2 * 1024 * 1024;
+/** How long an exit waits for the collector, and for one that has just failed. */
+const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
+/** V8's default would let new objects alone take 48 MiB. */
+const HEAP = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 128 } as const;
+
+/** Passes log lines and metrics to the thread that exports them. */
+export class ExportThread implements LogDestination {
+  #worker: Worker | undefined;
+  /** The length of each line whose export has not ended, the oldest first. */
+  readonly #waiting: number[] = [];
+  #waitingLength = 0;
+
+  constructor(
+    private readonly settings: OtlpSettings,
+    private readonly failures: ExportFailures,
+  ) {
+    // In a bundle, `__dirname` is the folder of the program.
+    const entry = join(__dirname, "threads", "otlp-thread.js");
+    this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: HEAP })
+      .on("message", (outcome: ExportOutcome) => this.#ended(outcome))
+      .on("error", (error) => {
+        this.#worker = undefined;
+        failures.logger?.warn(
+          "the export of logs and metrics has met a bug, and the process goes on without it",
+          { error },
+        );
+      });
+    this.#worker.unref();
+  }
+
+  write(line: string): void {
+    const isFull =
+      this.#waiting.length >= (this.settings.logs?.batching.maxQueueSize ?? 0) ||
+      this.#waitingLength + line.length > WAITING_LENGTH_MAX;
+    if (isFull || this.#worker === undefined) return void (this.failures.dropped.logs += 1);
+    this.#waiting.push(line.length);
+    this.#waitingLength += line.length;
+    this.#post({ kind: "line", line });
+  }
+
+  sendMetrics(page: MetricPage): void {
+    this.#post({ kind: "metrics", page });
+  }
+
+  /** Blocks until everything is sent, or the time is over. Only for a process that ends. */
+  flush(): void {
+    if (this.#worker === undefined) return;
+    const done = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    this.#post({ kind: "flush", done });
+    const { collector } = (this.settings.logs ?? this.settings.metrics)!;
+    Atomics.wait(done, 0, 0, EXIT_WAIT_MS[this.failures.isFailing(collector.url) ? "failing" : "usual"]);
+  }
+
+  #post(request: ExportRequest): void {
+    this.#worker?.postMessage(request);
+  }
+
+  #ended({ signal, lines, failure }: ExportOutcome): void {
+    for (const length of this.#waiting.splice(0, lines)) this.#waitingLength -= length;
+    if (failure === undefined) return;
+    this.failures.dropped.logs += lines;
+    this.failures.report(signal, this.settings[signal]!.collector.url, failure);
+  }
+}

@@ -1,0 +1,227 @@
+// Reads the standard variables of OpenTelemetry, without its SDK: a process that exports nothing never loads that. No value stops a
+// process. An invalid one gets a warning and counts as unset, as the specification demands.
+import { unsupportedVariables, type Variables } from "./unsupported-variables";
+import { QUORATE_VERSION } from "./version";
+
+export type Signal = "traces" | "metrics" | "logs";
+
+/** Names the process in all that it exports. */
+export interface ProcessName {
+  /** `service.name`, such as `quorate-kv-gateway`. */
+  readonly service: string;
+  /** `service.instance.id`: the name of the process. */
+  readonly instance: string;
+}
+
+/** How one signal reaches its collector. The SDK reads the variables for compression itself. */
+export interface Collector {
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly timeoutMs: number;
+  readonly tlsFiles: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
+}
+
+/** The options of the SDK's batch processors. */
+export interface Batching {
+  readonly scheduledDelayMillis: number;
+  readonly exportTimeoutMillis: number;
+  readonly maxQueueSize: number;
+  readonly maxExportBatchSize: number;
+}
+
+export interface BatchedSignal {
+  readonly collector: Collector;
+  readonly batching: Batching;
+}
+
+/** A signal that is off is `undefined`. */
+export interface OtlpSettings {
+  readonly resource: Readonly<Record<string, string>>;
+  readonly traces?: BatchedSignal | undefined;
+  readonly logs?: BatchedSignal | undefined;
+  readonly metrics?: { readonly collector: Collector; readonly intervalMs: number } | undefined;
+  /** One sentence for each variable that lacks its standard effect. None has a secret. */
+  readonly warnings: readonly string[];
+}
+
+/** The defaults of the specification. Times are in milliseconds. */
+const DEFAULT = {
+  endpoint: "http://localhost:4318",
+  timeout: 10_000,
+  exportTimeout: 30_000,
+  metricInterval: 60_000,
+  delay: { BSP: 5000, BLRP: 1000 },
+  queueSize: 2048,
+  batchSize: 512,
+} as const;
+/** A longer timer of Node fires at once. */
+const NUMBER_MAX = 2 ** 31 - 1;
+const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
+
+export function otlpSettings(name: ProcessName, env: Variables): OtlpSettings {
+  if (env.OTEL_SDK_DISABLED?.trim().toLowerCase() === "true") return { resource: {}, warnings: [] };
+  const reader = new VariableReader(env);
+  const [traces, metrics, logs] = (["traces", "metrics", "logs"] as const).map((signal) =>
+    reader.collector(signal),
+  );
+  return {
+    resource: reader.resource(name),
+    traces: traces && { collector: traces, batching: reader.batching("BSP") },
+    logs: logs && { collector: logs, batching: reader.batching("BLRP") },
+    metrics: metrics && {
+      collector: {
+        ...metrics,
+        timeoutMs: Math.min(
+          metrics.timeoutMs,
+          reader.number("OTEL_METRIC_EXPORT_TIMEOUT", DEFAULT.exportTimeout),
+        ),
+      },
+      intervalMs: reader.number("OTEL_METRIC_EXPORT_INTERVAL", DEFAULT.metricInterval),
+    },
+    warnings: [...reader.warnings, ...unsupportedVariables(env)],
+  };
+}
+
+/** Returns a URL for the log. Its user and its query may be secrets. */
+export function shownUrl(url: string): string {
+  return url.replace(/^(\w+:\/\/)?.*@/s, "$1").replace(/\?.*/s, "");
+}
+
+class VariableReader {
+  /** A set, because the three signals share variables. */
+  readonly warnings = new Set<string>();
+
+  constructor(private readonly env: Variables) {}
+
+  collector(signal: Signal): Collector | undefined {
+    const url = this.#isOn(signal) ? this.#url(signal) : undefined;
+    const headers = url === undefined ? undefined : this.#headers(signal);
+    if (url === undefined || headers === undefined) return undefined;
+    const file = (setting: string): string | undefined => {
+      const variable = this.#variableFor(signal, setting);
+      const path = this.#text(variable);
+      if (path !== undefined && !/^https:/i.test(url))
+        this.warnings.add(
+          `${variable} applies only to an https endpoint. Exports to an http endpoint are not encrypted`,
+        );
+      return path;
+    };
+    return {
+      url,
+      headers,
+      timeoutMs: this.number(this.#variableFor(signal, "TIMEOUT"), DEFAULT.timeout),
+      tlsFiles: { ca: file("CERTIFICATE"), cert: file("CLIENT_CERTIFICATE"), key: file("CLIENT_KEY") },
+    };
+  }
+
+  batching(processor: "BSP" | "BLRP"): Batching {
+    return {
+      scheduledDelayMillis: this.number(`OTEL_${processor}_SCHEDULE_DELAY`, DEFAULT.delay[processor], 0),
+      exportTimeoutMillis: this.number(`OTEL_${processor}_EXPORT_TIMEOUT`, DEFAULT.exportTimeout),
+      maxQueueSize: this.number(`OTEL_${processor}_MAX_QUEUE_SIZE`, DEFAULT.queueSize),
+      maxExportBatchSize: this.number(`OTEL_${processor}_MAX_EXPORT_BATCH_SIZE`, DEFAULT.batchSize),
+    };
+  }
+
+  /** Variables win over the values of the program. */
+  resource({ service, instance }: ProcessName): Record<string, string> {
+    const given = pairsIn(this.#text("OTEL_RESOURCE_ATTRIBUTES"));
+    if (given === undefined)
+      this.warnings.add(
+        "OTEL_RESOURCE_ATTRIBUTES must be KEY=VALUE,KEY=VALUE with percent-encoding; it counts as unset",
+      );
+    return {
+      "service.instance.id": instance,
+      "service.version": QUORATE_VERSION,
+      ...given,
+      "service.name": this.#text("OTEL_SERVICE_NAME") ?? given?.["service.name"] ?? service,
+    };
+  }
+
+  number(variable: string, otherwise: number, min = 1): number {
+    const number = Number(this.#text(variable) ?? otherwise);
+    if (Number.isInteger(number) && number >= min && number <= NUMBER_MAX) return number;
+    this.warnings.add(`${variable} must be a whole number from ${min} to ${NUMBER_MAX}; it counts as unset`);
+    return otherwise;
+  }
+
+  #isOn(signal: Signal): boolean {
+    const variable = `OTEL_${signal.toUpperCase()}_EXPORTER`;
+    const exporters = (this.#text(variable) ?? "")
+      .split(",")
+      .flatMap((name) => name.trim().toLowerCase() || []);
+    const others = exporters.filter((name) => name !== "otlp" && name !== "none");
+    if (others.length > 0)
+      this.warnings.add(`${signal} can't be sent by ${others.join(", ")}: ${variable} must be otlp or none`);
+    if (exporters.length > 0) return exporters.includes("otlp");
+    // An endpoint alone turns on only traces, so that an upgrade doesn't begin to send metrics and logs.
+    if (signal === "traces") return this.#text(this.#variableFor(signal, "ENDPOINT")) !== undefined;
+    const endpoint = ownVariable(signal, "ENDPOINT");
+    if (this.#text(endpoint) !== undefined)
+      this.warnings.add(`${endpoint} has no effect without ${variable}=otlp`);
+    return false;
+  }
+
+  #url(signal: Signal): string | undefined {
+    const variable = this.#variableFor(signal, "ENDPOINT");
+    const given = this.#text(variable) ?? DEFAULT.endpoint;
+    if (/^https?:\/\//i.test(given) && URL.canParse(given))
+      return variable === ownVariable(signal, "ENDPOINT")
+        ? given
+        : `${given.replace(/\/+$/, "")}/v1/${signal}`;
+    this.warnings.add(
+      `nothing is sent to ${variable}: it must be a URL such as http://HOST:4318, not ${shownUrl(given)}`,
+    );
+    return undefined;
+  }
+
+  /** The SDK would leave out a malformed header. But without its login or tenant, the data could reach the wrong readers. */
+  #headers(signal: Signal): Record<string, string> | undefined {
+    const headers: Record<string, string> = {};
+    for (const variable of ["OTEL_EXPORTER_OTLP_HEADERS", ownVariable(signal, "HEADERS")]) {
+      const given = pairsIn(this.#text(variable));
+      if (given === undefined || !Object.entries(given).every(isHeader)) {
+        this.warnings.add(
+          `${variable} must be NAME=VALUE,NAME=VALUE with percent-encoding. Nothing is sent without these headers`,
+        );
+        return undefined;
+      }
+      Object.assign(headers, given);
+    }
+    return headers;
+  }
+
+  /** The signal's own variable wins over the one for all signals. */
+  #variableFor(signal: Signal, setting: string): string {
+    const own = ownVariable(signal, setting);
+    return this.#text(own) === undefined ? `OTEL_EXPORTER_OTLP_${setting}` : own;
+  }
+
+  #text(variable: string): string | undefined {
+    return this.env[variable]?.trim() || undefined;
+  }
+}
+
+function ownVariable(signal: Signal, setting: string): string {
+  return `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}_${setting}`;
+}
+
+function isHeader([name, value]: readonly [string, string]): boolean {
+  return HEADER_NAME.test(name) && HEADER_VALUE.test(value);
+}
+
+/** Parses `key=value,key=value` with percent-encoding. Returns `undefined` if any pair is malformed. */
+function pairsIn(text = ""): Record<string, string> | undefined {
+  const pairs: Record<string, string> = {};
+  for (const pair of text.split(",").flatMap((part) => part.trim() || [])) {
+    const at = pair.indexOf("=");
+    if (at < 1) return undefined;
+    try {
+      pairs[pair.slice(0, at).trim()] = decodeURIComponent(pair.slice(at + 1).trim());
+    } catch {
+      return undefined;
+    }
+  }
+  return pairs;
+}

@@ -1,0 +1,53 @@
+/** The samples of one metric that have the same labels, `le` aside. */
+export interface Series {
+  readonly labels: Readonly<Record<string, string>>;
+  /** For a histogram, its count. */
+  value: number;
+  sum: number;
+  /** Each count includes those of the buckets before it. */
+  readonly buckets: { readonly bound: number; readonly count: number }[];
+}
+
+export interface MetricFamily {
+  readonly name: string;
+  readonly type: string;
+  readonly help: string;
+  /** By a text that is unique among all families. */
+  readonly series: Map<string, Series>;
+}
+
+/** Parses what `MetricRegistry.text` writes, also the texts of several registries in a row. */
+export function parseMetricText(text: string): MetricFamily[] {
+  const families = new Map<string, MetricFamily>();
+  let family: MetricFamily | undefined;
+  let help = "";
+  for (const line of text.split("\n")) {
+    const [, comment, name = "", rest = ""] = /^# (HELP|TYPE) (\S+) (.*)$/s.exec(line) ?? [];
+    if (comment === "HELP") help = unescaped(rest);
+    else if (comment === "TYPE") {
+      family = families.get(name) ?? { name, type: rest, help, series: new Map() };
+      families.set(name, family);
+    } else if (family !== undefined) addSample(family, line);
+  }
+  return [...families.values()];
+}
+
+function addSample(family: MetricFamily, line: string): void {
+  const [, name, labelText = "", number] = /^([\w:]+)(?:\{(.*)\})? (\S+)$/s.exec(line) ?? [];
+  if (name === undefined) return;
+  const pairs = labelText.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g);
+  const { le, ...labels } = Object.fromEntries(
+    Array.from(pairs, ([, label, value]) => [label!, unescaped(value!)]),
+  );
+  const key = family.name + JSON.stringify(labels);
+  const series = family.series.get(key) ?? { labels, value: 0, sum: 0, buckets: [] };
+  family.series.set(key, series);
+  const value = Number(number);
+  if (le !== undefined) series.buckets.push({ bound: le === "+Inf" ? Infinity : Number(le), count: value });
+  else if (name === `${family.name}_sum`) series.sum = value;
+  else series.value = value;
+}
+
+function unescaped(text: string): string {
+  return text.replace(/\\(.)/g, (_escape, character: string) => (character === "n" ? "\n" : character));
+}

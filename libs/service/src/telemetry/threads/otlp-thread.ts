@@ -1,0 +1,81 @@
+// The thread of `ExportThread`. Only it loads the SDKs for logs and metrics.
+import { parentPort, workerData } from "node:worker_threads";
+import { OTLPLogExporter } from "@opentelemetry/exporter-logs-otlp-proto";
+import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
+import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
+import { BatchLogRecordProcessor, LoggerProvider, type LogRecordExporter } from "@opentelemetry/sdk-logs";
+import type { ExportOutcome, ExportRequest } from "../export-thread";
+import { exporterOptions, exportFailureText } from "../exporter-options";
+import type { MetricPage } from "../metric-export";
+import type { BatchedSignal, Collector, OtlpSettings } from "../otlp-settings";
+import { QUORATE_VERSION } from "../version";
+import { logRecordOf } from "./log-record";
+import { MetricConverter } from "./metric-converter";
+
+interface Sender<Item> {
+  send(item: Item): void;
+  flush(): Promise<void>;
+}
+
+const SCOPE = { name: "quorate", version: QUORATE_VERSION };
+
+const settings = workerData as OtlpSettings;
+const resource = defaultResource().merge(resourceFromAttributes(settings.resource));
+const logs = settings.logs && logSender(settings.logs);
+const metrics = settings.metrics && metricSender(settings.metrics.collector);
+
+parentPort!.on("message", (request: ExportRequest) => {
+  if (request.kind === "line") return logs?.send(request.line);
+  if (request.kind === "metrics") return metrics?.send(request.page);
+  void Promise.allSettled([logs?.flush(), metrics?.flush()]).then(() => {
+    Atomics.store(request.done, 0, 1);
+    Atomics.notify(request.done, 0);
+  });
+});
+
+function report(signal: ExportOutcome["signal"], lines: number, error: Error | undefined): void {
+  parentPort!.postMessage({
+    signal,
+    lines,
+    failure: error && exportFailureText(error),
+  } satisfies ExportOutcome);
+}
+
+function logSender({ collector, batching }: BatchedSignal): Sender<string> {
+  const otlp = new OTLPLogExporter(exporterOptions(collector));
+  const exporter: LogRecordExporter = {
+    export: (records, done) =>
+      otlp.export(records, (result) => {
+        report("logs", records.length, result.error);
+        done(result);
+      }),
+    forceFlush: () => otlp.forceFlush(),
+    shutdown: () => otlp.shutdown(),
+  };
+  const batches = new BatchLogRecordProcessor({ exporter, ...batching });
+  const logger = new LoggerProvider({ resource, processors: [batches] }).getLogger(SCOPE.name, SCOPE.version);
+  return { send: (line) => logger.emit(logRecordOf(line)), flush: () => batches.forceFlush() };
+}
+
+/** Sends one page at a time. Only the newest page waits, because its counters include those of the older ones. */
+function metricSender(collector: Collector): Sender<MetricPage> {
+  const exporter = new OTLPMetricExporter(exporterOptions(collector));
+  const converter = new MetricConverter(Math.round(Date.now() - process.uptime() * 1000));
+  let waiting: MetricPage | undefined;
+  let sent = Promise.resolve();
+  const sendWaiting = (done: () => void): void => {
+    const scopeMetrics = [{ scope: SCOPE, metrics: converter.convert(waiting!) }];
+    waiting = undefined;
+    exporter.export({ resource, scopeMetrics }, ({ error }) => {
+      report("metrics", 0, error);
+      done();
+    });
+  };
+  return {
+    send: (page) => {
+      if (waiting === undefined) sent = sent.then(() => new Promise<void>(sendWaiting));
+      waiting = page;
+    },
+    flush: () => sent,
+  };
+}

@@ -1,0 +1,42 @@
+// The build makes a bundle of its own from this file, because V8 keeps the whole text of a loaded bundle in memory, used or not. That
+// bundle has its own copy of each module, so the state of the process comes as arguments.
+import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
+import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
+import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";
+import { onTelemetryFailure, type TelemetryFailureListener } from "./contain";
+import type { ExportFailures } from "./export-failures";
+import { exporterOptions, exportFailureText } from "./exporter-options";
+import type { BatchedSignal, OtlpSettings } from "./otlp-settings";
+import type { Sampler } from "./sampling";
+import { SdkTracer } from "./sdk-tracer";
+import { spanQueue } from "./span-queue";
+import type { Tracer } from "./tracer";
+import { QUORATE_VERSION } from "./version";
+
+interface SpanExportDependencies {
+  readonly sampler: Sampler;
+  readonly failures: ExportFailures;
+  readonly metBug: TelemetryFailureListener | undefined;
+}
+
+export function startSpanExport(
+  { collector, batching }: BatchedSignal,
+  resource: OtlpSettings["resource"],
+  { sampler, failures, metBug }: SpanExportDependencies,
+): { readonly tracer: Tracer; readonly shutdown: () => Promise<void> } {
+  onTelemetryFailure(metBug);
+  const queue = spanQueue(new OTLPTraceExporter(exporterOptions(collector)), batching, (count, error) => {
+    failures.dropped.traces += count;
+    if (error !== undefined) failures.report("traces", collector.url, exportFailureText(error));
+  });
+  const provider = new TracerProvider({
+    resource: defaultResource().merge(resourceFromAttributes(resource)),
+    // SdkTracer decides before it makes a span.
+    sampler: new AlwaysOnSampler(),
+    spanProcessors: [queue],
+  });
+  return {
+    tracer: new SdkTracer({ tracer: provider.getTracer("quorate", QUORATE_VERSION), sampler }),
+    shutdown: () => provider.shutdown(),
+  };
+}

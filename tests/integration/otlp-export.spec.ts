@@ -1,0 +1,114 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { testCertificate, testKey, TraceCollector } from "@quorate/testing";
+
+import { run, type Finished } from "../harness/child-process";
+import { nodeExecutable, repositoryRoot } from "../harness/repository";
+import { temporaryFolder } from "../harness/temporary-folder";
+
+const TRACE = { traceId: "a".repeat(32), spanId: "b".repeat(16) };
+
+/** Runs `script` in a process that exports its log. `until` waits for a condition, and `dropped` counts the lost records. */
+function logging(
+  collector: TraceCollector,
+  script: string,
+  variables: Record<string, string> = {},
+): Promise<Finished> {
+  const folder = join(repositoryRoot, "libs/service/dist/telemetry");
+  const program = `
+    const logger = require(${JSON.stringify(join(folder, "start-log"))}).startLog({ service: "raft-node", name: "n1", level: "info" });
+    const { dropped } = require(${JSON.stringify(join(folder, "export-failures"))}).EXPORT_FAILURES;
+    const until = async (isTrue) => { while (!isTrue()) await timers.promises.setTimeout(10); };
+    // A busy machine may need more than the time that an exit gives the collector.
+    const waitLongerAtExit = (wait = Atomics.wait) => (Atomics.wait = (cells, at, value, ms) => wait(cells, at, value, ms * 100));
+    (async () => { ${script} })();`;
+  const environment = {
+    OTEL_LOGS_EXPORTER: "otlp",
+    OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
+    OTEL_BLRP_SCHEDULE_DELAY: "0",
+    ...variables,
+  };
+  return run(nodeExecutable, ["-e", program], { environment, timeoutMs: 50_000 });
+}
+
+describe("the export of the log", () => {
+  it("sends all lines of a process that exits in its first turn", async () => {
+    await using collector = await TraceCollector.start();
+    const { exitCode } = await logging(
+      collector,
+      `logger.error("ending", { member: 255n, urls: ["a"], error: new RangeError("far"), traceparent: "00-${TRACE.traceId}-${TRACE.spanId}-01" });
+       waitLongerAtExit();
+       process.exit(70);`,
+      { OTEL_PROPAGATORS: "b3", OTEL_EXPORTER_OTLP_COMPRESSION: "gzip" },
+    );
+    expect(exitCode).toBe(70);
+    expect(collector.headers[0]).toMatchObject({ "content-encoding": "gzip" });
+    expect(collector.logs).toMatchObject([
+      {
+        severity: 9,
+        traceId: "",
+        resource: { "service.name": "quorate-raft-node", "service.instance.id": "n1" },
+      },
+      { severity: 13, body: expect.stringContaining("OTEL_PROPAGATORS=b3") as string },
+      {
+        severity: 17,
+        body: "ending",
+        ...TRACE,
+        attributes: { member: "ff", urls: ["a"], "exception.type": "RangeError" },
+      },
+    ]);
+  });
+
+  it("warns once of a collector that refuses, and shows no header", async () => {
+    await using collector = await TraceCollector.start();
+    collector.response = 401;
+    const { stdout } = await logging(
+      collector,
+      `await until(() => dropped.logs >= 2); logger.info("more"); await until(() => dropped.logs >= 3);`,
+      { OTEL_EXPORTER_OTLP_HEADERS: "authorization=Bearer%20secret" },
+    );
+    expect(collector.headers[0]).toMatchObject({ authorization: "Bearer secret" });
+    expect(stdout.match(/HTTP status 401.*cannot export logs/g)).toHaveLength(1);
+    expect(stdout).not.toContain("secret");
+  });
+
+  it.each([
+    { length: 1, lines: 3000, kept: 2047 },
+    { length: 500_000, lines: 10, kept: 4 },
+  ])(
+    "keeps $kept lines of $length characters for a collector that hangs, and exits",
+    async ({ length, lines, kept }) => {
+      await using collector = await TraceCollector.start();
+      collector.response = "hang";
+      const finished = await logging(
+        collector,
+        `for (let at = 0; at < ${lines}; at += 1) logger.info("x".repeat(${length}), { at }); process.stderr.write(String(dropped.logs));`,
+        { OTEL_EXPORTER_OTLP_TIMEOUT: "600000", OTEL_BLRP_EXPORT_TIMEOUT: "600000" },
+      );
+      expect([finished.exitCode, Number(finished.stderr)]).toEqual([0, lines - kept]);
+    },
+  );
+
+  it("sends nothing while its authority's file is missing, and then uses mTLS", async () => {
+    await using folder = await temporaryFolder("otlp");
+    const [authority, file] = [testCertificate("authority"), join(folder.path, "ca.pem")];
+    await using collector = await TraceCollector.start({
+      ca: readFileSync(authority),
+      cert: readFileSync(testCertificate("server")),
+      key: readFileSync(testKey("server")),
+      requestCert: true,
+    });
+    const { stdout } = await logging(
+      collector,
+      `await until(() => dropped.logs >= 2); fs.copyFileSync(...${JSON.stringify([authority, file])}); logger.info("trusted"); waitLongerAtExit();`,
+      {
+        NODE_EXTRA_CA_CERTS: authority, // so a fallback to the system's authorities would succeed
+        OTEL_EXPORTER_OTLP_CERTIFICATE: file,
+        OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: testCertificate("client"),
+        OTEL_EXPORTER_OTLP_CLIENT_KEY: testKey("client"),
+      },
+    );
+    expect(stdout).toContain("can't read the file of OTEL_EXPORTER_OTLP_CERTIFICATE: ENOENT");
+    expect(collector.logs.map(({ body }) => body)).toEqual(["trusted"]);
+  });
+});
