@@ -1,3 +1,5 @@
+import { trace } from "@opentelemetry/api";
+import { TraceIdRatioBasedSampler, TracerProvider } from "@opentelemetry/sdk-trace";
 import { between, exactly, operation, QuorateClient } from "@quorate/client";
 import { etcdserverpb } from "@quorate/protocol";
 
@@ -30,6 +32,8 @@ type Door =
       readonly brokerUrl: string;
       readonly cluster: string;
       readonly credentialsFile?: string;
+      /** Gives the process a tracer, which samples this share of the calls and exports nothing. */
+      readonly sampled?: number | undefined;
     }
   /** A replicated key-value bucket of JetStream. */
   | { readonly door: "jetstream"; readonly urls: readonly string[] };
@@ -162,7 +166,10 @@ async function nativeTarget({
   cluster,
   certificates,
   credentialsFile,
+  sampled,
 }: TargetAddress & { readonly door: "native" }): Promise<LoadTarget> {
+  if (sampled !== undefined)
+    trace.setGlobalTracerProvider(new TracerProvider({ sampler: new TraceIdRatioBasedSampler(sampled) }));
   const client = await QuorateClient.connect({
     cluster,
     servers,
