@@ -47,7 +47,7 @@ x-environment: &environment
 # Raft-nodes and fan-outs serve only health and metrics pages.
 x-inner: &inner
   <<: *environment
-  QUORATE_LISTEN_METRICS_URL: http://0.0.0.0:2381
+  QUORATE_LISTEN_METRICS_URLS: http://0.0.0.0:2381
   QUORATE_HEALTH_URL: http://127.0.0.1:2381/readyz
 
 x-founding: &founding
@@ -56,9 +56,7 @@ x-founding: &founding
   QUORATE_AUTO_HEAL: "true"
   # The oldest history is compacted before the store is full, unless you set another mode or a retention.
   QUORATE_DEFAULT_AUTO_COMPACTION_MODE: space
-  # Chosen once, and never given to another cluster or member on these brokers.
-  QUORATE_CLUSTER_ID: ${QUORATE_CLUSTER_ID:-c1}
-  QUORATE_INITIAL_CLUSTER: n1=a1,n2=a2,n3=a3,n4=a4,n5=a5
+  QUORATE_INITIAL_CLUSTER: n1,n2,n3,n4,n5
   # May stay `new`: a member that lost its volume learns from the others that the cluster exists.
   QUORATE_INITIAL_CLUSTER_STATE: ${QUORATE_INITIAL_CLUSTER_STATE:-new}
 
@@ -100,31 +98,31 @@ services:
   n1:
     <<: *service
     command:
+      - quorate
       - raft-node
       - --name=n1
-      - --member-id=a1
       - --data-dir=/data/n1
-      - --client-urls=http://gateway1:2379
+      - --advertise-client-urls=http://gateway1:2379
     environment: *founding
     volumes: ["n1:/data"]
 
   n2:
     <<: *service
     command:
+      - quorate
       - raft-node
       - --name=n2
-      - --member-id=a2
       - --data-dir=/data/n2
-      - --client-urls=http://gateway2:2379
+      - --advertise-client-urls=http://gateway2:2379
     environment: *founding
     volumes: ["n2:/data"]
 
   n3:
     <<: *service
     command:
+      - quorate
       - raft-node
       - --name=n3
-      - --member-id=a3
       - --data-dir=/data/n3
     environment: *founding
     volumes: ["n3:/data"]
@@ -132,9 +130,9 @@ services:
   n4:
     <<: *service
     command:
+      - quorate
       - raft-node
       - --name=n4
-      - --member-id=a4
       - --data-dir=/data/n4
     environment: *founding
     volumes: ["n4:/data"]
@@ -142,9 +140,9 @@ services:
   n5:
     <<: *service
     command:
+      - quorate
       - raft-node
       - --name=n5
-      - --member-id=a5
       - --data-dir=/data/n5
     environment: *founding
     volumes: ["n5:/data"]
@@ -152,6 +150,7 @@ services:
   fanout1:
     <<: *service
     command:
+      - quorate
       - watch-fanout
       - --name=fanout1
     environment: *inner
@@ -159,6 +158,7 @@ services:
   fanout2:
     <<: *service
     command:
+      - quorate
       - watch-fanout
       - --name=fanout2
     environment: *inner
@@ -166,22 +166,24 @@ services:
   gateway1:
     <<: *service
     command:
+      - quorate
       - kv-gateway
       - --name=gateway1
-      - --listen-client-url=http://0.0.0.0:2379
-      - --advertise-client-url=http://gateway1:2379
-      - --home-member=a1
+      - --listen-client-urls=http://0.0.0.0:2379
+      - --advertise-client-urls=http://gateway1:2379
+      - --home-member=n1
     environment: *environment
     ports: ["${QUORATE_ADDRESS:-127.0.0.1}:${GATEWAY1_PORT:-2379}:2379"]
 
   gateway2:
     <<: *service
     command:
+      - quorate
       - kv-gateway
       - --name=gateway2
-      - --listen-client-url=http://0.0.0.0:2379
-      - --advertise-client-url=http://gateway2:2379
-      - --home-member=a2
+      - --listen-client-urls=http://0.0.0.0:2379
+      - --advertise-client-urls=http://gateway2:2379
+      - --home-member=n2
     environment: *environment
     ports: ["${QUORATE_ADDRESS:-127.0.0.1}:${GATEWAY2_PORT:-22379}:2379"]
 
@@ -189,6 +191,7 @@ services:
   backups1:
     <<: *service
     command:
+      - quorate
       - backup-agent
       - --name=backups1
       - --target=/data/backups

@@ -13,10 +13,10 @@ type Parse = (argv: readonly string[], env: Environment) => unknown;
 /** The option parsers of the programs in the image, by the beginning of the command. */
 const PROGRAMS: Readonly<Record<string, Parse>> = {
   "quorate member": parseMemberOptions,
-  "raft-node": parseNodeOptions,
-  "kv-gateway": parseGatewayOptions,
-  "watch-fanout": parseFanoutOptions,
-  "backup-agent": parseAgentOptions,
+  "quorate raft-node": parseNodeOptions,
+  "quorate kv-gateway": parseGatewayOptions,
+  "quorate watch-fanout": parseFanoutOptions,
+  "quorate backup-agent": parseAgentOptions,
 };
 
 function programOf({ command }: ComposeService): { parse: Parse; flags: readonly string[] } | undefined {
@@ -76,11 +76,8 @@ describe("compose files", () => {
       expect(environment?.["QUORATE_LISTEN_PEER_URLS"]).toBe("http://0.0.0.0:2380");
       expect(command).toContain(`--advertise-client-urls=http://${name}:2379`);
     }
-    const nodes = Object.entries(external.services).filter(([, { command }]) => command[0] === "raft-node");
-    const founders = nodes.map(
-      ([name, { command }]) =>
-        `${name}=${command.find((flag) => flag.startsWith("--member-id="))?.split("=")[1]}`,
-    );
+    const nodes = Object.entries(external.services).filter(([, { command }]) => command[1] === "raft-node");
+    const founders = nodes.map(([name]) => name);
     for (const [, { environment }] of nodes)
       expect(environment?.["QUORATE_INITIAL_CLUSTER"]).toBe(founders.join());
   });
@@ -123,12 +120,12 @@ describe("compose files", () => {
 
   it("gives each gateway a member that advertises it to clients", () => {
     for (const [name, { command }] of Object.entries(external.services)) {
-      if (command[0] !== "kv-gateway") continue;
+      if (command[1] !== "kv-gateway") continue;
       const home = command.find((flag) => flag.startsWith("--home-member="))?.split("=")[1];
       const member = Object.values(external.services).find((service) =>
-        service.command.includes(`--member-id=${home}`),
+        service.command.includes(`--name=${home}`),
       );
-      expect(member?.command).toContain(`--client-urls=http://${name}:2379`);
+      expect(member?.command).toContain(`--advertise-client-urls=http://${name}:2379`);
     }
   });
 
@@ -164,7 +161,7 @@ describe("compose files", () => {
     for (const file of [stacked, external, observability])
       expect(named).toEqual(expect.arrayContaining(Object.keys(file.volumes ?? {})));
     const lasting = ours.filter(([, { command }]) =>
-      ["quorate", "raft-node", "backup-agent"].includes(command[0]!),
+      ["member", "raft-node", "backup-agent"].includes(command[1]!),
     );
     expect(lasting.length).toBe(Object.keys({ ...stacked.volumes, ...external.volumes }).length);
   });

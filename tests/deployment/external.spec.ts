@@ -114,11 +114,23 @@ async function expectHealing(running: LocalProcesses, member: string, gateway: s
   }
 }
 
+/** Returns a container as the compose file of the earlier releases has it. */
+function withChosenIds(container: PlannedContainer): PlannedContainer {
+  const { name, command } = container;
+  if (command[1] !== "raft-node") return container;
+  const ids = [
+    `--member-id=a${name.slice(1)}`,
+    "--cluster-id=c1",
+    "--initial-cluster=n1=a1,n2=a2,n3=a3,n4=a4,n5=a5",
+  ];
+  return { ...container, command: [...command.slice(1), ...ids] };
+}
+
 // Goal: the commands, variables and files of the external topology work, also when a member loses its volume. Method: each container is
 // a process.
 describe("the external topology", () => {
   it(
-    "of the compose file heals a wiped raft-node",
+    "of the compose file takes volumes that began with chosen ids, and heals a corrupt and a wiped raft-node",
     async () => {
       await using folder = await temporaryFolder("compose");
       const settings = {
@@ -131,7 +143,32 @@ describe("the external topology", () => {
             ? { name, command: ["nats-server", ...command], environment, mounts: { "/etc/nats": settings } }
             : { name, command, environment, mounts: { "/data": {} } },
         );
+      const call = async (at: LocalProcesses, path: string): Promise<unknown> => {
+        const body = JSON.stringify({ key: "b2xk" });
+        const answer = await fetch(`http://${at.address("gateway1", 2379)}/v3/kv/${path}`, {
+          method: "POST",
+          body,
+        });
+        return answer.ok && answer.json();
+      };
+      const untilReady = (at: LocalProcesses, name: string): Promise<boolean> =>
+        at.until(
+          `${name} to be ready`,
+          async () => (await fetch(`http://${at.address(name, 2381)}/readyz`)).ok,
+        );
+      {
+        await using earlier = await LocalProcesses.start(folder.path, containers.map(withChosenIds));
+        await earlier.until("a put", () => call(earlier, "put"));
+        for (const number of [1, 2, 3, 4, 5]) await untilReady(earlier, `n${number}`);
+      }
+      // Nothing restarts a process here, so this raft-node must start itself again.
+      writeFileSync(join(folder.path, "n5/data/n5/state/CURRENT"), "corrupt");
       await using running = await LocalProcesses.start(folder.path, containers);
+      expect(await running.until("a read", () => call(running, "range"))).toMatchObject({
+        header: { cluster_id: `${0xc1}` },
+        count: "1",
+      });
+      await untilReady(running, "n5");
       await expectHealing(running, "n1", "gateway1");
     },
     TEST_MS,

@@ -97,7 +97,7 @@ settings backup-agent-a1 TARGET=/var/lib/quorate-backups`;
       await machine.run("dpkg", "--purge", "quorate");
       expect(await sh("pgrep --list-full --euid quorate || find /etc/systemd/system -xtype l")).toBe("");
       expect(await sh("ls /var/lib/quorate")).toContain("raft-node-n1");
-      expect(await sh(`grep -l '"stopped"' /var/log/quorate/* | wc -l`)).toBe("4\n");
+      expect(await sh(`grep -l '"stopping"' /var/log/quorate/* | wc -l`)).toBe("4\n");
     },
     INSTALL_AND_USE_MS,
   );

@@ -67,7 +67,7 @@ describeWith(["otel-tui", "tmux", "dpkg-deb"], "docs/start/four-services.md", ()
       await runExamples(page, { folder: root.path, node: nodeExecutable, stepMs: STEP_MS });
 
       for (const name of ["n1", "n2", "n3", "g1", "f1", "a1"])
-        expect(readFileSync(join(root.path, `four-services/${name}.log`), "utf8")).toContain('"stopped"');
+        expect(readFileSync(join(root.path, `four-services/${name}.log`), "utf8")).toContain('"stopping"');
       for (const name of ["b1", "b2", "b3"])
         expect(readFileSync(join(root.path, `four-services/${name}.log`), "utf8")).not.toContain("Violation");
       await untilShown(
