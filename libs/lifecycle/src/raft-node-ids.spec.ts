@@ -40,7 +40,9 @@ describe("a raft-node without data and ids", () => {
   });
 
   it("takes its id as a late founder only if it has never run", () => {
-    const after = (past: string) => next(NODE, EMPTY, { notices: [LEADER], past });
+    const reports = [{ clusterId: 8n, members: [{ id: 1n, peerUrls: [] }] }];
+    const after = (past: string) => next(NODE, EMPTY, { notices: [LEADER], reports, past });
+    expect(after("unknown")).toMatchObject({ kind: "wait" });
     expect(after("never-ran")).toMatchObject({ record: { identity: { memberId: 1n, origin: "joined" } } });
     for (const past of ["has-run", "has-founded"]) expect(after(past)).toMatchObject(says(/has run before/));
   });

@@ -3,7 +3,7 @@ import { apply, askForAdmission, begin, isRecovered, mustApply, reportForAwaited
 import { decideFounding, describeCopies, type FoundingDecision } from "./decide-founding";
 import type { Facts, Folder, ListedMember, MemberList } from "./facts";
 import { findNetwork } from "./find-network";
-import { isOfCluster, leaderAmong } from "./leaders";
+import { isOfCluster } from "./leaders";
 import { lineageMarkOf, type Agreement, type Identity } from "./record";
 import { listedPeerUrls, type Remedy } from "./remedy";
 import { ask, clusterFlagOf, connectTo, refuse, type Step } from "./step";
@@ -126,8 +126,8 @@ function joinById(facts: Facts, ids: Pick<Identity, "memberId" | "clusterId">): 
   return verdict.kind === "refused" || verdict.kind === "expired" ? first() : verdict;
 }
 
-/** A raft-node that was not told its id finds it by the peer URL that `member add` was given. */
-function findAddedNode(facts: Facts): Step {
+/** A raft-node that was not told its id finds itself in the list of members: as a founder, or by the peer URL of `member add`. */
+function findAddedNode(facts: Facts, founderId?: bigint): Step {
   const { flags, heard } = facts;
   if (heard.notices === undefined) return ask({ about: "notices" });
   const { notices } = heard;
@@ -137,9 +137,13 @@ function findAddedNode(facts: Facts): Step {
   const [newest] = heard.reports
     .filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId })))
     .toSorted((one, other) => other.appliedIndex - one.appliedIndex);
-  const self = newest?.members.find((member) => hasOwnUrls(facts, member));
-  if (self !== undefined) return joinById(facts, { memberId: self.id, clusterId: newest!.clusterId });
-  if (newest !== undefined && notices.some(({ sender, leader }) => sender === leader))
+  const self =
+    newest?.members.find(({ id }) => id === founderId) ??
+    newest?.members.find((member) => hasOwnUrls(facts, member));
+  // "unknown" would pass for a first start, but the members that list this one may only have been slow to answer.
+  if (self !== undefined && heard.past !== "unknown")
+    return joinById(facts, { memberId: self.id, clusterId: newest!.clusterId });
+  if (self === undefined && newest !== undefined && notices.some(({ sender, leader }) => sender === leader))
     return applyOrRefuse(
       facts,
       newest.members.find(({ name }) => name === flags.name),
@@ -253,11 +257,12 @@ function joinAsFounder(
   };
   // The brokers don't give a raft-node the list of members.
   if (flags.isApart) {
-    const late = hasLost || flags.givenIds !== undefined ? undefined : joinAsLateNode(facts, memberId);
-    if (late !== undefined) return late;
     const hasLeader =
       heard.notices?.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
-    return hasLeader ? applyOrRefuse(facts, { id: memberId }) : wait;
+    if (!hasLeader) return wait;
+    // A founder that no agreement names may have been left out, or removed and added again.
+    const mayBeNew = !hasLost && flags.givenIds === undefined;
+    return mayBeNew ? findAddedNode(facts, memberId) : applyOrRefuse(facts, { id: memberId });
   }
   // A founder that has lost its data never votes, even if the majority needs it.
   const list = listOfMembers(
@@ -274,19 +279,6 @@ function joinAsFounder(
   // This founder has never run, but it starts as a joining member. If two empty members started as founders, they could elect one of
   // themselves, although the third founder has restored data.
   return begin(facts, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
-}
-
-/** Decides for a raft-node that no agreement names: it was left out, or its name is new. Only a leader knows for sure. */
-function joinAsLateNode(facts: Facts, memberId: bigint): Step | undefined {
-  const { notices = [], past } = facts.heard;
-  const leader = leaderAmong(notices, undefined);
-  if ("why" in leader || leader.lineage === undefined) return undefined;
-  const { lineage } = leader;
-  const asked = notices.filter((notice) => isOfCluster(notice, lineage)).map(({ sender }) => sender);
-  if (past === undefined) return ask({ about: "past", self: memberId, asked, clusterIdentity: lineage });
-  if (past === "never-ran") return joinById(facts, { memberId, clusterId: lineage.clusterId });
-  // It may have been removed and added again, which gave it a new id.
-  return past === "unknown" ? findAddedNode(facts) : undefined;
 }
 
 /** @returns `undefined` if no majority confirms a list, and none needs the voter that `isAwaited` selects. */

@@ -42,6 +42,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [49271, "a cluster is forced after a failover, and recovered from its backup"],
     [61704, "a replaced member must be added by hand"],
     [95274, "the only two voters swap their volumes, and their flags name only a lost founder"],
+    [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "sites")).resolves.toBeUndefined();
   });
