@@ -218,7 +218,7 @@ function sizeOf(bytes) {
 async function metricsPage() {
   const shared = new Catalogue();
   keepMemoryLimit(undefined);
-  registerProcessMetrics(shared);
+  registerProcessMetrics(shared, () => [{ source: "S3", expiresAt: 1, renewBy: 1 }]);
   healthPage(shared, () => undefined);
   for (const probe of ["livez", "readyz"]) {
     const [[, page]] = probePages(probe, [instantCheck("any", () => undefined)], shared);

@@ -122,11 +122,20 @@ groups:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratediskslow"
           summary: "A sync on the disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
       - alert: QuorateCertificateExpires
-        expr: quorate_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        # QuorateCredentialExpires judges the certificate for the brokers by its lifetime.
+        expr: >-
+          quorate_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          unless on (instance, flag) label_replace(quorate_credential_expiry_timestamp_seconds, "flag", "$1", "source", "(.*)")
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratecertificateexpires"
           summary: "The certificate of {{ $labels.flag }} on {{ $labels.instance }} has less than two weeks left."
+      - alert: QuorateCredentialExpires
+        expr: quorate_credential_renew_by_timestamp_seconds < time()
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratecredentialexpires"
+          summary: "The credential of {{ $labels.source }} on {{ $labels.instance }} was not renewed in time."
       - alert: QuorateWatcherLags
         expr: quorate_watch_lag_revisions > 10000
         for: 5m

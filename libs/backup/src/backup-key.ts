@@ -43,6 +43,11 @@ export class BackupKey {
       if (error instanceof KeyFileError) throw error;
       throw new KeyFileError(path, messageOf(error), error);
     }
+    return BackupKey.fromContent(content, path);
+  }
+
+  /** @param path For messages. @throws {KeyFileError} The content is no key. */
+  static fromContent(content: Buffer, path: string): BackupKey {
     if (content.length === KEY_BYTES) return new BackupKey(content);
     const text = editedText(content).trim();
     if (/^[0-9a-fA-F]{64}$/.test(text)) return new BackupKey(Buffer.from(text, "hex"));

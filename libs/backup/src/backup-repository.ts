@@ -63,10 +63,15 @@ const ORPHAN_MS = 24 * 60 * 60 * 1000;
  * backup is complete or doesn't exist.
  */
 export class BackupRepository {
+  /** May be replaced while no call is running. */
+  key: BackupKey | undefined;
+
   constructor(
     private readonly options: BackupRepositoryOptions,
     private readonly dependencies: { readonly store: BlobStore },
-  ) {}
+  ) {
+    this.key = options.key;
+  }
 
   /**
    * Makes a backup. It exists only after its data was stored, read back and checked.
@@ -83,7 +88,7 @@ export class BackupRepository {
     progress: (progress: RepositoryProgress) => void = () => undefined,
   ): Promise<Manifest> {
     const { store } = this.dependencies;
-    const { key } = this.options;
+    const { key } = this;
     const { id } = head;
     const counted = new CountedBytes(encodeData({ id, key }, chunks), (bytes) =>
       progress({ phase: "write", bytes }),
@@ -172,7 +177,7 @@ export class BackupRepository {
     progress: (bytes: number) => void = () => undefined,
   ): AsyncGenerator<Uint8Array> {
     const { id, data, encryption } = manifest;
-    const { key } = this.options;
+    const { key } = this;
     if (encryption === undefined && key !== undefined) throw notEncrypted(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: name the file that holds its key");
@@ -185,7 +190,7 @@ export class BackupRepository {
   /** A backup of an earlier build tells nothing. @throws {BlobStoreError} */
   async lineageOf({ id }: Pick<Manifest, "id">): Promise<BackupLineage> {
     try {
-      return decodeLineage(id, await this.#small(id, "lineage"), this.options.key);
+      return decodeLineage(id, await this.#small(id, "lineage"), this.key);
     } catch (error) {
       if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return UNKNOWN_LINEAGE;
       throw error;
@@ -275,7 +280,7 @@ export class BackupRepository {
   }
 
   async #manifest(id: string): Promise<Manifest> {
-    const manifest = decodeManifest(id, await this.#small(id, "manifest"), this.options.key);
+    const manifest = decodeManifest(id, await this.#small(id, "manifest"), this.key);
     if (manifest.cluster !== this.options.cluster)
       throw new BackupDamagedError(id, `it is of the cluster "${manifest.cluster}"`);
     return manifest;

@@ -180,6 +180,8 @@ export type {
   OverviewDetails,
   BrokerFacts,
   Latencies,
+  CredentialFacts,
+  OwnedCredential,
   ProcessFacts,
   ServiceOverview,
   QuotaGauge,

@@ -29,3 +29,8 @@ export function shareText(part: number, whole: number): string {
 export function shortened(text: string, lengthMax = 120): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
 }
+
+/** @param time In milliseconds since 1970. */
+export function minuteText(time: number): string {
+  return `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+}

@@ -12,6 +12,7 @@ export * from "./queues";
 export * from "./quota-problems";
 export * from "./quotas";
 export * from "./reserve";
+export * from "./service-problems";
 export * from "./sites";
 export * from "./timeline";
 export * from "./usage";

@@ -1,6 +1,6 @@
 import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
 import type { Activity } from "./activity";
-import type { ProcessFacts, ServiceOverview } from "./processes";
+import type { CredentialFacts, OwnedCredential, ProcessFacts, ServiceOverview } from "./processes";
 import type { QueueFacts } from "./queues";
 import type { QuotaGauge } from "./quotas";
 import type { ShownRole } from "./shown-role";
@@ -30,6 +30,8 @@ export interface OverviewDetails {
   readonly natsWatchers?: readonly NamedWatchers[] | undefined;
   /** Gateways, fan-outs, brokers and backup agents. Missing from earlier builds. */
   readonly services?: readonly ServiceOverview[] | undefined;
+  /** The credentials of members and services that have an expiry. Missing from earlier builds. */
+  readonly credentials?: readonly OwnedCredential[] | undefined;
   /** The prefix or key that has got most of the written bytes lately, if there is one. */
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
@@ -241,6 +243,8 @@ export interface BackupFacts {
 export interface NoteContents {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
+      /** Missing from earlier builds. */
+      readonly credentials?: readonly CredentialFacts[];
       /** The ids of the spares, in hexadecimal. Missing from earlier builds. */
       readonly spares?: readonly string[];
       /** By their ids, in hexadecimal. Only a leader tells them. Missing from earlier builds. */
@@ -263,6 +267,17 @@ export interface NoteContents {
     readonly name: string;
     readonly streams: number;
     readonly natsWatchers?: readonly NamedWatchers[];
+  };
+  /** Each separate service leaves this small note with all members, which keep it long after the service has ended. */
+  readonly presence: {
+    readonly kind: Exclude<ServiceOverview["kind"], "broker">;
+    readonly name: string;
+    readonly clientUrls?: readonly string[];
+    readonly process: ProcessFacts;
+    readonly credentials: readonly CredentialFacts[];
+    readonly uptimeMs: number;
+    /** True in the last note of an orderly stop. */
+    readonly hasStopped: boolean;
   };
   readonly backups: BackupFacts &
     Described & { readonly active?: AgentFacts; readonly standby?: readonly AgentFacts[] };

@@ -18,7 +18,7 @@ import {
   type Situation,
   OLD_LEADER_REMEDY,
 } from "./advice";
-import { durationText, numberText, sizeText } from "./amounts";
+import { durationText, numberText, sizeText, minuteText } from "./amounts";
 import {
   hasOldLeader,
   HEALING_SETTING,
@@ -27,9 +27,11 @@ import {
   type Overview,
   type MemoryFacts,
 } from "./overview";
+import type { OwnedCredential } from "./processes";
 import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
 import { linkProblem, reserveOf } from "./reserve";
+import { credentialProblem, serviceProblems } from "./service-problems";
 import { isShownAsVoter } from "./shown-role";
 import { witnessOf, witnessProblem } from "./witness";
 
@@ -96,6 +98,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
       .map((member) => memberProblem(member, situation, overview.time)),
+    ...serviceProblems(details?.services ?? [], overview.time),
     linkProblem(members),
     claim ? undefined : witness,
     ...machineProblems(overview),
@@ -152,7 +155,10 @@ export function machineProblems({ members, details, time, watchFault }: Overview
     ...spaceProblems(members, details?.growingPrefix),
     ...members.flatMap(diskProblems),
     ...members.flatMap(memoryProblems),
-    ...(details?.gateways ?? []).flatMap((gateway) => gatewayProblems(gateway, time)),
+    ...(details?.gateways ?? []).flatMap((gateway) =>
+      gatewayProblems(gateway, details?.credentials ?? [], time),
+    ),
+    ...(details?.credentials ?? []).flatMap((credential) => credentialProblem(credential, time) ?? []),
     ...settingProblems(members),
     ...clockProblems(members),
   ];
@@ -239,9 +245,16 @@ export function memoryText({ limitBytes, uses }: MemoryFacts): string {
   return `${sizeText(total)} of ${sizeText(limitBytes)} (${list})`;
 }
 
-function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: number): Problem[] {
+function gatewayProblems(
+  { name, certificates, watchLag }: GatewayFacts,
+  credentials: readonly OwnedCredential[],
+  time: number,
+): Problem[] {
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
+    // `credentialProblem` judges this one by its lifetime, which a gateway of an earlier build doesn't tell.
+    if (credentials.some(({ source, owner }) => source === flag && [name, `gateway ${name}`].includes(owner)))
+      continue;
     const seconds = (expiresAt - time) / 1000;
     if (seconds >= CERTIFICATE_DAYS_MIN * 86_400) continue;
     problems.push({
@@ -259,10 +272,6 @@ function gatewayProblems({ name, certificates, watchLag }: GatewayFacts, time: n
       remedy: "Look for a client that hangs or reads slowly. A compaction may cancel its watches.",
     });
   return problems;
-}
-
-function minuteText(time: number): string {
-  return `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }
 
 function settingProblems(members: readonly MemberOverview[]): Problem[] {

@@ -1,6 +1,8 @@
 /** What every process tells about itself. Times are milliseconds since 1970, by its own clock. */
 export interface ProcessFacts {
   readonly host: string;
+  /** Missing from earlier builds. */
+  readonly pid?: number | undefined;
   readonly version: string;
   readonly startedAt: number;
   /** Missing while it is connected to none. */
@@ -25,6 +27,27 @@ export interface ServiceOverview {
   readonly startedAt?: number | undefined;
   /** What it does now, for people. */
   readonly work: string;
-  /** Set if its reports have ended. It may be down, stopped on purpose, or cut off. */
+  /** Set if its reports have ended. It may be down or cut off. Without `isSeparate`, it may also have been stopped on purpose. */
   readonly silentSince?: number | undefined;
+  /** Set for a process of its own that tells the members when it stops on purpose. */
+  readonly isSeparate?: boolean | undefined;
+}
+
+/** A separate service tells the members this often that it runs. */
+export const PRESENCE_MS = 2000;
+
+/** A credential with an expiry, by which a process logs in to the brokers or to S3. Times are milliseconds since 1970. */
+export interface CredentialFacts {
+  /** The flag that names its file, or "S3". */
+  readonly source: string;
+  readonly path?: string | undefined;
+  readonly expiresAt: number;
+  /** Its renewal is overdue from then on. The shorter a credential lives, the closer this is to its expiry. */
+  readonly renewBy: number;
+}
+
+/** A credential in an overview. */
+export interface OwnedCredential extends CredentialFacts {
+  /** The member's name, or the kind and the name of a separate service. */
+  readonly owner: string;
 }

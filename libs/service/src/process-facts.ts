@@ -7,6 +7,7 @@ import { QUORATE_BUILD } from "./telemetry/version";
 export function processFacts(transport: Pick<Transport, "status" | "broker">): ProcessFacts {
   return {
     host: hostname(),
+    pid: process.pid,
     version: QUORATE_BUILD,
     startedAt: Math.round(performance.timeOrigin),
     broker: transport.status === "connected" ? transport.broker?.() : undefined,

@@ -1,3 +1,9 @@
-export { callerOfToken, drawTokenKey, tokenOf, type TokenProvider } from "./token-provider";
+export {
+  callerOfToken,
+  drawTokenKey,
+  tokenOf,
+  type TokenDependencies,
+  type TokenProvider,
+} from "./token-provider";
 export { newTokenProvider, checkTokenSettings, TOKEN_SETTINGS } from "./token-settings";
 export { WatcherQuotas } from "./watcher-quotas";

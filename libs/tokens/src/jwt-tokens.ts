@@ -20,7 +20,8 @@ export class TokenSettingsError extends Error {
 export class UnreadableKeyError extends TokenSettingsError {}
 
 /** Where the keys are and what to do with them, as in etcd. */
-interface JwtSettings {
+export interface JwtSettings {
+  readonly paths: readonly string[];
   readonly algorithm: Algorithm;
   readonly ttlMs: number;
   /** `undefined`: tokens are only checked. */
@@ -45,7 +46,7 @@ const KEY_HASH_CHARACTERS = 16;
  *
  * @throws {TokenSettingsError}
  */
-export function jwtSettingsOf(given: string): JwtSettings {
+export function jwtSettingsOf(given: string, read?: (path: string) => Buffer): JwtSettings {
   const fields = new Map(
     given
       .split(",")
@@ -64,12 +65,13 @@ export function jwtSettingsOf(given: string): JwtSettings {
   const ttlMs = parseDurationMs(ttl);
   if (ttlMs === undefined || ttlMs <= 0)
     throw new TokenSettingsError(`--auth-token: ttl "${ttl}" is not a time such as 5m`);
-  const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) => fileOf(name, fields.get(name)));
+  const [privateKey, publicKey] = ["priv-key", "pub-key"].map((name) => fileOf(name, fields.get(name), read));
+  const paths = ["priv-key", "pub-key"].flatMap((name) => fields.get(name) ?? []);
   const isShared = algorithm.startsWith("HS");
   const signingKey = privateKey ?? (isShared ? publicKey : undefined);
   const checkingKey = isShared ? signingKey : (publicKey ?? publicPartOf(privateKey));
   if (checkingKey === undefined) throw new TokenSettingsError("--auth-token: jwt needs priv-key or pub-key");
-  return { algorithm: algorithm as Algorithm, ttlMs, signingKey, checkingKey };
+  return { paths, algorithm: algorithm as Algorithm, ttlMs, signingKey, checkingKey };
 }
 
 /**
@@ -140,11 +142,15 @@ export class JwtTokens implements TokenProvider {
   }
 }
 
-function fileOf(field: string, path: string | undefined): Buffer | undefined {
+function fileOf(
+  field: string,
+  path: string | undefined,
+  read?: (path: string) => Buffer,
+): Buffer | undefined {
   if (path === undefined) return undefined;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-    return readFileSync(path);
+    return read?.(path) ?? readFileSync(path);
   } catch (error) {
     throw new UnreadableKeyError(`--auth-token: cannot read ${field}: ${messageOf(error)}`);
   }

@@ -70,7 +70,7 @@ export class SimpleTokens implements TokenProvider {
     return verified.caller;
   }
 
-  shareUses(): Subscription {
+  start(): Subscription {
     return this.#uses.share();
   }
 

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { AuthState, Caller, User, AccessControl, AccessErrorCode } from "@quorate/auth";
 import { hexId, type Clock } from "@quorate/base";
+import type { Logger } from "@quorate/service";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
@@ -18,6 +19,7 @@ export interface TokenDependencies {
   readonly now: () => number;
   /** Missing in tests of a single process. */
   readonly cluster?: TokenCluster;
+  readonly logger?: Pick<Logger, "warn"> | undefined;
 }
 
 /** Returns the cluster's id as its tokens have it. */
@@ -33,8 +35,8 @@ export interface TokenProvider {
   issue(state: AuthState, user: Pick<User, "name" | "since">): IssuedToken;
   /** Returns who the token belongs to; `undefined` if it is false or has ended. */
   callerOf(state: AuthState, token: string): Caller | undefined;
-  /** Begins to exchange the uses of tokens with the other gateways and fan-outs. Missing if a use doesn't extend a token. */
-  shareUses?(): Subscription;
+  /** Begins the work in the background: exchanging the uses of simple tokens with other services, or following key files. */
+  start?(): Subscription;
 }
 
 const TOKEN_KEY_BYTES = 32;

@@ -1,5 +1,6 @@
 import { integer, matching, type BrokenRule } from "@quorate/service";
 import { JwtTokens, jwtSettingsOf, TokenSettingsError, UnreadableKeyError } from "./jwt-tokens";
+import { RenewedJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenDependencies, TokenProvider } from "./token-provider";
 
@@ -44,5 +45,5 @@ export function newTokenProvider(
 ): TokenProvider {
   return authToken === "simple"
     ? new SimpleTokens({ ttlMs: tokenTtlMs }, dependencies)
-    : new JwtTokens(jwtSettingsOf(authToken), dependencies);
+    : new RenewedJwtTokens(authToken, dependencies);
 }

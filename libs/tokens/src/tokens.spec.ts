@@ -9,6 +9,7 @@ import { Subjects } from "@quorate/wire";
 import { createSigner } from "fast-jwt";
 import { parseClusterName } from "@quorate/protocol";
 import { JwtTokens, jwtSettingsOf } from "./jwt-tokens";
+import { RenewedJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenProvider } from "./token-provider";
 import { checkTokenSettings, newTokenProvider } from "./token-settings";
@@ -29,7 +30,7 @@ function broker() {
       { authToken, tokenTtlMs: 1000 },
       { now: () => time.now() + skewMs, cluster },
     );
-    tokens.shareUses?.();
+    tokens.start?.();
     return tokens;
   };
   const heard: string[] = [];
@@ -125,6 +126,26 @@ describe("a JSON Web Token", () => {
     expect(tokens.callerOf(state, forged)).toBeUndefined();
     const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as object;
     expect(claims).toMatchObject({ username: "ann ♥", revision: 7, exp: expect.any(Number) as number });
+  });
+
+  it("follows a replaced key file, but not an empty or short one", async () => {
+    const path = join(folder, "replaced");
+    const setting = `jwt,sign-method=HS256,priv-key=${path}`;
+    writeFileSync(path, "the first shared secret");
+    const tokens = new RenewedJwtTokens(setting, { now: Date.now });
+    const files = tokens.start();
+    files.unsubscribe(); // the test makes the checks
+    const { token } = tokens.issue(state, ann) as { readonly token: string };
+    const holds = [];
+    for (const secret of ["", "the", "the second shared secret"]) {
+      writeFileSync(path, secret);
+      await files.check();
+      await files.check();
+      holds.push(tokens.callerOf(state, token) !== undefined);
+    }
+    expect(holds).toEqual([true, true, false]);
+    const next = new JwtTokens(jwtSettingsOf(setting)).issue(state, ann) as { readonly token: string };
+    expect(tokens.callerOf(state, next.token)?.user).toBe(ann.name);
   });
 
   it("can be checked without the key that signs", () => {

@@ -3,3 +3,4 @@ export { openWitnessStore } from "./open-witness-store";
 export { contend, testStore, UnfitStoreError, type Contender, type Contest } from "./store-test";
 export { claimObject, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 export { WITNESS_REQUEST_MS, WitnessStores } from "./witness-stores";
+export { s3Expiries } from "@quorate/backup";

@@ -6,6 +6,7 @@ import {
   DeferredBlobStore,
   type BlobStore,
   type Manifest,
+  BackupKey,
 } from "@quorate/backup";
 import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
 import type { TimelineQuery } from "@quorate/inspection";
@@ -596,4 +597,20 @@ describe("BackupAgent", () => {
     await bed.pass(5 * SECOND);
     expect(again.at(-1)).toMatchObject({ kind: "nothing-new" });
   });
+});
+
+it("an agent with a replaced key makes a full backup, and keeps those of the old key", async () => {
+  const bed = new TestBed();
+  const keys = [1, 2].map((fill) => new BackupKey(Buffer.alloc(32, fill)));
+  const agent = bed.start("a", {
+    key: keys[0],
+    retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 },
+  });
+  await bed.pass(MINUTE);
+  agent.useKey(keys[1]!);
+  await bed.pass(MINUTE);
+  for (const key of keys) {
+    const { manifests } = await new BackupRepository({ cluster: CLUSTER, key }, bed).list();
+    expect(manifests).toMatchObject([{ kind: "full", encryption: { keyId: key.id } }]);
+  }
 });

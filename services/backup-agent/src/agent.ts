@@ -95,7 +95,7 @@ export class BackupAgent {
     const catalog = new BackupCatalog({ repository });
     this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
     const run = new BackupRun(
-      { cluster, keyId: key?.id, isUnrelated: options.isUnrelated },
+      { cluster, isUnrelated: options.isUnrelated },
       {
         ...{ repository, catalog, clock, wall, logger, tracer, source: this.#source },
         drawName: () => drawHex(4),
@@ -160,6 +160,11 @@ export class BackupAgent {
   /** The kind of the current run. */
   get running(): string | undefined {
     return this.#scheduler.running;
+  }
+
+  /** Encrypts with this key from the next run on. */
+  useKey(key: BackupKey): void {
+    this.#scheduler.nextKey = key;
   }
 
   start(): void {

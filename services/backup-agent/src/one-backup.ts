@@ -44,7 +44,7 @@ export async function makeBackup(
   });
   const events = new BackupEvents(randomBytes(4).toString("hex"), store.place, Date.now);
   const run = new BackupRun(
-    { cluster, keyId: key?.id },
+    { cluster },
     {
       repository,
       catalog: new BackupCatalog({ repository }),

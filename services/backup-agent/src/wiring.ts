@@ -1,7 +1,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { tmpdir } from "node:os";
 import { messageOf, systemClock } from "@quorate/base";
-import { BackupKey, DeferredBlobStore, locateBlobStore } from "@quorate/backup";
+import { BackupKey, DeferredBlobStore, locateBlobStore, s3Expiries } from "@quorate/backup";
 import { parseClusterName } from "@quorate/protocol";
 import { loadEngine } from "@quorate/restore";
 import {
@@ -16,6 +16,8 @@ import {
   StopNotice,
   type ProcessEnvironment,
   type RunningService,
+  reportPresence,
+  watchCredentials,
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
@@ -23,6 +25,7 @@ import { BackupAgent } from "./agent";
 import { cronSchedule } from "./cron-schedule";
 import { firstConnection } from "./first-connection";
 import type { AgentProcessOptions } from "./options";
+import { followKeyFile } from "./renewed-key";
 import { systemWallClock } from "./wall-clock";
 
 const TRANSFERS = 2 ** 47;
@@ -96,6 +99,7 @@ async function startBound(
   store
     .open()
     .catch((error: unknown) => logger.warn("the target cannot be used yet", { reason: messageOf(error) }));
+  stack.use(await watchCredentials(options, s3Expiries));
   const cluster = parseClusterName(options.cluster);
   const connect = (): Promise<Transport> =>
     connectService(
@@ -147,6 +151,11 @@ async function startBound(
   ));
   stack.defer(() => agent.stop());
   agent.start();
+  if (encryptionKeyFile !== undefined && key !== undefined)
+    stack.use(followKeyFile(encryptionKeyFile, key, (next) => agent.useKey(next), logger));
+  stack.use(
+    reportPresence({ kind: "backup agent", name: options.name }, { transport, subjects, clock: systemClock }),
+  );
   const owned = stack.move();
   return {
     stop: () => {

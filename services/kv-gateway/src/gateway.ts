@@ -1,7 +1,7 @@
 import type { Worker } from "node:worker_threads";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
-import { newTokenProvider, type TokenProvider } from "@quorate/tokens";
+import { newTokenProvider, type TokenProvider, type TokenDependencies } from "@quorate/tokens";
 import { contained, ClientMemory, type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
@@ -77,6 +77,7 @@ export interface GatewayDependencies {
   /** Its seed must be random, because ids come from it. */
   readonly prng: Prng;
   readonly tracer: Tracer;
+  readonly logger?: TokenDependencies["logger"];
   /** Returns a random positive 63-bit lease id. */
   readonly drawLeaseId: () => LeaseId;
   /** Returns 64 random bits, but never 0: the id of a new member or of a membership change. */
@@ -143,7 +144,7 @@ export class Gateway {
   readonly users: AuthView;
   readonly #passwords: Passwords;
   readonly #tokens: TokenProvider;
-  #tokenUses: Subscription | undefined;
+  #tokenWork: Subscription | undefined;
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
     const { subjects, clock, wallClock, tracer, drawId, drawLeaseId, drawTokenKey, audit } = dependencies;
@@ -182,6 +183,7 @@ export class Gateway {
     this.quotaSampler = new QuotaSampler((...call) => this.quotas.list(...call), guard, clock);
     const tokens = (this.#tokens = newTokenProvider(options, {
       now: wallClock,
+      logger: dependencies.logger,
       cluster: { transport: dependencies.transport, subjects, clock, id: () => view.clusterId },
     }));
     const passwords = (this.#passwords = new Passwords({
@@ -284,7 +286,7 @@ export class Gateway {
   start(): void {
     this.users.start();
     this.quotaGuard.start();
-    this.#tokenUses = this.#tokens.shareUses?.();
+    this.#tokenWork = this.#tokens.start?.();
   }
 
   get tracker(): LeaderTracker {
@@ -331,7 +333,7 @@ export class Gateway {
   close(): void {
     this.users.close();
     this.quotaGuard.close();
-    this.#tokenUses?.unsubscribe();
+    this.#tokenWork?.unsubscribe();
     this.#passwords.close();
     this.recipeCalls.close();
     this.watch.close();

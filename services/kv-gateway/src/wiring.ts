@@ -18,6 +18,8 @@ import {
   incompleteRequests,
   logRequestBug,
   LargeRequests,
+  reportPresence,
+  watchCredentials,
 } from "@quorate/service";
 import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
@@ -187,6 +189,7 @@ async function startAudited(
       drawLeaseId,
       drawId,
       drawTokenKey,
+      logger,
       wallClock: () => Date.now(),
       limitReached: limits.reached,
       memory: processMemory(),
@@ -336,6 +339,12 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     startThread: loadThread("audit", logger),
   });
 
+  // In a member, the raft-node speaks for the whole process.
+  if (parts.offerNote === undefined) {
+    const self = { kind: "gateway", name: options.name, clientUrls: options.listenClientUrls } as const;
+    starting.use(await watchCredentials(options));
+    starting.use(reportPresence(self, { transport, subjects, clock: systemClock }));
+  }
   const background = starting.move();
   const metricExport = exportMetrics(api.metrics);
   const stop = async (): Promise<void> => {

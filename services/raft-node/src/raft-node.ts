@@ -324,7 +324,7 @@ export class RaftNode {
     });
     this.#feed = new FeedServer(
       { clusterId, memberId },
-      { ...bulk, raft, view, logger, tracer, keepNote: (note) => this.#server.fanoutNotes.put(note) },
+      { ...bulk, raft, view, logger, tracer, keepNote: (note) => this.#server.keepNote(note) },
     );
     this.#snapshots = snapshotServer({ clusterId, memberId }, bulk);
     this.#backups = backupServer(memberId, bulk);

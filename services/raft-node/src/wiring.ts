@@ -24,9 +24,11 @@ import {
   memoryBudget,
   parseDurationMs,
   processFacts,
+  credentialExpiries,
+  watchCredentials,
 } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
-import { openWitnessStore } from "@quorate/witness";
+import { openWitnessStore, s3Expiries } from "@quorate/witness";
 import { listMembers } from "./answers/results";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
 import { endOf } from "./log/log-end";
@@ -150,6 +152,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   });
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
   await disk.start();
+  stack.use(await watchCredentials(options, s3Expiries));
   const handOver = async (): Promise<void> => later.node?.handOver(handOverMs(options));
   const status = (): NodeStatus | undefined => later.node?.status();
   const connections = await connectAndClaimId(options, stack, { ...environment, status, handOver });
@@ -216,6 +219,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
+      credentials: credentialExpiries(),
       otherCluster: life.otherCluster,
       peerUrls: options.peerUrls,
       vacated: life.surroundings.vacated?.map(({ url }) => url),

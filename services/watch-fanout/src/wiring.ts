@@ -16,6 +16,8 @@ import {
   type Tracer,
   memoryBudget,
   processMemory,
+  reportPresence,
+  watchCredentials,
 } from "@quorate/service";
 import { newTokenProvider } from "@quorate/tokens";
 import type { ShortWay, Transport } from "@quorate/transport";
@@ -88,10 +90,11 @@ export async function startFanout(
   stack.use(await binding?.watch(transport, subjects));
   const tokens = newTokenProvider(options, {
     now: () => Date.now(),
+    logger,
     cluster: { id: () => fanout.clusterId, transport, subjects, clock: systemClock },
   });
-  const uses = tokens.shareUses?.();
-  stack.defer(() => uses?.unsubscribe());
+  const tokenWork = tokens.start?.();
+  stack.defer(() => tokenWork?.unsubscribe());
   const fanout: Fanout = new Fanout(
     {
       ...options,
@@ -125,6 +128,12 @@ export async function startFanout(
   stack.defer(() => fanout.stop());
   await fanout.start();
   later.fanout = fanout;
+  if (binding !== undefined) {
+    stack.use(await watchCredentials(options));
+    stack.use(
+      reportPresence({ kind: "fan-out", name: options.name }, { transport, subjects, clock: systemClock }),
+    );
+  }
   const owned = stack.move();
   return {
     source,

@@ -15,7 +15,9 @@ import { messageOf, startTimer, backOffMs } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import type { BlobStoreLocation } from "./blob-store";
 import { BlobStoreError } from "./errors";
-import { s3Place, type S3Place } from "./s3-place";
+import { OPEN_BUCKETS } from "./s3-expiries";
+import { S3Keys } from "./s3-keys";
+import { s3Place, type KeyProvider, type S3Place } from "./s3-place";
 
 export interface S3Limits {
   /** A request is aborted if nothing moves for this time, in milliseconds. A slow transfer may take as long as it wants. */
@@ -63,9 +65,10 @@ export class S3Bucket implements AsyncDisposable {
   readonly place: string;
   readonly #bucket: string;
   readonly #prefix: string;
-  readonly #client: S3Client;
+  readonly #keys: S3Keys;
+  readonly #clients: Clients;
   /** Has the longer idle limit. The SDK can't set one for a single request. */
-  readonly #combiningClient: S3Client;
+  readonly #combiningClients: Clients;
   readonly #closed = new AbortController();
 
   private constructor(
@@ -75,8 +78,9 @@ export class S3Bucket implements AsyncDisposable {
     this.place = textOf(place);
     this.#bucket = place.bucket;
     this.#prefix = place.prefix;
-    this.#client = clientOf(place, limits.idleMs);
-    this.#combiningClient = clientOf(place, limits.combineIdleMs);
+    this.#keys = new S3Keys(place);
+    this.#clients = new Clients(place, limits.idleMs);
+    this.#combiningClients = new Clients(place, limits.combineIdleMs);
   }
 
   /** @throws {BlobStoreError} The address is wrong. */
@@ -126,6 +130,7 @@ export class S3Bucket implements AsyncDisposable {
     const bucket = new S3Bucket(place, limits);
     try {
       await bucket.#checkBucket();
+      OPEN_BUCKETS.add(bucket.#keys);
       return bucket;
     } catch (error) {
       await bucket[Symbol.asyncDispose]();
@@ -150,8 +155,9 @@ export class S3Bucket implements AsyncDisposable {
   /** Ends all requests at once. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort(new Error("the store was closed"));
-    this.#client.destroy();
-    this.#combiningClient.destroy();
+    OPEN_BUCKETS.delete(this.#keys);
+    this.#clients.destroy();
+    this.#combiningClients.destroy();
   }
 
   /** For a missing object S3 answers 403, not 404, if the user may not list the whole bucket. A list of its name tells which it is. */
@@ -176,11 +182,13 @@ export class S3Bucket implements AsyncDisposable {
     signal?: AbortSignal,
   ): Promise<Out> {
     const isCombining = (command as unknown) instanceof CompleteMultipartUploadCommand;
-    const client = isCombining ? this.#combiningClient : this.#client;
+    const clients = isCombining ? this.#combiningClients : this.#clients;
     const idleMs = isCombining ? this.limits.combineIdleMs : this.limits.idleMs;
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await client.send(command, { abortSignal: signal ?? this.#closed.signal });
+        return await this.#keys.use((keys) =>
+          clients.with(keys).send(command, { abortSignal: signal ?? this.#closed.signal }),
+        );
       } catch (error) {
         await this.awaitRetry(error as Failure, attempt, attemptsMax, idleMs);
       }
@@ -232,7 +240,36 @@ function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void>
   });
 }
 
-function clientOf({ endpoint, region, credentials, connections }: S3Place, idleMs: number): S3Client {
+/** The SDK can't set the keys of a single request. So each provider gets a client, and all use the connections of the first. */
+class Clients {
+  readonly #first: S3Client;
+  readonly #byProvider = new WeakMap<KeyProvider, S3Client>();
+
+  constructor(
+    private readonly place: S3Place,
+    private readonly idleMs: number,
+  ) {
+    this.#first = clientOf(place, idleMs);
+    this.#byProvider.set(place.credentials, this.#first);
+  }
+
+  with(credentials: KeyProvider): S3Client {
+    const client =
+      this.#byProvider.get(credentials) ?? clientOf({ ...this.place, credentials }, this.idleMs, this.#first);
+    this.#byProvider.set(credentials, client);
+    return client;
+  }
+
+  destroy(): void {
+    this.#first.destroy();
+  }
+}
+
+function clientOf(
+  { endpoint, region, credentials, connections }: S3Place,
+  idleMs: number,
+  sharesWith?: S3Client,
+): S3Client {
   return new S3Client({
     region,
     credentials,
@@ -244,7 +281,7 @@ function clientOf({ endpoint, region, credentials, connections }: S3Place, idleM
       useDualstackEndpoint: false,
       useFipsEndpoint: false,
     }),
-    requestHandler: {
+    requestHandler: sharesWith?.config.requestHandler ?? {
       connectionTimeout: idleMs,
       socketTimeout: idleMs,
       httpAgent: connections.httpAgent,

@@ -1,12 +1,29 @@
+import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { fromIni } from "@aws-sdk/credential-provider-ini";
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { fromTokenFile } from "@aws-sdk/credential-provider-web-identity";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
 import { connectionsOf, proxiesIn, trustWith, type Connections } from "./s3-connections";
 
-export interface S3Place {
+/** Returns the current keys. It renews them only if they have an expiry. */
+export type KeyProvider = ReturnType<typeof fromIni>;
+
+export interface KeySource {
+  readonly credentials: KeyProvider;
+  /** Missing for keys in variables, which can't change. */
+  readonly renewal?: {
+    /** Returns a text that changes with the files that the keys come from. */
+    readonly readFiles: () => Promise<string>;
+    /** That text from before the first use of `credentials`. */
+    readonly firstFiles: string;
+    readonly newProvider: () => KeyProvider;
+  };
+}
+
+export interface S3Place extends KeySource {
   readonly bucket: string;
   /** A prefix for all names, with a slash at the end; empty: none. */
   readonly prefix: string;
@@ -15,8 +32,6 @@ export interface S3Place {
   /** `undefined`: Amazon's own, which depends on the region. */
   readonly endpoint: string | undefined;
   readonly region: string;
-  /** Returns the current credentials, and renews them in time. */
-  readonly credentials: ReturnType<typeof fromTokenFile>;
   readonly connections: Connections;
   /**
    * The same place without a proxy and without the endpoint's path, if there is one of them. Earlier builds ignored both, so settings
@@ -59,7 +74,7 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
     escapedPrefix,
     endpoint: AMAZON.includes(endpoint.host) ? undefined : endpoint.origin,
     region: url.searchParams.get("region") || region,
-    credentials: credentialsIn(region, direct),
+    ...(await keySourceIn(region, direct)),
     connections: direct,
   };
   const endpointPath = pathOf(endpoint, url.host, warn);
@@ -69,7 +84,7 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
   return {
     ...plain,
     endpoint: plain.endpoint && `${plain.endpoint}${endpointPath}`,
-    credentials: credentialsIn(region, connections),
+    ...(await keySourceIn(region, connections)),
     connections,
     fallback: plain,
   };
@@ -93,16 +108,27 @@ function pathOf(endpoint: URL, bucket: string, warn: (text: string) => void): st
   return "";
 }
 
+function profileFiles(): { readonly filepath: string; readonly configFilepath: string } {
+  const { env } = process;
+  const folder = join(env["HOME"] ?? homedir(), ".aws");
+  return {
+    filepath: env["AWS_SHARED_CREDENTIALS_FILE"] || join(folder, "credentials"),
+    configFilepath: env["AWS_CONFIG_FILE"] || join(folder, "config"),
+  };
+}
+
 /** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
 async function readProfile(
   shown: string,
   warn: (text: string) => void,
 ): Promise<Readonly<Record<string, string | undefined>>> {
   const { env } = process;
-  const folder = join(env["HOME"] ?? homedir(), ".aws");
-  const filepath = env["AWS_SHARED_CREDENTIALS_FILE"] || join(folder, "credentials");
-  const configFilepath = env["AWS_CONFIG_FILE"] || join(folder, "config");
-  const { configFile, credentialsFile } = await loadSharedConfigFiles({ filepath, configFilepath });
+  const { filepath, configFilepath } = profileFiles();
+  const { configFile, credentialsFile } = await loadSharedConfigFiles({
+    filepath,
+    configFilepath,
+    ignoreCache: true,
+  });
   const name = env["AWS_PROFILE"] || "default";
   if (env["AWS_PROFILE"] && !(name in configFile) && !(name in credentialsFile))
     throw new BlobStoreError(
@@ -120,19 +146,32 @@ async function readProfile(
  * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come before `AWS_PROFILE`, and a
  * web identity comes before the profile `default`.
  */
-function credentialsIn(region: string, connections: Connections): S3Place["credentials"] {
+async function keySourceIn(region: string, connections: Connections): Promise<KeySource> {
   const { env } = process;
   // A Secret of Kubernetes that was made from a file often ends with a newline.
   const accessKeyId = env["AWS_ACCESS_KEY_ID"]?.trim();
   const secretAccessKey = env["AWS_SECRET_ACCESS_KEY"]?.trim();
   const sessionToken = env["AWS_SESSION_TOKEN"]?.trim();
   if (accessKeyId && secretAccessKey)
-    return async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) });
+    return {
+      credentials: async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }),
+    };
   // Only STS and SSO get these options. The SDK asks the container and the machine without a proxy.
   const clientConfig = { region, requestHandler: { ...EXCHANGE_LIMITS, ...connections } };
-  if (!env["AWS_PROFILE"] && env["AWS_WEB_IDENTITY_TOKEN_FILE"] && env["AWS_ROLE_ARN"])
-    return fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
+  const tokenFile = env["AWS_WEB_IDENTITY_TOKEN_FILE"];
+  if (!env["AWS_PROFILE"] && tokenFile && env["AWS_ROLE_ARN"]) {
+    const newProvider = (): KeyProvider =>
+      fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
+    const readFiles = (): Promise<string> => readFile(tokenFile, "utf8").catch(() => "");
+    return { credentials: newProvider(), renewal: { readFiles, firstFiles: await readFiles(), newProvider } };
+  }
   // A forgotten setting must not send backups out under the machine's role. The SDK has no other switch for that than this variable.
   if (!env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]) env["AWS_EC2_METADATA_DISABLED"] ||= "true";
-  return defaultProvider({ clientConfig });
+  const settings = { ...profileFiles(), ignoreCache: true, clientConfig };
+  const readFiles = async (): Promise<string> => JSON.stringify(await loadSharedConfigFiles(settings));
+  return {
+    credentials: defaultProvider(settings),
+    // The whole chain would go on to the identity of the container or the machine while a file is missing.
+    renewal: { readFiles, firstFiles: await readFiles(), newProvider: () => fromIni(settings) },
+  };
 }

@@ -1,4 +1,5 @@
 import { getHeapStatistics } from "node:v8";
+import { credentialExpiries } from "../credentials/credential-expiries";
 import { openFileCount, openFilesMax } from "./open-files";
 import type { MetricRegistry } from "./metric-registry";
 import { processMemory } from "../memory/process-memory";
@@ -7,12 +8,24 @@ import { droppedLogLines } from "../telemetry/log-output";
 import { EXPORT_FAILURES } from "../telemetry/export-failures";
 
 /** Adds metrics of the process, with the names that Prometheus's client libraries use. */
-export function registerProcessMetrics(registry: MetricRegistry): void {
+export function registerProcessMetrics(registry: MetricRegistry, credentials = credentialExpiries): void {
   registry.observe("counter", "process_cpu_seconds_total", "Processor time spent, in seconds.", () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
   });
   registry.observe("gauge", "process_resident_memory_bytes", "Resident memory, in bytes.", residentBytes);
+  registry.observe(
+    "gauge",
+    "quorate_credential_expiry_timestamp_seconds",
+    "When a credential for the brokers or for S3 expires, in seconds since 1970.",
+    () => credentials().map(({ source, expiresAt }) => ({ labels: { source }, value: expiresAt / 1000 })),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_credential_renew_by_timestamp_seconds",
+    "When the renewal of a credential for the brokers or for S3 is overdue, in seconds since 1970.",
+    () => credentials().map(({ source, renewBy }) => ({ labels: { source }, value: renewBy / 1000 })),
+  );
   const startSeconds = Date.now() / 1000 - process.uptime();
   registry.observe(
     "gauge",

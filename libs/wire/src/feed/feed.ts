@@ -83,6 +83,8 @@ export interface FeedRequest {
   readonly ownSubject: string;
   /** What the fan-out tells about itself for overviews. */
   readonly note?: { readonly sender: string; readonly json: string } | undefined;
+  /** In place of `note`: a note of the kind "presence". The message then asks for no feed. */
+  readonly presence?: FeedRequest["note"];
 }
 
 export interface HistoryRequest {
@@ -165,10 +167,11 @@ export function decodeFeedBatch(bytes: Uint8Array): FeedBatchMessage {
 }
 
 /** @param events True if there are watchers. Otherwise the node sends batches without events. */
-export function encodeFeedRequest({ note, ...request }: FeedRequest): Uint8Array {
+export function encodeFeedRequest({ note, presence, ...request }: FeedRequest): Uint8Array {
   return wire.FeedRequest.encode({
     ...request,
     ...(note && { noteSender: note.sender, noteJson: note.json }),
+    ...(presence && { noteSender: presence.sender, presenceJson: presence.json }),
   }).finish();
 }
 
@@ -180,8 +183,15 @@ export function decodeFeedRequest(bytes: Uint8Array): FeedRequest {
     ownSubject,
     noteSender: sender,
     noteJson: json,
+    presenceJson,
   } = decodeMessage("FeedRequest", wire.FeedRequest, bytes);
-  return { events, withoutPrev, ownSubject, ...(json !== "" && { note: { sender, json } }) };
+  return {
+    events,
+    withoutPrev,
+    ownSubject,
+    ...(json !== "" && { note: { sender, json } }),
+    ...(presenceJson !== "" && { presence: { sender, json: presenceJson } }),
+  };
 }
 
 export function encodeFeedPosition(position: FeedPosition): Uint8Array {

@@ -23,8 +23,6 @@ import { inSpan } from "./in-span";
 
 export interface BackupRunOptions {
   readonly cluster: string;
-  /** Id of the encryption key; `undefined` for unencrypted backups. */
-  readonly keyId: string | undefined;
   /**
    * The agent has served another cluster, from which this one was not made. A member that starts on an empty disk begins such a cluster,
    * and a restore would choose its backup. So it gets none while it is older than all backups of the other one.
@@ -165,7 +163,7 @@ export class BackupRun {
       return this.#makeFullInstead("the last backup is of another cluster");
     if (view.revision < parent.revision)
       return this.#makeFullInstead("the cluster's revision is older than the last backup");
-    if (parent.encryption?.keyId !== this.options.keyId)
+    if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#makeFullInstead("the last backup has another encryption key");
     const link = linksOf(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");

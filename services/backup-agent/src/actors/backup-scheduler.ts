@@ -9,6 +9,7 @@ import {
   type BackupRepository,
   type RetentionPolicy,
   type RepositoryProgress,
+  type BackupKey,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { scratchHash } from "@quorate/restore";
@@ -72,6 +73,8 @@ const REFRESH_MS = 60 * 60 * 1000;
 
 /** Makes the backups of the active agent, one at a time: scheduled and requested ones. After each it removes old backups. */
 export class BackupScheduler {
+  /** Replaces the encryption key before the next run. One run must write and verify with one key. */
+  nextKey: BackupKey | undefined;
   readonly #requests: BackupRequest[] = [];
   readonly #abort = new AbortController();
   #running: DueRun | "opening" | undefined;
@@ -143,6 +146,7 @@ export class BackupScheduler {
     this.#reportLateness();
     if (this.#running !== undefined) return this.#notifyWaiting();
     if (this.#abort.signal.aborted) return;
+    this.#changeKey();
     if (!this.#isOpen) {
       if (this.dependencies.clock.now() < this.#openAt) return;
       return this.#begin("opening", () => this.#open());
@@ -190,6 +194,19 @@ export class BackupScheduler {
         resolve();
       });
     });
+  }
+
+  /** Lists the store anew, as a start with this key would. So the backups of the old key are neither continued nor removed. */
+  #changeKey(): void {
+    const { repository, catalog, logger } = this.dependencies;
+    if (this.nextKey === undefined || this.nextKey.id === repository.key?.id) return;
+    logger.warn("the encryption key was replaced: keep the old key, because earlier backups need it", {
+      oldKeyId: repository.key?.id,
+      keyId: this.nextKey.id,
+    });
+    repository.key = this.nextKey;
+    for (const backup of catalog.backups) catalog.forget(backup);
+    this.#isOpen = false;
   }
 
   /** Clients give up after a silence, and the current run may take hours. */

@@ -31,8 +31,9 @@ import {
   type NodeQuestion,
   type QuestionAnswer,
   type SiteOrder,
+  type Note,
 } from "@quorate/wire";
-import { FANOUT_NOTE_CHARACTERS_MAX, Notes } from "./notes";
+import { FANOUT_LIMITS, Notes, PRESENCE_LIMITS } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
 import type { ExpiredLeases } from "../leases/expired-leases";
 import type { LeaseKeeper } from "../leases/lease-keeper";
@@ -85,7 +86,8 @@ export class NodeServer {
   readonly #batchLimit = new BatchLimit();
   readonly notes: Notes;
   /** Kept apart, so that fan-outs take no room from gateways and agents. */
-  readonly fanoutNotes: Notes;
+  readonly #fanoutNotes: Notes;
+  readonly #presenceNotes: Notes;
   /** Reads that were requested since the start. */
   reads = 0;
   #subscriptions: Subscription[] = [];
@@ -95,7 +97,13 @@ export class NodeServer {
     private readonly dependencies: NodeServerDependencies,
   ) {
     this.notes = new Notes(dependencies.clock);
-    this.fanoutNotes = new Notes(dependencies.clock, FANOUT_NOTE_CHARACTERS_MAX);
+    this.#fanoutNotes = new Notes(dependencies.clock, FANOUT_LIMITS);
+    this.#presenceNotes = new Notes(dependencies.clock, PRESENCE_LIMITS);
+  }
+
+  keepNote(note: Note): void {
+    if (note.kind === "presence") this.#presenceNotes.put(note);
+    else (note.kind === "fanout" ? this.#fanoutNotes : this.notes).put(note);
   }
 
   /** Answers only status requests from now on. */
@@ -216,13 +224,13 @@ export class NodeServer {
     const notes = (): AgedNote[] => [
       ...(contained("metrics", () => [this.#ownNote()]) ?? []),
       ...this.notes.all(),
-      ...this.fanoutNotes.all(),
+      ...this.#fanoutNotes.all(),
     ];
     switch (question.kind) {
       case "status":
         return {};
       case "notes":
-        return { notes: notes() };
+        return { notes: [...notes(), ...this.#presenceNotes.all()] };
       case "metrics":
         return { metrics: metrics(), notes: notes() };
       case "timeline":
@@ -230,7 +238,7 @@ export class NodeServer {
       case "expired-leases":
         return { expired: expiredLeases.after(question.after) };
       case "leave-note":
-        this.notes.put(question.note);
+        this.keepNote(question.note);
         return {};
     }
   }

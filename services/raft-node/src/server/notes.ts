@@ -2,13 +2,20 @@ import type { Clock } from "@quorate/base";
 import type { AgedNote, Note } from "@quorate/wire";
 import { contained } from "@quorate/service";
 
-/** Senders repeat their notes at least every ten seconds. */
-const KEEP_MS = 25_000;
 /** A note on demand serves all questions for this long, so that many readers cost no more than one. */
 const FRESH_MS = 1000;
-const NOTES_MAX = 64;
-const NOTE_CHARACTERS_MAX = 256 * 1024;
-export const FANOUT_NOTE_CHARACTERS_MAX = 16 * 1024;
+
+interface NoteLimits {
+  readonly keepMs: number;
+  readonly notesMax: number;
+  readonly charactersMax: number;
+}
+
+/** Senders repeat their notes at least every ten seconds. */
+const LIMITS: NoteLimits = { keepMs: 25_000, notesMax: 64, charactersMax: 256 * 1024 };
+export const FANOUT_LIMITS: NoteLimits = { ...LIMITS, charactersMax: 16 * 1024 };
+/** A service that dies at night is still reported in the morning. One that nobody starts again is forgotten in the end. */
+export const PRESENCE_LIMITS: NoteLimits = { keepMs: 24 * 3_600_000, notesMax: 256, charactersMax: 4096 };
 
 /**
  * The newest note of each gateway and backup agent, for the gateway that makes an overview. These processes may not send
@@ -23,15 +30,15 @@ export class Notes {
 
   constructor(
     private readonly clock: Clock,
-    private readonly charactersMax = NOTE_CHARACTERS_MAX,
+    private readonly limits = LIMITS,
   ) {}
 
   put(note: Note): void {
-    if (note.sender.length + note.kind.length + note.json.length > this.charactersMax) return;
+    if (note.sender.length + note.kind.length + note.json.length > this.limits.charactersMax) return;
     this.#bySender.delete(note.sender);
     this.#bySender.set(note.sender, { note, at: this.clock.now() });
     const [oldest] = this.#bySender.keys();
-    if (this.#bySender.size > NOTES_MAX) this.#bySender.delete(oldest!);
+    if (this.#bySender.size > this.limits.notesMax) this.#bySender.delete(oldest!);
   }
 
   all(): AgedNote[] {
@@ -43,6 +50,6 @@ export class Notes {
     const now = this.clock.now();
     return [...this.#bySender.values()]
       .map(({ note, at }) => ({ ...note, ageMs: Math.round(now - at) }))
-      .filter(({ ageMs }) => ageMs < KEEP_MS);
+      .filter(({ ageMs }) => ageMs < this.limits.keepMs);
   }
 }

@@ -175,7 +175,9 @@ export class FeedServer {
       withoutPrev = false,
       ownSubject = "",
       note,
+      presence,
     } = tryDecode(decodeFeedRequest, payload) ?? {};
+    if (presence !== undefined) return this.dependencies.keepNote?.({ ...presence, kind: "presence" });
     if (note !== undefined) this.dependencies.keepNote?.({ ...note, kind: "fanout" });
     this.#held.flush(); // before this fan-out may get events, which come after what is held
     const atOwnSubject = this.#readers.renew(ownSubject, events, now, until, !withoutPrev);

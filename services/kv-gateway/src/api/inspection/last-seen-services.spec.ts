@@ -36,7 +36,7 @@ describe("LastSeenServices", () => {
     expect(dated.map(({ silentSince }) => silentSince)).toEqual([undefined, T - 700_000]);
   });
 
-  it("lists a silent service for ten minutes", () => {
+  it("lists a silent service for ten minutes, and doesn't call its unused broker silent", () => {
     const calls = new LastSeenServices();
     expect(calls.services([fanout("a")], [up], T)).toEqual([
       { kind: "fan-out", name: "a", address: "north", version: "1.0", startedAt: 0, work: "1 stream" },
@@ -47,7 +47,7 @@ describe("LastSeenServices", () => {
     expect([T + 1000, T + 6000, T + 599_000, T + 600_000].map(silences)).toEqual([
       [undefined, undefined],
       [T, undefined],
-      [T, T],
+      [T, undefined],
       [],
     ]);
   });

@@ -13,6 +13,7 @@ import {
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import type { AgedNote } from "@quorate/wire";
 import { contentsOf } from "./note-contents";
+import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
 
 /** In the order of the list. An idle gateway reports every ten seconds, and so does its broker through it. */
 const SILENT_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
@@ -21,7 +22,7 @@ const SILENT_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
   broker: 13_000,
   "backup agent": 5000,
 };
-/** A process may have been stopped on purpose, so it leaves the list in the end. */
+/** A service that doesn't report its presence may have been stopped on purpose, so it leaves the list in the end. */
 const FORGET_MS = 10 * 60_000;
 const REMEMBERED_MAX = 256;
 const ENDED_REPORTS_MAX = 16;
@@ -31,6 +32,9 @@ const GAP_MS = 60_000;
 interface Heard {
   readonly service: ServiceOverview;
   readonly at: number;
+  readonly process?: ProcessFacts | undefined;
+  /** Set for a broker that runs only while the member of its name does. */
+  readonly isOfMember?: boolean;
 }
 
 /** Remembers the members and services of earlier overviews. So one that fails stays in the list, with the time when it was last seen. */
@@ -80,29 +84,72 @@ export class LastSeenServices {
 
   /** Returns the services that the notes tell of, and those that have lately fallen silent. */
   services(notes: readonly AgedNote[], members: readonly MemberOverview[], time: number): ServiceOverview[] {
-    const heard = heardIn(notes, time);
+    const separate = new SeparateServices(notes);
+    const noted = heardIn(separate.currentNotes, separate.running, time);
+    const lacksPresence = (each: Heard): boolean =>
+      !separate.all.some((presence) => describes(presence, each));
+    const latest = noted.filter((each) => !noted.some((other) => isSuccessor(other, each)));
+    const heard = latest.filter(lacksPresence);
     // A member keeps the notes of its own services, so they end together.
     const down = new Set(members.filter(({ state }) => state === undefined).map(({ name }) => name));
-    const current = new Set(heard.map(({ service }) => nameOf(service)));
-    const missing = [...this.#services.values()].filter(
-      ({ service, at }) => time - at < FORGET_MS && !current.has(nameOf(service)),
-    );
+    const current = new Set(latest.map(({ service }) => nameOf(service)));
+    const missing = [...this.#services.values()]
+      .filter(lacksPresence)
+      .filter(({ service, at }) => time - at < FORGET_MS && !current.has(nameOf(service)));
     const all = [...heard, ...missing.slice(0, REMEMBERED_MAX)];
     this.#services = new Map(all.map((each) => [nameOf(each.service), each]));
     const kinds = Object.keys(SILENT_AFTER_MS);
-    return all
-      .map((each) => {
-        const { service, at } = each;
-        // Only an idle gateway leaves its note unchanged for seconds.
-        const hasStopped = missing.includes(each) || (service.kind !== "gateway" && time - at > 1000);
-        const isSilent = time - at > SILENT_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
-        return isSilent ? { ...service, work: "", silentSince: at } : service;
-      })
-      .sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.name.localeCompare(b.name));
+    const others = all.map((each) => {
+      const { service, at } = each;
+      // Only an idle gateway leaves its note unchanged for seconds.
+      const hasStopped = missing.includes(each) || (service.kind !== "gateway" && time - at > 1000);
+      const isSilent = time - at > SILENT_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
+      // Only the services that use a broker tell of it. So nothing shows whether a broker without them is down.
+      if (isSilent && service.kind === "broker" && !(each.isOfMember && down.has(service.name)))
+        return { ...service, work: "used by no service" };
+      return isSilent ? { ...service, work: "", silentSince: at } : service;
+    });
+    const running = separate.running.map((presence) => ({
+      ...rowOf(presence),
+      work: noted.find((each) => describes(presence, each))?.service.work ?? "",
+    }));
+    const dead = separate.dead.map((presence) => ({
+      ...rowOf(presence),
+      silentSince: time - presence.ageMs,
+    }));
+    return [...others, ...running, ...dead].sort(
+      (a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.name.localeCompare(b.name),
+    );
   }
 }
 
-function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
+function rowOf({
+  kind,
+  name,
+  clientUrls = [],
+  process: { host, version, startedAt },
+}: Presence): ServiceOverview {
+  return {
+    kind,
+    name,
+    address: onHost(clientUrls, host) || host,
+    version,
+    startedAt,
+    work: "",
+    isSeparate: true,
+  };
+}
+
+/** The active agent tells only the names of the others, not their processes. */
+function describes(presence: Presence, { service, process }: Heard): boolean {
+  return (
+    presence.kind === service.kind &&
+    presence.name === service.name &&
+    (process === undefined || isSameProcess(presence.process, process))
+  );
+}
+
+function heardIn(notes: readonly AgedNote[], running: readonly Presence[], time: number): Heard[] {
   const gateways = contentsOf("gateway", notes);
   const fanouts = contentsOf("fanout", notes);
   const agents = contentsOf("backups", notes).slice(0, 1);
@@ -113,11 +160,15 @@ function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
   ): Heard => ({
     service: { address: process?.host, version: process?.version, startedAt: process?.startedAt, ...service },
     at: time - 1000 * ageSeconds,
+    process,
   });
-  const connected = [...nodes, ...gateways, ...fanouts, ...agents]
+  const others = [...gateways, ...fanouts, ...agents].filter(
+    ({ process }) => !running.some((each) => isSameProcess(each.process, process)),
+  );
+  const connected = [...nodes, ...running, ...others]
     .flatMap(({ process, ageSeconds }) => (process?.broker ? [{ ...process.broker, ageSeconds }] : []))
     .sort((a, b) => a.ageSeconds - b.ageSeconds);
-  const all = [
+  return [
     ...gateways.map((note) =>
       heard(note, {
         kind: "gateway",
@@ -142,10 +193,16 @@ function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
       const users = same.filter((each) => 1000 * each.ageSeconds <= SILENT_AFTER_MS.broker).length;
       const work = `used by ${counted(users, "service")}`;
       // The broker of a member has the member's name, with this ending.
-      return heard(
-        { ageSeconds },
-        { kind: "broker", name: name.replace(/-private$/, ""), address, version, work },
-      );
+      const service = {
+        kind: "broker",
+        name: name.replace(/-private$/, ""),
+        address,
+        version,
+        work,
+      } as const;
+      const isOfMember =
+        name !== service.name || gateways.some((each) => each.name === name && each.ownBrokerUrls);
+      return { ...heard({ ageSeconds }, service), isOfMember };
     }),
     ...agents.flatMap(({ active, standby = [], ageSeconds, process }) => [
       ...(active
@@ -161,7 +218,6 @@ function heardIn(notes: readonly AgedNote[], time: number): Heard[] {
       ),
     ]),
   ];
-  return all.filter((each) => !all.some((other) => isSuccessor(other, each)));
 }
 
 /** A member's services reach their broker at an internal port. Only the member's gateway knows the address for applications. */

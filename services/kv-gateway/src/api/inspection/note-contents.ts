@@ -5,18 +5,20 @@ import type { AgedNote } from "@quorate/wire";
 const PARSED = new WeakMap<AgedNote, unknown>();
 
 /** Returns the newest note of each sender, newest first. Several members may have notes of one sender. */
+export function newestNotes(kind: keyof NoteContents, notes: readonly AgedNote[]): AgedNote[] {
+  const sorted = notes.filter((note) => note.kind === kind).sort((a, b) => a.ageMs - b.ageMs);
+  return [...Map.groupBy(sorted, ({ sender }) => sender).values()].map(([newest]) => newest!);
+}
+
+/** Returns the contents of {@link newestNotes}. */
 export function contentsOf<Kind extends keyof NoteContents>(
   kind: Kind,
   notes: readonly AgedNote[],
 ): (NoteContents[Kind] & { readonly ageSeconds: number })[] {
-  return notes
-    .filter((note) => note.kind === kind)
-    .sort((a, b) => a.ageMs - b.ageMs)
-    .filter(({ sender }, at, all) => all.findIndex((other) => other.sender === sender) === at)
-    .map((note) => ({
-      ...(parsed(note) as NoteContents[Kind]),
-      ageSeconds: Math.floor(note.ageMs / 1000),
-    }));
+  return newestNotes(kind, notes).map((note) => ({
+    ...(parsed(note) as NoteContents[Kind]),
+    ageSeconds: Math.floor(note.ageMs / 1000),
+  }));
 }
 
 /** A fan-out reports every second. The clients of one that is silent for longer have moved to another one. */

@@ -3,6 +3,7 @@ import { type MemberState, type Overview, type OverviewDetails, shownRole } from
 import { ALARM_NAMES } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
 import type { AgedNote, NodeMember, StatusWithNotes } from "@quorate/wire";
+import { SeparateServices } from "./separate-services";
 import { contentsOf, natsWatchersIn } from "./note-contents";
 
 /** Returns the status of the member that knows most. */
@@ -45,12 +46,21 @@ export function overviewOf(
     } as const;
   });
   const alarms = newestOf(statuses)?.alarms ?? [];
+  const separate = new SeparateServices(statuses.flatMap(({ notes }) => notes));
+  const ofMembers = statuses.flatMap(({ memberId, notes }) => {
+    const owner = listed.find(({ id }) => id === hexId(memberId))?.name;
+    const { credentials = [] } = contentsOf("machine", notes)[0] ?? {};
+    return owner === undefined ? [] : credentials.map((credential) => ({ ...credential, owner }));
+  });
   return {
     time,
     members: listed.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
     healing: leader?.healing,
-    details: detailsOf(statuses.flatMap(({ notes }) => notes)),
+    details: {
+      ...detailsOf(separate.currentNotes),
+      credentials: [...ofMembers, ...separate.credentials(time)],
+    },
   };
 }
 
@@ -67,6 +77,7 @@ function stateOf(status: StatusWithNotes, committed: number): MemberState {
     machine: contentsOf("machine", notes).map(
       ({
         growingPrefix: _onlyForRoot,
+        credentials: _alsoForRoot,
         spares: _inMembers,
         standbys: _asLag,
         absences: _alsoInMembers,

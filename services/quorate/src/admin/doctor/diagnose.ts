@@ -15,6 +15,8 @@ import {
   shownRole,
   witnessOf,
   witnessText,
+  expiryText,
+  minuteText,
 } from "@quorate/inspection";
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
@@ -73,6 +75,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
     ...sitesOf(members).map((site) => ok(`site ${site.name}`, siteText(site))),
     ...(witness ? [ok("witness", `${witness.address}: ${witnessText(witness, members)}`)] : []),
     ...members.flatMap(wellFindings),
+    ...serviceFindings(overview),
     ...backupFindings(facts),
     ...facts.shape.map((advice) => warning("members", advice)),
     ...facts.others,
@@ -153,7 +156,10 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
     );
   const remedy = "If clients need TLS, give --endpoints with --cacert, --cert and --key.";
   const advice = seen
-    ? { text: `it runs, but can't be asked at its client address: ${silence}`, remedy }
+    ? {
+        text: `it runs, but can't be asked at its client address: ${silence}`,
+        remedy: seen.peerUrls?.length === 0 ? `Check that a gateway runs at this address. ${remedy}` : remedy,
+      }
     : {
         text: `it can't be asked from here: ${silence}`,
         remedy: `Look on its machine whether it runs. ${remedy}`,
@@ -176,6 +182,22 @@ function wellFindings({ name, role, isSpare, isStandby, state }: MemberOverview)
       `${work}, at revision ${state.revision}, with ${sizeText(state.usedBytes)} of data, in version ${state.version}`,
     ),
     ...(memory ? [ok("memory", `${name} takes ${memoryText(memory)}`)] : []),
+  ];
+}
+
+/** Returns the separate services that run, and the expiries that are no problem yet. */
+function serviceFindings({ details, time }: Overview): Finding[] {
+  const { services = [], credentials = [] } = details ?? {};
+  const running = services.filter(({ isSeparate, silentSince }) => isSeparate && silentSince === undefined);
+  return [
+    ...[...Map.groupBy(running, ({ kind }) => kind)].map(([kind, same]) =>
+      ok(`${kind}s`, `running: ${same.map(({ name }) => name).join(", ")}`),
+    ),
+    ...credentials
+      .filter(({ renewBy }) => time < renewBy)
+      .map((each) =>
+        ok("credentials", `${each.owner}: ${expiryText(each, time)}, on ${minuteText(each.expiresAt)}`),
+      ),
   ];
 }
 

@@ -1,0 +1,41 @@
+import type { Problem } from "./advice";
+import { durationText, minuteText } from "./amounts";
+import type { OwnedCredential, ServiceOverview } from "./processes";
+
+/** Returns a warning for each separate service that has ended without an orderly stop. A member that is down has its own problem. */
+export function serviceProblems(services: readonly ServiceOverview[], time: number): Problem[] {
+  return services.flatMap(({ kind, name, address, silentSince, isSeparate }) => {
+    if (silentSince === undefined || isSeparate !== true) return [];
+    const isLast = services.every((other) => other.kind !== kind || other.silentSince !== undefined);
+    const effect = kind === "backup agent" && isLast ? ", and no other agent makes backups" : "";
+    return {
+      subject: `${kind} ${name}`,
+      state: "warning",
+      text: `it is down or cut off from the brokers: last seen ${durationText((time - silentSince) / 1000)} ago at ${address}${effect}`,
+      remedy: `See its log, and start it again. If a new ${kind} replaces it, this warning ends within ten minutes, and otherwise after a day.`,
+    };
+  });
+}
+
+/** Says when a credential expires. */
+export function expiryText({ source, expiresAt }: OwnedCredential, time: number): string {
+  const what =
+    { "--broker-credentials": "user JWT", "--broker-cert-file": "certificate" }[source] ?? "access key";
+  const when = expiresAt <= time ? "has expired" : `expires in ${durationText((expiresAt - time) / 1000)}`;
+  return `the ${what} of ${source} ${when}`;
+}
+
+export function credentialProblem(credential: OwnedCredential, time: number): Problem | undefined {
+  const { owner, path, expiresAt, renewBy } = credential;
+  if (time < renewBy) return undefined;
+  const effect = `from ${minuteText(expiresAt)} on, it is refused`;
+  return {
+    subject: owner,
+    state: expiresAt <= time ? "error" : "warning",
+    text: expiryText(credential, time),
+    remedy:
+      path === undefined
+        ? `Check the profile, token file or service that should renew it: ${effect}.`
+        : `Renew ${path}: ${effect}. Replaced files are read without a restart.`,
+  };
+}

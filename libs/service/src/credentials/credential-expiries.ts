@@ -1,0 +1,110 @@
+import { readFile } from "node:fs/promises";
+import { backgroundClock, everyBeat, type Clock } from "@quorate/base";
+import { CERTIFICATE_DAYS_MIN, type CredentialFacts } from "@quorate/inspection";
+import { certificatesIn } from "@quorate/tls";
+
+export interface CredentialOptions {
+  readonly brokerCredentials?: string | undefined;
+  readonly brokerCertFile?: string | undefined;
+  /** The secret for a member's own broker never expires. */
+  readonly hasOwnBroker?: boolean;
+}
+
+/** In milliseconds since 1970. */
+interface Validity {
+  readonly from: number;
+  readonly to: number;
+}
+
+const READ_MS = 2000;
+const DAY_MS = 86_400_000;
+/** Tools renew a credential with a third or a fifth of its lifetime left. So one that has less left than this is overdue. */
+const LIFETIME_PART_MIN = 1 / 6;
+const USER_JWT = /-BEGIN NATS USER JWT-+\s+[\w-]+\.([\w-]+)\.[\w-]+\s/;
+const SEED_OR_PASSWORD = /^(?:SU[A-Z2-7]{56}|[^\s:]+:.+)$/;
+
+let watched: (() => readonly CredentialFacts[]) | undefined;
+
+/** Returns the credentials by which this process logs in elsewhere, if they have an expiry. */
+export function credentialExpiries(): readonly CredentialFacts[] {
+  return watched?.() ?? [];
+}
+
+/**
+ * Keeps {@link credentialExpiries} current while the files are renewed. In a member, the raft-node does this for all services.
+ *
+ * @param others Returns credentials that are not for the brokers. It is called regularly, and must not block.
+ */
+export async function watchCredentials(
+  { brokerCredentials, brokerCertFile, hasOwnBroker }: CredentialOptions,
+  others: () => readonly CredentialFacts[] = () => [],
+  clock: Clock = backgroundClock,
+): Promise<Disposable> {
+  const files = [
+    new ExpiringFile("--broker-credentials", hasOwnBroker ? undefined : brokerCredentials, jwtValidity),
+    new ExpiringFile("--broker-cert-file", brokerCertFile, chainValidity),
+  ];
+  await Promise.all(files.map((file) => file.read()));
+  const timer = everyBeat(clock, READ_MS, () => {
+    for (const file of files) void file.read();
+    others();
+  });
+  const own = (): CredentialFacts[] => [...files.flatMap(({ facts }) => facts ?? []), ...others()];
+  watched = own;
+  return {
+    [Symbol.dispose]: () => {
+      timer.cancel();
+      if (watched === own) watched = undefined;
+    },
+  };
+}
+
+class ExpiringFile {
+  facts: CredentialFacts | undefined;
+  #content: Buffer | undefined;
+  #isReading = false;
+
+  /** @param validityOf Returns `undefined` for a credential without an expiry, and throws if the file is incomplete. */
+  constructor(
+    private readonly source: string,
+    private readonly path: string | undefined,
+    private readonly validityOf: (content: Buffer) => Validity | undefined,
+  ) {}
+
+  async read(): Promise<void> {
+    const { source, path } = this;
+    if (path === undefined || this.#isReading) return;
+    this.#isReading = true; // no second read while the disk hangs
+    try {
+      const content = await readFile(path);
+      if (this.#content?.equals(content)) return;
+      this.#content = content;
+      const validity = this.validityOf(content);
+      this.facts = validity && { source, path, expiresAt: validity.to, renewBy: renewalTime(validity) };
+    } catch {
+      // The process goes on with the last good credential while its file is being replaced.
+    } finally {
+      this.#isReading = false;
+    }
+  }
+}
+
+function renewalTime({ from, to }: Validity): number {
+  return to - Math.round(Math.min(CERTIFICATE_DAYS_MIN * DAY_MS, LIFETIME_PART_MIN * Math.max(0, to - from)));
+}
+
+function jwtValidity(content: Buffer): Validity | undefined {
+  const text = content.toString();
+  if (SEED_OR_PASSWORD.test(text.trim())) return undefined;
+  const claims = Buffer.from(USER_JWT.exec(text)?.[1] ?? "", "base64url").toString();
+  const { iat = 0, exp = 0 } = JSON.parse(claims) as { readonly iat?: number; readonly exp?: number };
+  // A time beyond the range of dates means never.
+  return new Date(1000 * exp).getTime() > 0 ? { from: 1000 * iat, to: 1000 * exp } : undefined;
+}
+
+/** A chain needs all its certificates, so the first to expire counts. */
+function chainValidity(content: Buffer): Validity | undefined {
+  return certificatesIn(content)
+    .map(({ validFromDate, validToDate }) => ({ from: validFromDate.getTime(), to: validToDate.getTime() }))
+    .sort((a, b) => a.to - b.to)[0];
+}

@@ -1,0 +1,50 @@
+import type { AuthState, Caller, User } from "@quorate/auth";
+import { SecretFiles } from "@quorate/service";
+import type { Subscription } from "@quorate/transport";
+import { JwtTokens, jwtSettingsOf, TokenSettingsError, type JwtSettings } from "./jwt-tokens";
+import type { IssuedToken, TokenDependencies, TokenProvider } from "./token-provider";
+
+/** A file that was cut off must not leave a secret that can be guessed. */
+const SECRET_BYTES_MIN = 16;
+
+/** JSON Web Tokens whose key files may be replaced. The tokens of the old key end then, because that key may have been stolen. */
+export class RenewedJwtTokens implements TokenProvider {
+  readonly #first: JwtSettings;
+  #tokens: JwtTokens;
+
+  /** @param setting The value of `--auth-token`. @throws {TokenSettingsError} */
+  constructor(
+    private readonly setting: string,
+    private readonly dependencies: TokenDependencies,
+  ) {
+    this.#first = jwtSettingsOf(setting);
+    this.#tokens = new JwtTokens(this.#first, dependencies);
+  }
+
+  issue(state: AuthState, user: Pick<User, "name">): IssuedToken {
+    return this.#tokens.issue(state, user);
+  }
+
+  callerOf(state: AuthState, token: string): Caller | undefined {
+    return this.#tokens.callerOf(state, token);
+  }
+
+  start(): Subscription & Pick<SecretFiles, "check"> {
+    const { logger, cluster } = this.dependencies;
+    const files = new SecretFiles(
+      this.#first.paths,
+      (contents) => this.#take(contents),
+      logger,
+      cluster?.clock,
+    );
+    return { check: () => files.check(), unsubscribe: () => files[Symbol.dispose]() };
+  }
+
+  #take(contents: readonly Buffer[]): void {
+    const { paths, checkingKey } = this.#first;
+    const settings = jwtSettingsOf(this.setting, (path) => contents[paths.indexOf(path)]!);
+    if (settings.checkingKey.length < Math.min(SECRET_BYTES_MIN, checkingKey.length))
+      throw new TokenSettingsError(`--auth-token: the new key has less than ${SECRET_BYTES_MIN} bytes`);
+    this.#tokens = new JwtTokens(settings, this.dependencies);
+  }
+}
