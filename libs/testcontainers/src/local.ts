@@ -1,3 +1,8 @@
 export { TestClusterError, type TestClusterErrorCode } from "./cluster/errors";
-export type { TestCluster } from "./cluster/test-cluster";
-export { startTestCluster, type TestClusterOptions } from "./processes/start-test-cluster";
+export type { SeparateServicesOptions, ServiceKind, TestCluster, TestServices } from "./cluster/test-cluster";
+export {
+  startTestCluster,
+  startTestServices,
+  type TestClusterOptions,
+  type TestServicesOptions,
+} from "./processes/start-test-cluster";

@@ -1,25 +1,10 @@
 import { everyKey, QuorateClient, QuorateError } from "@quorate/client";
 import { isMajority } from "@quorate/quorum";
+import type { ControlledMember, ProcessGroup } from "./controlled-member";
 import { TestClusterError } from "./errors";
-import { isReady, leasesOf, statusOf } from "./member-requests";
-import type { TestCluster } from "./test-cluster";
+import { isReady, leasesOf, namesOf, statusOf } from "./member-requests";
+import type { ServiceKind, TestServices } from "./test-cluster";
 import { until } from "./until";
-
-/** A member that failures can happen to. The caller keeps track of its state. */
-export interface ControlledMember {
-  readonly name: string;
-  /** `http://HOST:PORT` for etcd clients. */
-  readonly clientEndpoint: string;
-  readonly natsUrl: string;
-  /** Ends the member at once, also if it is paused or cut off. */
-  kill(): Promise<void>;
-  start(): Promise<void>;
-  pause(): Promise<void>;
-  unpause(): Promise<void>;
-  /** Silences the member's broker, over which it reaches the others. */
-  cutOff(): Promise<void>;
-  reconnect(): Promise<void>;
-}
 
 /** Longest wait for a leader, or for members that serve again. */
 const SERVING_MS = 60_000;
@@ -46,7 +31,7 @@ export interface ClusterFields {
 }
 
 /** A cluster for tests, whatever its members run in. */
-export class ClusterControls implements TestCluster {
+export class ClusterControls implements TestServices {
   readonly #states: Map<string, MemberState>;
   #stopped: Promise<void> | undefined;
 
@@ -130,8 +115,18 @@ export class ClusterControls implements TestCluster {
     return this.#end("partitioned", name);
   }
 
+  async stopService(kind: ServiceKind, member?: string): Promise<void> {
+    await Promise.all(this.#groupsWith(kind, member).map((group) => group.stopService(kind)));
+  }
+
+  async startService(kind: ServiceKind, member?: string): Promise<void> {
+    await Promise.all(this.#groupsWith(kind, member).map((group) => group.startService(kind)));
+    await this.#untilServing(this.fields.members);
+  }
+
   async heal(): Promise<void> {
     for (const state of ["paused", "partitioned", "killed"] as const) await this.#release(state);
+    for (const { services } of this.fields.members) await services?.startService();
     await this.#untilServing(this.fields.members);
   }
 
@@ -139,7 +134,10 @@ export class ClusterControls implements TestCluster {
   async reset(): Promise<void> {
     await until("all keys and leases to be deleted", SERVING_MS, async () => {
       await this.client.deleteRange(everyKey());
-      const { clientEndpoint } = await this.#leader();
+      const leader = await this.#leader();
+      const gateways = this.#withWorking("kv-gateway");
+      const { clientEndpoint } = gateways.includes(leader) ? leader : gateways[0]!;
+      if (!gateways.includes(leader)) await namesOf(clientEndpoint); // so that a follower knows all leases too
       const leases = await leasesOf(clientEndpoint);
       await Promise.all(leases.map((id) => this.#revoke(id)));
       return true;
@@ -158,6 +156,8 @@ export class ClusterControls implements TestCluster {
   async #stop(): Promise<void> {
     await this.client.close();
     await this.#release("paused"); // Docker stops no paused container
+    for (const { services } of this.fields.members)
+      if (services !== undefined) await this.#release("partitioned", services.name);
     await this.fields.end();
   }
 
@@ -201,16 +201,48 @@ export class ClusterControls implements TestCluster {
 
   /** Waits for members, and for the client. Returns at once if too few members run to serve anybody. */
   async #untilServing(members: readonly ControlledMember[]): Promise<void> {
-    const running = [...this.#states.values()].filter((state) => state === "running").length;
-    if (!isMajority(running, this.fields.members.length)) return;
-    await Promise.all(members.map(({ name, clientEndpoint }) => untilReady(name, clientEndpoint)));
-    await untilWritable(this.client);
+    if (!isMajority(this.#withWorking("raft-node").length, this.fields.members.length)) return;
+    const excluded = this.#withWorking("watch-fanout").length === 0 ? "watch" : undefined;
+    for (const { name, clientEndpoint, services } of members) {
+      if (this.#states.get(name) !== "running") continue;
+      for (const { kind, url } of services?.connected ?? [{ kind: "member", url: clientEndpoint }])
+        await until(
+          `the ${kind} of ${name} to serve`,
+          SERVING_MS,
+          async () => (await isReady(url, excluded)) || undefined,
+        );
+    }
+    if (this.#withWorking("kv-gateway").length > 0) await untilWritable(this.client);
+  }
+
+  /** Returns the members whose service of this kind has no failure. */
+  #withWorking(kind: ServiceKind): ControlledMember[] {
+    return this.fields.members.filter(
+      ({ name, services }) =>
+        this.#states.get(name) === "running" &&
+        (services?.connected.some((each) => each.kind === kind) ?? true),
+    );
+  }
+
+  #groupsWith(kind: ServiceKind, member: string | undefined): ProcessGroup[] {
+    const members = member === undefined ? this.fields.members : [this.#member(member)];
+    const groups = members.flatMap(({ services }) => (services?.find(kind) === undefined ? [] : [services]));
+    if (groups.length === 0)
+      throw new TestClusterError(
+        "usage",
+        `${member ?? "The cluster"} was started without a separate ${kind}.`,
+      );
+    for (const { name } of groups) {
+      const state = this.#states.get(name)!;
+      if (state !== "running") throw wrongState(name, state);
+    }
+    return groups;
   }
 
   /** Asks only members without a failure: one that is cut off may still believe in its leadership. */
   #leader(): Promise<ControlledMember> {
     return until("a leader", SERVING_MS, async () => {
-      const running = this.fields.members.filter(({ name }) => this.#states.get(name) === "running");
+      const running = this.#withWorking("kv-gateway");
       const answers = await Promise.all(
         running.map(async (member) => {
           const status = await statusOf(member.clientEndpoint).catch(() => undefined);
@@ -218,7 +250,11 @@ export class ClusterControls implements TestCluster {
         }),
       );
       const [newest] = answers.flat().sort((a, b) => b.term - a.term);
-      return answers.flat().find(({ memberId }) => memberId === newest?.leaderId)?.member;
+      if (newest?.member.services === undefined)
+        return answers.flat().find(({ memberId }) => memberId === newest?.leaderId)?.member;
+      // The leader's own gateway may be stopped.
+      const leader = (await namesOf(newest.member.clientEndpoint)).get(newest.leaderId);
+      return this.#withWorking("raft-node").find(({ name }) => name === leader);
     });
   }
 
@@ -236,11 +272,6 @@ export class ClusterControls implements TestCluster {
       if (!hasEnded) throw error;
     }
   }
-}
-
-/** Waits until a member serves and has caught up. */
-function untilReady(name: string, endpoint: string): Promise<true> {
-  return until(`${name} to serve`, SERVING_MS, async () => ((await isReady(endpoint)) ? true : undefined));
 }
 
 async function untilWritable(client: QuorateClient): Promise<void> {

@@ -7,9 +7,10 @@ export interface MemberStatus {
   readonly term: number;
 }
 
-/** Returns whether a member serves and has caught up with the leader. */
-export async function isReady(endpoint: string): Promise<boolean> {
-  const answer = await fetch(`${endpoint}/readyz`, { signal: AbortSignal.timeout(ANSWER_MS) });
+/** Returns whether a member serves and has caught up with the leader. @param excluded A check that may fail. */
+export async function isReady(endpoint: string, excluded?: string): Promise<boolean> {
+  const query = excluded === undefined ? "" : `?exclude=${excluded}`;
+  const answer = await fetch(`${endpoint}/readyz${query}`, { signal: AbortSignal.timeout(ANSWER_MS) });
   await answer.text(); // frees the connection
   return answer.ok;
 }
@@ -29,10 +30,18 @@ export async function leasesOf(endpoint: string): Promise<bigint[]> {
   return leases.map(({ ID }) => BigInt(ID));
 }
 
-async function ask(endpoint: string, operation: string): Promise<unknown> {
+/** Returns the names of the members by their ids. The member that answers first applies all that was acknowledged. */
+export async function namesOf(endpoint: string): Promise<ReadonlyMap<string, string>> {
+  const { members } = (await ask(endpoint, "cluster/member/list", { linearizable: true })) as {
+    readonly members: readonly { readonly ID: string; readonly name: string }[];
+  };
+  return new Map(members.map(({ ID, name }) => [ID, name]));
+}
+
+async function ask(endpoint: string, operation: string, request: object = {}): Promise<unknown> {
   const answer = await fetch(`${endpoint}/v3/${operation}`, {
     method: "POST",
-    body: "{}",
+    body: JSON.stringify(request),
     signal: AbortSignal.timeout(ANSWER_MS),
   });
   const text = await answer.text();

@@ -1,5 +1,6 @@
 import { brokerConfig } from "@quorate/broker";
 import { TestClusterError } from "./errors";
+import type { SeparateServicesOptions, ServiceKind } from "./test-cluster";
 
 export interface MemberSettings {
   readonly name: string;
@@ -19,11 +20,14 @@ const ELECTION_MS = 500;
 /** The only member of a cluster need not wait for others. */
 const LONE_ELECTION_MS = 100;
 const HEARTBEATS_PER_ELECTION = 5;
+const NO_BACKGROUND_WORK = { "ballast-bytes": 0, "corrupt-check-time": 0, "scrub-interval": 0 };
+/** A test may start a service while its broker is stopped. */
+const BROKER_WAIT_MS = 3_600_000;
 
 /** Returns the arguments of `quorate` for a member that starts fast and does no work in the background. */
 export function memberArguments(settings: MemberSettings): string[] {
   const { name, cluster, dataDir, peerUrls } = settings;
-  const electionMs = peerUrls.size === 1 ? LONE_ELECTION_MS : ELECTION_MS;
+  const electionMs = electionMsOf(settings);
   const flags = {
     name,
     "initial-cluster-token": cluster,
@@ -35,11 +39,50 @@ export function memberArguments(settings: MemberSettings): string[] {
     "nats-url": settings.natsUrl,
     "election-timeout": electionMs,
     "heartbeat-interval": electionMs / HEARTBEATS_PER_ELECTION,
-    "ballast-bytes": 0,
-    "corrupt-check-time": 0,
-    "scrub-interval": 0,
+    ...NO_BACKGROUND_WORK,
   };
-  return ["member", ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
+  return commandLine("member", flags);
+}
+
+export type QuorateService = Exclude<ServiceKind, "broker">;
+
+/** Returns the separate services of a member, without its broker. */
+export function servicesOf(member: string, { backupAgent }: SeparateServicesOptions): QuorateService[] {
+  const always = ["kv-gateway", "raft-node", "watch-fanout"] as const;
+  return backupAgent === true && member === "n1" ? [...always, "backup-agent"] : [...always];
+}
+
+/** Returns the arguments of `quorate` for a separate service. Each serves its health pages at `listenClientUrl`. */
+export function serviceArguments(kind: QuorateService, settings: MemberSettings): string[] {
+  const { name, cluster, listenClientUrl } = settings;
+  const common = { name, cluster, "nats-url": settings.natsUrl, "broker-wait-ms": BROKER_WAIT_MS };
+  const pages = { "listen-metrics-urls": listenClientUrl };
+  const ofMember = {
+    "election-timeout": electionMsOf(settings),
+    "advertise-client-urls": settings.advertisedClientUrl,
+  };
+  const founders = [...settings.peerUrls.keys()].join();
+  const own = {
+    "raft-node": {
+      ...pages,
+      ...ofMember,
+      ...NO_BACKGROUND_WORK,
+      "data-dir": settings.dataDir,
+      "initial-cluster": founders,
+    },
+    "kv-gateway": { ...ofMember, "listen-client-urls": listenClientUrl, "home-member": name },
+    "watch-fanout": pages,
+    "backup-agent": pages,
+  };
+  return commandLine(kind, { ...common, ...own[kind] });
+}
+
+function electionMsOf({ peerUrls }: MemberSettings): number {
+  return peerUrls.size === 1 ? LONE_ELECTION_MS : ELECTION_MS;
+}
+
+function commandLine(command: string, flags: Readonly<Record<string, string | number>>): string[] {
+  return [command, ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
 }
 
 /**

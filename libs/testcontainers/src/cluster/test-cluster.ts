@@ -64,3 +64,22 @@ export interface TestCluster extends AsyncDisposable {
   /** Ends the cluster and deletes its data. */
   stop(): Promise<unknown>;
 }
+
+export type ServiceKind = "broker" | "raft-node" | "kv-gateway" | "watch-fanout" | "backup-agent";
+
+export interface SeparateServicesOptions {
+  /** Also runs one backup agent, at n1 (false). Its backups end with the cluster, unless `QUORATE_TARGET` is set. */
+  readonly backupAgent?: boolean | undefined;
+}
+
+/**
+ * A cluster of separate services. Each member stands for a machine with a broker, a raft-node, a gateway and a fan-out, and a failure of
+ * the member hits them all. Services connect only to the broker of their member.
+ */
+export interface TestServices extends TestCluster {
+  /** Stops a service with SIGTERM and waits for its end: that of one member, or else all of this kind. Its data stay. */
+  stopService(kind: ServiceKind, member?: string): Promise<void>;
+
+  /** Starts a stopped service: that of one member, or else all of this kind. {@link heal} starts them too. */
+  startService(kind: ServiceKind, member?: string): Promise<void>;
+}

@@ -10,6 +10,7 @@ import {
 } from "testcontainers";
 import { PortReservations } from "@quorate/programs";
 import { ClusterControls } from "../cluster/cluster-controls";
+import { ProcessGroup, type ControlledMember, type ControlledProcess } from "../cluster/controlled-member";
 import { TestClusterError } from "../cluster/errors";
 import {
   checkClusterName,
@@ -17,8 +18,12 @@ import {
   memberArguments,
   memberNames,
   openBrokerConfig,
+  serviceArguments,
+  servicesOf,
 } from "../cluster/member-settings";
+import type { SeparateServicesOptions } from "../cluster/test-cluster";
 import { ContainerMember } from "./container-member";
+import { ContainerProcess } from "./container-process";
 import { StartedQuorateContainer } from "./started-quorate-container";
 
 /** The version of this package and of the image that it starts by default. */
@@ -34,14 +39,16 @@ const BROKER_CONFIG = "/tmp/nats-server.conf";
 const SCRIPT = `nats-server -c ${BROKER_CONFIG} & exec quorate "$@"`;
 const CLUSTER = "test";
 
-/** What a member needs to know of the others before it starts. */
-interface MemberPlan {
+/** What a container needs to know of the others before it starts. */
+interface ContainerPlan {
+  readonly kind: ControlledProcess["kind"];
+  /** Name of its member. */
   readonly name: string;
-  /** Host names of all members in their network, by their names. */
+  /** Host names of all brokers in their network, by the names of their members. */
   readonly hosts: ReadonlyMap<string, string>;
   readonly network: string | undefined;
-  /** Free ports of this machine. */
-  readonly ports: { readonly clients: number; readonly nats: number };
+  /** Ports of this machine: two for the member, and that of this container's health pages. */
+  readonly ports: { readonly clients: number; readonly nats: number; readonly pages: number };
 }
 
 /**
@@ -53,6 +60,7 @@ interface MemberPlan {
 export class QuorateContainer extends GenericContainer {
   private memberCount = 1;
   private clusterName = CLUSTER;
+  private services: SeparateServicesOptions | undefined;
 
   /** @param image The image of Quorate. By default the one of this package's version, as `docker load` names it. */
   constructor(image: string = IMAGE) {
@@ -77,6 +85,15 @@ export class QuorateContainer extends GenericContainer {
     return this;
   }
 
+  /**
+   * Runs each member as a broker, a raft-node, a gateway and a fan-out, each in a container that a test can stop. All get the variables of
+   * `withEnvironment`. A network alias `store` names the gateways, and `store-nats` the brokers.
+   */
+  withSeparateServices(options: SeparateServicesOptions = {}): this {
+    this.services = options;
+    return this;
+  }
+
   /** @throws {TestClusterError} Always: the addresses of the members are new at each start. */
   override withReuse(): this {
     throw new TestClusterError("usage", "Quorate's containers can't be reused. Call reset() between tests.");
@@ -89,34 +106,37 @@ export class QuorateContainer extends GenericContainer {
         "usage",
         "Several members can't share a port of this machine: leave it open.",
       );
+    if (this.services !== undefined && this.createOpts.Cmd !== undefined)
+      throw new TestClusterError(
+        "usage",
+        "Separate services have different flags: use withEnvironment in place of withCommand.",
+      );
     await this.checkImage();
     const names = memberNames(this.memberCount);
     const ownNetwork =
-      names.length > 1 && this.networkMode === undefined ? await new Network().start() : undefined;
+      (names.length > 1 || this.services !== undefined) && this.networkMode === undefined
+        ? await new Network().start()
+        : undefined;
     // Several clusters may share a network.
     const id = randomBytes(4).toString("hex");
     const hosts = new Map(names.map((name) => [name, `quorate-${id}-${name}`]));
     const network = ownNetwork?.getName() ?? this.networkMode;
     const reserved = new PortReservations();
-    const ports = await reserved.reserve(names.length * 2);
-    const starts = await Promise.allSettled(
-      names.map((name, at) => {
-        const [clients, nats] = ports.slice(at * 2) as [number, number];
-        return this.startContainerOf({ name, hosts, network, ports: { clients, nats } });
-      }),
-    );
+    const plans = await this.planContainers(hosts, network, reserved);
+    const starts = await Promise.allSettled(plans.map((plan) => this.startContainerOf(plan)));
     const started = starts.flatMap((start) => (start.status === "fulfilled" ? [start.value] : []));
     try {
       const failure = starts.find((start) => start.status === "rejected");
       if (failure !== undefined) throw failure.reason;
-      const members = started.map((container, at) => memberIn(container, names[at]!));
+      const placed = plans.map(({ kind, name }, at) => ({ kind, name, container: started[at]! }));
+      const members = names.map((name) => memberIn(placed.filter((each) => each.name === name)));
       const controls = await ClusterControls.connect({
         members,
         cluster: this.clusterName,
         end: async () => reserved[Symbol.dispose](), // StartedQuorateContainer stops the containers
       });
       const [first, ...others] = started;
-      return new StartedQuorateContainer([first!, ...others], controls, ownNetwork);
+      return new StartedQuorateContainer([first!, ...others], controls, ownNetwork, plans);
     } catch (error) {
       await Promise.all(started.map((container) => container.stop()));
       await ownNetwork?.stop();
@@ -125,36 +145,79 @@ export class QuorateContainer extends GenericContainer {
     }
   }
 
-  /** Starts a copy of this container as one member. */
-  private async startContainerOf({ name, hosts, network, ports }: MemberPlan): Promise<StartedTestContainer> {
+  /** The first container of each member is the one for etcd clients. */
+  private async planContainers(
+    hosts: ContainerPlan["hosts"],
+    network: string | undefined,
+    reserved: PortReservations,
+  ): Promise<ContainerPlan[]> {
+    // A port that Docker chooses would be another one after a restart, and the member must know it.
+    const freePort = async (): Promise<number> => (await reserved.reserve(1))[0]!;
+    const plans: ContainerPlan[] = [];
+    for (const name of hosts.keys()) {
+      const clients = this.givenPort(CLIENT_PORT) ?? (await freePort());
+      const nats = this.givenPort(NATS_PORT) ?? (await freePort());
+      const kinds: ContainerPlan["kind"][] =
+        this.services === undefined ? ["member"] : [...servicesOf(name, this.services), "broker"];
+      for (const kind of kinds) {
+        const pages = kind === kinds[0] ? clients : await freePort();
+        plans.push({ kind, name, hosts, network, ports: { clients, nats, pages } });
+      }
+    }
+    return plans;
+  }
+
+  /** Returns a copy of this container with the names and ports of one member or service. */
+  private copyFor({ kind, name, hosts, network, ports }: ContainerPlan): GenericContainer {
     const copy = Object.assign(Object.create(GenericContainer.prototype) as GenericContainer, this, {
       createOpts: { ...this.createOpts },
       hostConfig: { ...this.hostConfig },
     });
-    // A port that Docker chooses would be another one after a restart, and the member must know it.
-    const clientPort = this.givenPort(CLIENT_PORT) ?? ports.clients;
-    copy.withExposedPorts(
-      { container: CLIENT_PORT, host: clientPort },
-      { container: NATS_PORT, host: this.givenPort(NATS_PORT) ?? ports.nats },
-    );
-    if (network !== undefined) copy.withNetworkMode(network).withNetworkAliases(hosts.get(name)!);
-    if (this.createOpts.name !== undefined && hosts.size > 1)
-      copy.withName(`${this.createOpts.name}-${name}`);
+    if (kind !== "member") {
+      // A fixed port or an alias must lead to the one service that listens there.
+      copy.exposedPorts = [];
+      copy.createOpts.ExposedPorts = {};
+      copy.hostConfig.PortBindings = {};
+      if (kind !== "kv-gateway")
+        copy.networkAliases = kind === "broker" ? this.networkAliases.map((alias) => `${alias}-nats`) : [];
+    }
+    if (network !== undefined) copy.withNetworkMode(network);
+    if (kind !== "broker") copy.withExposedPorts({ container: CLIENT_PORT, host: ports.pages });
+    if (kind === "broker" || kind === "member") {
+      copy.withExposedPorts({ container: NATS_PORT, host: ports.nats });
+      if (network !== undefined) copy.withNetworkAliases(hosts.get(name)!);
+    }
+    const suffix = (hosts.size > 1 ? `-${name}` : "") + (kind === "member" ? "" : `-${kind}`);
+    if (this.createOpts.name !== undefined) copy.withName(this.createOpts.name + suffix);
+    return copy;
+  }
+
+  private async startContainerOf(plan: ContainerPlan): Promise<StartedTestContainer> {
+    const { kind, name, hosts, ports } = plan;
+    const copy = this.copyFor(plan);
     const { host } = (await getContainerRuntimeClient()).info.containerRuntime;
     const peerUrls = new Map([...hosts].map(([member, alias]) => [member, `http://${alias}:${PEER_PORT}`]));
     const shared = { name, cluster: this.clusterName, peerUrls };
-    const flags = memberArguments({
+    const settings = {
       ...shared,
       dataDir: "/data",
       listenClientUrl: `http://0.0.0.0:${CLIENT_PORT}`,
-      natsUrl: `nats://127.0.0.1:${NATS_PORT}`,
-      advertisedClientUrl: `http://${host}:${clientPort}`,
-    });
+      natsUrl: `nats://${kind === "member" ? "127.0.0.1" : hosts.get(name)!}:${NATS_PORT}`,
+      advertisedClientUrl: `http://${host}:${ports.clients}`,
+    };
+    if (kind === "backup-agent" && this.environment["QUORATE_TARGET"] === undefined)
+      copy.withEnvironment({ QUORATE_TARGET: "/data/backups" });
+    if (kind !== "member" && kind !== "broker")
+      return copy.withCommand(["quorate", ...serviceArguments(kind, settings)]).start();
     const config = openBrokerConfig(shared, `nats://0.0.0.0:${NATS_PORT}`, `http://0.0.0.0:${PEER_PORT}`);
-    return copy
-      .withCopyContentToContainer([{ content: config, target: BROKER_CONFIG, mode: 0o644 }])
-      .withCommand(["/bin/sh", "-c", SCRIPT, "quorate", ...flags, ...(this.createOpts.Cmd ?? [])])
-      .start();
+    copy.withCopyContentToContainer([{ content: config, target: BROKER_CONFIG, mode: 0o644 }]);
+    if (kind === "broker")
+      return copy
+        .withCommand(["nats-server", "-c", BROKER_CONFIG])
+        .withWaitStrategy(Wait.forLogMessage("Server is ready"))
+        .start();
+    const flags = [...memberArguments(settings), ...(this.createOpts.Cmd ?? [])];
+    return copy.withCommand(["/bin/sh", "-c", SCRIPT, "quorate", ...flags]).start();
   }
 
   /** Returns the port of this machine that `withExposedPorts` has set. */
@@ -175,9 +238,29 @@ export class QuorateContainer extends GenericContainer {
   }
 }
 
-function memberIn(container: StartedTestContainer, name: string): ContainerMember {
-  const host = container.getHost();
-  const clients = `http://${host}:${container.getMappedPort(CLIENT_PORT)}`;
-  const nats = `nats://${host}:${container.getMappedPort(NATS_PORT)}`;
-  return new ContainerMember(name, clients, nats, container);
+/** @param own The containers of one member. */
+function memberIn(
+  own: readonly (Pick<ContainerPlan, "kind" | "name"> & { readonly container: StartedTestContainer })[],
+): ControlledMember {
+  const first = own[0]!;
+  if (first.kind === "member")
+    return new ContainerMember(
+      first.name,
+      httpUrlOf(first.container),
+      natsUrlOf(first.container),
+      first.container,
+    );
+  const processes = own.map(
+    ({ kind, container }) =>
+      new ContainerProcess(kind, (kind === "broker" ? natsUrlOf : httpUrlOf)(container), container),
+  );
+  return new ProcessGroup(first.name, processes);
+}
+
+function httpUrlOf(container: StartedTestContainer): string {
+  return `http://${container.getHost()}:${container.getMappedPort(CLIENT_PORT)}`;
+}
+
+function natsUrlOf(container: StartedTestContainer): string {
+  return `nats://${container.getHost()}:${container.getMappedPort(NATS_PORT)}`;
 }

@@ -6,25 +6,29 @@ import {
   type StartedTestContainer,
 } from "testcontainers";
 import type { ClusterControls } from "../cluster/cluster-controls";
-import type { TestCluster } from "../cluster/test-cluster";
+import type { ServiceKind, TestServices } from "../cluster/test-cluster";
 
 /**
- * A cluster that runs in containers, one for each member. The methods that all containers of testcontainers have, such as `getHost`,
- * `exec` and `logs`, are about the first member; `stop` and `restart` are about all.
+ * A cluster that runs in containers, one for each member or service. The methods that all containers of testcontainers have, such as `getHost`,
+ * `exec` and `logs`, are about the first member or its gateway; `stop` and `restart` are about all.
  */
-export class StartedQuorateContainer extends AbstractStartedContainer implements TestCluster {
+export class StartedQuorateContainer extends AbstractStartedContainer implements TestServices {
   constructor(
     private readonly containers: readonly [StartedTestContainer, ...StartedTestContainer[]],
     private readonly controls: ClusterControls,
     /** The network that was made for this cluster. */
     private readonly network: StartedNetwork | undefined,
+    /** What runs in each container, and for which member. */
+    private readonly contents: readonly { readonly kind: string; readonly name: string }[] = [],
   ) {
     super(containers[0]);
   }
 
-  /** Returns the container of a member. */
-  getMemberContainer(name: string): StartedTestContainer | undefined {
-    return this.containers[this.getMembers().indexOf(name)];
+  /** Returns the container of a member. With separate services, it is that of the member's service of this kind. */
+  getMemberContainer(name: string, kind: ServiceKind = "raft-node"): StartedTestContainer | undefined {
+    return this.containers[
+      this.contents.findIndex((each) => each.name === name && [kind, "member"].includes(each.kind))
+    ];
   }
 
   getClient(): QuorateClient {
@@ -77,6 +81,14 @@ export class StartedQuorateContainer extends AbstractStartedContainer implements
 
   reconnect(name?: string): Promise<void> {
     return this.controls.reconnect(name);
+  }
+
+  stopService(kind: ServiceKind, member?: string): Promise<void> {
+    return this.controls.stopService(kind, member);
+  }
+
+  startService(kind: ServiceKind, member?: string): Promise<void> {
+    return this.controls.startService(kind, member);
   }
 
   heal(): Promise<void> {

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PortReservations } from "@quorate/programs";
 import { ClusterControls } from "../cluster/cluster-controls";
+import { ProcessGroup } from "../cluster/controlled-member";
 import { isReady } from "../cluster/member-requests";
 import {
   checkClusterName,
@@ -11,27 +12,30 @@ import {
   memberArguments,
   memberNames,
   openBrokerConfig,
+  serviceArguments,
+  servicesOf,
 } from "../cluster/member-settings";
-import type { TestCluster } from "../cluster/test-cluster";
+import type { SeparateServicesOptions, TestCluster, TestServices } from "../cluster/test-cluster";
 import { until } from "../cluster/until";
 import { findBroker, findQuorate } from "./find-programs";
-import { LocalMember } from "./local-member";
+import { LocalProcess } from "./local-process";
 
 export interface TestClusterOptions {
   /** Number of members (1). Three survive the loss of one, and take longer to start. */
   readonly members?: number | undefined;
   /** Name of the cluster, which NATS clients need (test). */
   readonly cluster?: string | undefined;
-  /** Options of `quorate member`: `{ QUORATE_EVENT_SUBJECTS: "on" }`. */
+  /** Options of `quorate member`, or of all services: `{ QUORATE_EVENT_SUBJECTS: "on" }`. */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
   /** Path of the program `quorate`. By default the one of this project's dependencies, else the installed one. */
   readonly program?: string | undefined;
 }
 
+export interface TestServicesOptions extends TestClusterOptions, SeparateServicesOptions {}
+
+const OPTION_NAMES = ["members", "cluster", "environment", "program"];
 const START_MS = 60_000;
 const HOST = "127.0.0.1";
-/** For etcd clients, for the other brokers, and for NATS clients. */
-const PORTS_PER_MEMBER = 3;
 
 /**
  * Starts a cluster of processes on this machine, without Docker. They end with this process, however it ends.
@@ -39,25 +43,46 @@ const PORTS_PER_MEMBER = 3;
  * @throws {TestClusterError} `quorate` or `nats-server` isn't installed, or a member doesn't start.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  warnOfUnknownOptions(options);
+  warnOfUnknownOptions(options, OPTION_NAMES);
+  return start(options, undefined);
+}
+
+/** Like {@link startTestCluster}, but each service is a process of its own, which a test can stop. */
+export async function startTestServices(options: TestServicesOptions = {}): Promise<TestServices> {
+  warnOfUnknownOptions(options, [...OPTION_NAMES, "backupAgent"]);
+  return start(options, options);
+}
+
+async function start(
+  options: TestClusterOptions,
+  services: SeparateServicesOptions | undefined,
+): Promise<ClusterControls> {
   const { members: count = 1, cluster = "test", program = findQuorate() } = options;
   checkMemberCount(count);
   checkClusterName(cluster);
   const natsServer = findBroker(program);
   const names = memberNames(count);
   const held = new PortReservations();
-  const ports = await held.reserve(names.length * PORTS_PER_MEMBER);
   const folder = mkdtempSync(join(tmpdir(), "quorate-test-"));
-  const env = { ...withoutOwnVariables(process.env), ...options.environment };
-  const members = planMembers({ names, cluster, program, natsServer, env, folder, ports });
+  const target = services && { QUORATE_TARGET: join(folder, "backups") };
+  const env = { ...withoutOwnVariables(process.env), ...target, ...options.environment };
+  let processes: readonly LocalProcess[] = [];
   const end = async (): Promise<void> => {
-    await Promise.all(members.map((member) => member.kill()));
+    await Promise.all(processes.map((each) => each.kill()));
     await rm(folder, { recursive: true, force: true });
     held[Symbol.dispose]();
   };
   try {
-    await Promise.all(members.map((member) => member.start()));
-    await Promise.all(members.map((member) => untilStarted(member)));
+    processes = await planProcesses({ names, cluster, program, natsServer, env, folder, services }, held);
+    await Promise.all(processes.map((each) => each.start()));
+    await untilStarted(processes);
+    const members = names.map(
+      (name) =>
+        new ProcessGroup(
+          name,
+          processes.filter(({ member }) => member === name),
+        ),
+    );
     return await ClusterControls.connect({ members, cluster, end });
   } catch (error) {
     await end();
@@ -65,8 +90,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   }
 }
 
-function warnOfUnknownOptions(options: TestClusterOptions): void {
-  const names = ["members", "cluster", "environment", "program"];
+function warnOfUnknownOptions(options: TestClusterOptions, names: readonly string[]): void {
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
     const message = `There is no option "${name}", so it is ignored. There are: ${names.join(", ")}.`;
@@ -81,38 +105,31 @@ interface ClusterPlan {
   readonly natsServer: string;
   readonly env: NodeJS.ProcessEnv;
   readonly folder: string;
-  readonly ports: readonly number[];
+  readonly services: SeparateServicesOptions | undefined;
 }
 
-function planMembers({
-  names,
-  cluster,
-  program,
-  natsServer,
-  env,
-  folder,
-  ports,
-}: ClusterPlan): LocalMember[] {
-  const addresses = names.map((name, at) => {
-    const own = ports.slice(at * PORTS_PER_MEMBER).map((port) => `${HOST}:${port}`);
-    const [clients, peers, nats] = own as [string, string, string];
-    return { name, clients, peers, nats };
-  });
-  const peerUrls = new Map(addresses.map(({ name, peers }) => [name, `http://${peers}`]));
-  return addresses.map(({ name, clients, peers, nats }) => {
-    const clientEndpoint = `http://${clients}`;
-    const natsUrl = `nats://${nats}`;
-    const member = memberArguments({
-      ...{ name, cluster, peerUrls, natsUrl },
-      dataDir: join(folder, name),
-      listenClientUrl: clientEndpoint,
-      advertisedClientUrl: clientEndpoint,
-    });
+async function planProcesses(plan: ClusterPlan, held: PortReservations): Promise<LocalProcess[]> {
+  const { cluster, program, env, folder, services } = plan;
+  const freeUrl = async (scheme = "http"): Promise<string> =>
+    `${scheme}://${HOST}:${(await held.reserve(1))[0]!}`;
+  const peerUrls = new Map<string, string>();
+  for (const name of plan.names) peerUrls.set(name, await freeUrl());
+  const processes: LocalProcess[] = [];
+  for (const [name, peerUrl] of peerUrls) {
+    const [natsUrl, advertisedClientUrl] = [await freeUrl("nats"), await freeUrl()];
+    const shared = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(folder, name) };
+    const place = { name, env, folder };
     const config = join(folder, `${name}-broker.conf`);
-    writeFileSync(config, openBrokerConfig({ name, cluster, peerUrls }, natsUrl, `http://${peers}`));
-    const commands = { member: [program, ...member], broker: [natsServer, "-c", config] };
-    return new LocalMember({ name, clientEndpoint, natsUrl, commands, env, folder });
-  });
+    writeFileSync(config, openBrokerConfig(shared, natsUrl, peerUrl));
+    processes.push(new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", config], place));
+    for (const kind of services === undefined ? (["member"] as const) : servicesOf(name, services)) {
+      const url = kind === "member" || kind === "kv-gateway" ? advertisedClientUrl : await freeUrl();
+      const settings = { ...shared, listenClientUrl: url };
+      const words = kind === "member" ? memberArguments(settings) : serviceArguments(kind, settings);
+      processes.push(new LocalProcess(kind, url, [program, ...words], place));
+    }
+  }
+  return processes;
 }
 
 /** The variables of other clusters, and of etcd, would set options of the members. */
@@ -120,9 +137,12 @@ function withoutOwnVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !/^(?:QUORATE|ETCD)_/.test(name)));
 }
 
-function untilStarted(member: LocalMember): Promise<true> {
-  return until(`${member.name} to serve`, START_MS, async () => {
-    member.checkRunning();
-    return (await isReady(member.clientEndpoint)) ? true : undefined;
-  });
+async function untilStarted(processes: readonly LocalProcess[]): Promise<void> {
+  for (const { kind, member, url } of processes) {
+    if (kind === "broker") continue; // the others are ready only with it
+    await until(`the ${kind} of ${member} to serve`, START_MS, async () => {
+      for (const each of processes) each.checkRunning();
+      return (await isReady(url)) || undefined;
+    });
+  }
 }
