@@ -56,6 +56,18 @@ describe("services apart", () => {
     cutOffOneMember,
   );
 
+  walk(
+    "keep a gateway with its raft-node through healings, also after a restart with the first id",
+    async (site) => {
+      for (const restarted of [[], ["gateway3"]]) {
+        await site.kill("n3", ...restarted);
+        wipe(site, "n3");
+        site.start("n3", ...restarted);
+        await site.operator.untilWhole(site.names);
+      }
+    },
+  );
+
   walk("replace a raft-node whose disk went back", healRolledBackDisk);
 
   walk("keep the writes that only one raft-node has, and tell how to read them", (site) =>

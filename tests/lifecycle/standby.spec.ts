@@ -190,6 +190,9 @@ describe("a standby site", () => {
         "The voters are joined1, joined2.",
       );
       expect((await operator.untilListed("n2")).keys).toEqual(before.keys);
+      await operator.until("a gateway of the lost site to answer Status", () =>
+        operator.client("n2").status(2000),
+      );
 
       await site.kill(...standbys);
       site.start(...standbys);

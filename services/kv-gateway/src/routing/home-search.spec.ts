@@ -88,6 +88,11 @@ describe("a separate gateway", () => {
     expect(directory.isHomeReplaced).toBe(true);
   });
 
+  it("describes the leader after a failover, until its member returns as a standby", () => {
+    const steps = [0xa3, 3].map((id) => [{ ...member(id, "n3"), role: "learner", isStandby: true } as const]);
+    expect(steps.map(build("a3").describedWith)).toEqual([1, 3]);
+  });
+
   it("finds its member without a leader, and doesn't go back to the list of a member that lags", () => {
     const { time, nodes, directory } = build("n3");
     for (const node of nodes) node.statusFields = { members: [member(3, "n3")] };

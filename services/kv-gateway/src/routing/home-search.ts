@@ -67,12 +67,15 @@ export class HomeSearch implements Disposable {
   }
 
   #learn({ members, memberId, leader, appliedIndex }: NodeStatus): void {
-    const { directory } = this.routing;
+    const { directory, tracker } = this.routing;
     const isOfLeader = memberId === leader;
     // A member that lags must not bring back an old id, nor take away a member that it doesn't know yet.
     if (!isOfLeader && appliedIndex < this.#appliedIndex) return;
     this.#appliedIndex = appliedIndex;
-    const found = this.#find(members);
+    const listed = this.#find(members);
+    // After a failover, the members of the lost site are listed as standbys, although they may never run in the new cluster.
+    const isLost = listed?.isStandby === true && ![...tracker.members].includes(listed.id);
+    const found = isLost ? undefined : listed;
     if (found === undefined && !isOfLeader) return;
     if (found?.id === directory.homeMember && this.#hasLogged) return;
     this.#hasLogged = true;
@@ -81,7 +84,7 @@ export class HomeSearch implements Disposable {
     directory.isHomeReplaced = found?.id !== this.#firstFound;
     if (found !== undefined)
       return this.logger.info("found the home member", { member: found.name, homeMember: found.id });
-    this.logger.warn("the home member is not in the cluster: Status describes the leader until it joins", {
+    this.logger.warn("the home member is missing from the cluster: Status describes the leader meanwhile", {
       homeMember: this.options.homeMember,
       remedy: "If it is gone for good or has a new id, give --home-member the name of a member.",
     });
