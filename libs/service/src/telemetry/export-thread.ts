@@ -11,8 +11,8 @@ import type { OtlpSettings } from "./otlp-settings";
 export type ExportRequest =
   | { readonly kind: "line"; readonly line: string }
   | { readonly kind: "metrics"; readonly page: MetricPage }
-  /** The thread sets `done[0]` once it has sent everything. */
-  | { readonly kind: "flush"; readonly done: Int32Array };
+  /** The thread sets `begun` at once, and `done` when it has sent everything. */
+  | { readonly kind: "flush"; readonly begun: Int32Array; readonly done: Int32Array };
 
 /** The end of one export. */
 export interface ExportOutcome {
@@ -26,6 +26,8 @@ export interface ExportOutcome {
 const WAITING_LENGTH_MAX = 2 * 1024 * 1024;
 /** How long an exit waits for the collector, and for one that has just failed. */
 const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
+/** How long an exit waits for the thread itself. With little CPU, a start can fail before the thread has loaded its code. */
+const THREAD_START_MS = 3000;
 /** V8's default would let new objects alone take 48 MiB. */
 const HEAP = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 128 } as const;
 
@@ -71,8 +73,9 @@ export class ExportThread implements LogDestination {
   /** Blocks until everything is sent, or the time is over. Only for a process that ends. */
   flush(): void {
     if (this.#worker === undefined) return;
-    const done = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-    this.#post({ kind: "flush", done });
+    const [begun, done] = [sharedFlag(), sharedFlag()];
+    this.#post({ kind: "flush", begun, done });
+    Atomics.wait(begun, 0, 0, THREAD_START_MS);
     const { collector } = (this.settings.logs ?? this.settings.metrics)!;
     Atomics.wait(done, 0, 0, EXIT_WAIT_MS[this.failures.isFailing(collector.url) ? "failing" : "usual"]);
   }
@@ -87,4 +90,8 @@ export class ExportThread implements LogDestination {
     this.failures.dropped.logs += lines;
     this.failures.report(signal, this.settings[signal]!.collector.url, failure);
   }
+}
+
+function sharedFlag(): Int32Array {
+  return new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 }

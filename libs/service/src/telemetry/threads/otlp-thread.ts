@@ -27,11 +27,14 @@ const metrics = settings.metrics && metricSender(settings.metrics.collector);
 parentPort!.on("message", (request: ExportRequest) => {
   if (request.kind === "line") return logs?.send(request.line);
   if (request.kind === "metrics") return metrics?.send(request.page);
-  void Promise.allSettled([logs?.flush(), metrics?.flush()]).then(() => {
-    Atomics.store(request.done, 0, 1);
-    Atomics.notify(request.done, 0);
-  });
+  setFlag(request.begun);
+  void Promise.allSettled([logs?.flush(), metrics?.flush()]).then(() => setFlag(request.done));
 });
+
+function setFlag(flag: Int32Array): void {
+  Atomics.store(flag, 0, 1);
+  Atomics.notify(flag, 0);
+}
 
 function report(signal: ExportOutcome["signal"], lines: number, error: Error | undefined): void {
   parentPort!.postMessage({
