@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { TraceCollector } from "@quorate/testing";
 
-import { killAndWait } from "../harness/child-process";
+import { isRunning, killAndWait } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
 import { MemberCluster } from "../harness/member-cluster";
@@ -63,7 +63,9 @@ describe("metrics and logs over OTLP", () => {
     );
 
     const node = cluster.members[0]!;
-    await cluster.tell("stop", node);
+    const pid = cluster.process(node).pid!;
+    process.kill(pid, "SIGTERM");
+    await eventually("the exit", WITHIN, () => !isRunning(pid));
     await eventually("the last line", WITHIN, () => collector.logs.some(({ body }) => body === "stopping"));
     expect(cluster.logOf(node)).not.toContain("has met a bug");
   }, 120_000);

@@ -69,7 +69,8 @@ class TlsAgent extends HttpsAgent {
 /** The error leaves out the path, because someone may have put the key itself into the variable. */
 async function contentOf(path: string | undefined, setting: string): Promise<Buffer | undefined> {
   if (path === undefined) return undefined;
-  return await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
+  return await readFile(path).catch((error: unknown) => {
+    const { code } = error as NodeJS.ErrnoException;
     throw new Error(`can't read the file of OTEL_EXPORTER_OTLP_${setting}: ${code}`);
   });
 }

@@ -1,6 +1,6 @@
 // An export reads the metrics as a scrape does, as Prometheus's text. So requests cost nothing more, and both ways show the same. A gateway
 // also gets its member's metrics only as text.
-import { pause } from "@quorate/base";
+import { backgroundClock, pause } from "@quorate/base";
 import { telemetryFailed } from "./contain";
 
 /** Passes the text of `/metrics` to `done`. */
@@ -21,11 +21,13 @@ let current: MetricSource | undefined;
 export function startMetricExport(intervalMs: number, sendPage: (page: MetricPage) => void): void {
   send = sendPage;
   let reading: MetricSource | undefined;
-  setInterval(() => {
+  const tick = (): void => {
+    backgroundClock.setTimer(intervalMs, tick);
     if (current === undefined || reading === current) return;
     reading = current;
     void read(current).then(() => (reading = undefined));
-  }, intervalMs).unref();
+  };
+  backgroundClock.setTimer(intervalMs, tick);
 }
 
 /**

@@ -49,7 +49,13 @@ describe("ClientPorts", () => {
         ...options,
       },
       {
-        api: { everything: says("api"), pages: says("pages"), liveChecks: [], stop: () => undefined },
+        api: {
+          everything: says("api"),
+          pages: says("pages"),
+          liveChecks: [],
+          metrics: (done) => done(""),
+          stop: () => undefined,
+        },
         methods: {
           unary: {
             "etcdserverpb.KV/Put": (_bytes, context, done) => {
