@@ -185,10 +185,11 @@ function wellFindings({ name, role, isSpare, isStandby, state }: MemberOverview)
   ];
 }
 
-/** Returns the separate services that run, and the expiries that are no problem yet. */
+/** Returns what runs of each kind that has separate services, and the expiries that are no problem yet. */
 function serviceFindings({ details, time }: Overview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
-  const running = services.filter(({ isSeparate, silentSince }) => isSeparate && silentSince === undefined);
+  const kinds = new Set(services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind));
+  const running = services.filter(({ kind, silentSince }) => kinds.has(kind) && silentSince === undefined);
   return [
     ...[...Map.groupBy(running, ({ kind }) => kind)].map(([kind, same]) =>
       ok(`${kind}s`, `running: ${same.map(({ name }) => name).join(", ")}`),
