@@ -5,6 +5,13 @@ interface Excuse {
   readonly items: Readonly<Record<string, readonly string[]>>;
 }
 
+const QUEUE_SPANS = [
+  "QueueContext.sampledTrace is gone, at Job(context)",
+  "QueueContext.spans is now required",
+  "QueueDependencies.sampledTrace is gone, at Queue(dependencies)",
+  "QueueDependencies.spans is now required",
+];
+
 export const EXCUSES: readonly Excuse[] = [
   {
     reason: "Since 10c51d1d, results have `toJSON`",
@@ -51,13 +58,16 @@ export const EXCUSES: readonly Excuse[] = [
         "QueueContext.closingClient is now required",
         "QueueContext.looseEnds is now required",
         "QueueDependencies.closingClient is now required",
+        ...QUEUE_SPANS,
       ],
       "71829f28": [
         "Job(trace) is gone",
         "QueueContext.closingClient is now required",
         "QueueContext.looseEnds is now required",
         "QueueDependencies.closingClient is now required",
+        ...QUEUE_SPANS,
       ],
+      c79b34b0: QUEUE_SPANS,
     },
   },
   {

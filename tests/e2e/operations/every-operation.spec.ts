@@ -130,6 +130,8 @@ describe.each(Object.entries(CALLERS))("with everything on, over %s", (protocol,
       // Each call has a new token, because some calls end all tokens.
       const login = isAnonymous ? {} : await logIn();
       const call = typeof given === "function" ? await given(scenario) : given;
+      // Each look at the spans decodes all exports.
+      for (const kept of [collector.exports, collector.paths]) kept.length = 0;
       const answer = await succeed(name, call, login);
       scenario.answers[name] = answer;
       if (OPERATIONS[name].audit === "none") return expect(entriesOf(name)).toEqual([]);
