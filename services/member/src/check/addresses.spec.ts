@@ -24,7 +24,7 @@ describe("checkAddresses", () => {
   }
 
   it("gets a gateway's address for HTTP clients", () => {
-    const [flag, given] = ["--listen-client-http-url", "http://0.0.0.0:8080"];
+    const [flag, given] = ["--listen-client-http-urls", "http://0.0.0.0:8080"];
     const { listens, open } = planOfGateway(parseGatewayOptions(["--cluster=c", flag, given], {}));
     expect(listens).toContainEqual({ flag, url: given });
     expect(open).toContainEqual({ flag, url: given, isFor: "clients" });
