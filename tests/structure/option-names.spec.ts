@@ -7,44 +7,8 @@ import { parseFanoutOptions } from "../../services/watch-fanout/src/options";
 
 type Parser = (argv: readonly string[], env: Environment) => unknown;
 
-/** The flags of the services in the released commit c79b34b0. Each had a variable of the same name. */
-const RELEASED_FLAGS = {
-  "raft-node": `name member-id cluster cluster-id data-dir nats-url broker-credentials broker-trusted-ca-file
-    broker-cert-file broker-key-file initial-cluster initial-cluster-state force-new-cluster client-urls
-    peer-urls election-timeout-ms quota-backend-bytes alarm-clear auto-compaction-mode
-    auto-compaction-retention default-auto-compaction-mode auto-heal auto-heal-after auto-heal-limit
-    site standby leader-priority witness direct-connections memory-limit apply-backlog-max reads-max
-    log-keep-bytes anchor snapshot-bytes-per-second ballast-bytes void-entry broker-wait-ms
-    log-keep-entries corrupt-check-time initial-corrupt-check scrub-interval listen-metrics-url
-    cert-file key-file trusted-ca-file client-cert-auth client-crl-file client-cert-allowed-hostname
-    cipher-suites tls-min-version tls-max-version log-level`,
-  "kv-gateway": `name cluster nats-url broker-credentials broker-trusted-ca-file broker-cert-file broker-key-file
-    broker-wait-ms log-level listen-client-url listen-client-http-url listen-metrics-url cert-file
-    key-file trusted-ca-file client-cert-auth client-crl-file client-cert-allowed-hostname auto-tls
-    self-signed-cert-validity cipher-suites tls-min-version tls-max-version memory-limit
-    request-timeout-ms max-request-bytes max-txn-ops max-learners auth-token bcrypt-cost audit-log
-    audit-log-file-bytes audit-log-files audit-log-requests audit-log-except-users audit-log-prefixes
-    audit-log-when-behind audit-log-subject cors-origins enable-grpc-gateway host-whitelist page
-    listen-page-urls prefix-depth max-connections max-connections-per-address max-concurrent-streams
-    user-request-rate connection-request-rate read-preference write-batches-in-flight
-    read-batches-in-flight queue-calls-max queue-bytes-max large-answer-bytes-max
-    watch-stream-window-bytes watch-stream-watchers-max shutdown-grace-ms auto-tls-directory
-    advertise-client-url home-member token-ttl-ms grpc-keepalive-min-time-ms grpc-keepalive-interval-ms
-    grpc-keepalive-timeout-ms strict-reconfig-check election-timeout-ms watch-progress-notify-ms
-    shutdown-delay-ms spool-directory`,
-  "watch-fanout": `name cluster nats-url broker-credentials broker-trusted-ca-file broker-cert-file broker-key-file
-    broker-wait-ms log-level listen-metrics-url cert-file key-file trusted-ca-file client-cert-auth
-    client-crl-file client-cert-allowed-hostname cipher-suites tls-min-version tls-max-version
-    memory-limit window-bytes-max streams-max event-subjects event-prefixes auth-token token-ttl-ms`,
-  "backup-agent": `name cluster nats-url broker-credentials broker-trusted-ca-file broker-cert-file broker-key-file
-    broker-wait-ms log-level listen-metrics-url cert-file key-file trusted-ca-file client-cert-auth
-    client-crl-file client-cert-allowed-hostname cipher-suites tls-min-version tls-max-version target
-    full-schedule incremental-schedule verify-schedule time-zone keep-last keep-hourly keep-daily
-    keep-weekly keep-monthly encryption-key-file scratch-directory late-after bytes-per-second`,
-};
-
 /** Each service, and its flags that a member doesn't have. */
-const SERVICES: [keyof typeof RELEASED_FLAGS, Parser, RegExp][] = [
+const SERVICES: [string, Parser, RegExp][] = [
   ["raft-node", parseNodeOptions, /^(?:member-id|cluster-id)$/],
   ["kv-gateway", parseGatewayOptions, /^(?:home-member|auto-tls-directory)$/],
   ["watch-fanout", parseFanoutOptions, /^$/],
@@ -55,9 +19,9 @@ const SERVICES: [keyof typeof RELEASED_FLAGS, Parser, RegExp][] = [
   ],
 ];
 
-function thrownBy(parse: Parser, argv: string[], env: Environment = {}): unknown {
+function thrownBy(parse: Parser, argv: string[]): unknown {
   try {
-    return void parse(argv, env);
+    return void parse(argv, {});
   } catch (error) {
     return error;
   }
@@ -71,19 +35,8 @@ function variableOf(flag: string): string {
   return `QUORATE_${flag.toUpperCase().replaceAll("-", "_")}`;
 }
 
-describe.each(SERVICES)("%s", (service, parse, ownFlags) => {
-  const released = RELEASED_FLAGS[service].split(/\s+/);
-
-  it("takes every released flag", () => {
-    expect(refusedBy(parse, [...released, "made-up"])).toEqual(["made-up"]);
-  });
-
-  it("reads every released variable", () => {
-    const read = new Set<string | symbol>();
-    thrownBy(parse, [], new Proxy({}, { get: (_, name) => void read.add(name) }));
-    expect(released.map(variableOf).filter((name) => !read.has(name))).toEqual([]);
-  });
-
+// tests/released checks that each released flag and variable is still there.
+describe.each(SERVICES)("%s", (_, parse, ownFlags) => {
   it("names its options as a member does", () => {
     const flags = (thrownBy(parse, ["--help"]) as InformationRequest).options.map(({ flag }) => flag);
     expect(refusedBy(parseMemberOptions, flags)).toEqual(flags.filter((flag) => ownFlags.test(flag)));

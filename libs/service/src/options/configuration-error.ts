@@ -35,8 +35,8 @@ export interface OptionSummary {
   /** Without the dashes. */
   readonly flag: string;
   readonly env: string;
-  /** Other names of the flag, without the dashes. */
-  readonly aliases: readonly string[];
+  /** Other names of the option. */
+  readonly aliases: readonly Pick<OptionSummary, "flag" | "env">[];
   /** The option needs no value: `--flag` and `--no-flag`. */
   readonly isSwitch: boolean;
   readonly description: string;

@@ -233,7 +233,7 @@ function summaryOf({ flag, env, aliases, isSwitch, option }: Setting): OptionSum
   return {
     flag,
     env,
-    aliases: aliases.map((alias) => alias.flag),
+    aliases,
     isSwitch,
     description: option.description,
     allowed: allowedBy(option.schema),
