@@ -2,8 +2,8 @@ import { X509Certificate } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { checkServerIdentity, type PeerCertificate, type SecureContext } from "node:tls";
+import { startTimer } from "@quorate/base";
 import {
   isForServer,
   readCertificates,
@@ -98,7 +98,7 @@ export class BrokerTls {
 
   /** Returns the greeting of a broker with `handshake_first`. It waits first, so that a plain greeting can abort it. */
   async greetingAfterSilence(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
-    await pause(SILENCE_MS, undefined, { signal });
+    await silence(signal);
     return readGreeting(server, { timeoutMs, signal, secureContext: secureContextOf(this.#own.newest) });
   }
 
@@ -111,11 +111,11 @@ export class BrokerTls {
   async findOrder(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     const [before, greetings] = [this.#isHandshakeFirst, this.#greetings];
     try {
-      await pause(SILENCE_MS, undefined, { signal });
+      await silence(signal);
       if (this.#greetings > greetings) return false;
       this.#own.refresh();
       const options = { timeoutMs, signal, secureContext: secureContextOf(this.#own.newest) };
-      setMaxListeners(this.servers.length, signal);
+      setMaxListeners(this.servers.length + 1, signal);
       await Promise.any(this.servers.map((server) => readGreeting(server, options)));
       this.#isHandshakeFirst = true;
     } catch (error) {
@@ -132,6 +132,17 @@ export class BrokerTls {
     this.#trusted.refresh();
     return secureContextOf({ ...this.#own.offer(), ...this.#trusted.newest });
   }
+}
+
+/** Rejects when `signal` is aborted, and then leaves no timer that would keep a short program alive. */
+function silence(signal: AbortSignal): Promise<void> {
+  return new Promise((passed, reject) => {
+    const timer = startTimer(SILENCE_MS, passed);
+    signal.addEventListener("abort", () => {
+      timer.cancel();
+      reject(new Error("the attempt has ended"));
+    });
+  });
 }
 
 function renewable(files: CertificateFiles): Renewable<Certificates> {
