@@ -165,7 +165,7 @@ describe("the external topology", () => {
       writeFileSync(join(folder.path, "n5/data/n5/state/CURRENT"), "corrupt");
       await using running = await LocalProcesses.start(folder.path, containers);
       expect(await running.until("a read", () => call(running, "range"))).toMatchObject({
-        header: { cluster_id: `${0xc1}` },
+        header: { cluster_id: String(0xc1) },
         count: "1",
       });
       await untilReady(running, "n5");

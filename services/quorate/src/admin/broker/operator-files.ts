@@ -1,3 +1,4 @@
+import { maxOf } from "@quorate/base";
 import { permissionLists, type PermissionLists, type PlannedLogin } from "@quorate/broker";
 import type { ClusterName } from "@quorate/protocol";
 import { brokerPermissions } from "@quorate/wire";
@@ -34,7 +35,7 @@ export function controlLineBytes(users: JwtUsers): number {
     const json = JSON.stringify(permissions).replaceAll(">", String.raw`\u003e`);
     return Buffer.from(json).toString("base64url").length + LOGIN_OVERHEAD_BYTES;
   });
-  return Math.ceil(Math.max(...sizes) / CONTROL_LINE_BYTES) * CONTROL_LINE_BYTES;
+  return Math.ceil(maxOf(sizes) / CONTROL_LINE_BYTES) * CONTROL_LINE_BYTES;
 }
 
 export function usersFile(users: JwtUsers): WrittenFile {
