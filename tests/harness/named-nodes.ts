@@ -54,6 +54,7 @@ export class NamedNodes implements AsyncDisposable {
     this.#run("gateway", [
       ...this.#commandOf("kv-gateway", "gateway"),
       `--listen-client-urls=http://${this.address}`,
+      "--strict-reconfig-check=false",
     ]);
   }
 

@@ -38,10 +38,12 @@ describe("raft-nodes without ids in their flags", () => {
 
   it("take in a founder that was left out and a member that was added, but neither after the loss of its disk", async () => {
     await using nodes = await NamedNodes.start();
-    for (const name of ["n1", "n2"]) nodes.start(name, FOUNDERS, "--initial-cluster-without=n3");
+    // One founder never comes.
+    const five = `${FOUNDERS},n5,n6`;
+    for (const name of ["n1", "n2", "n5"]) nodes.start(name, five, "--initial-cluster-without=n3,n6");
     await write(nodes, "first");
-    const founders = await nodes.untilMembers("n1 n2 n3");
-    nodes.start("n3", FOUNDERS);
+    const founders = await nodes.untilMembers("n1 n2 n3 n5 n6");
+    nodes.start("n3", five);
     const added = "--initial-cluster-state=existing";
     expect(await nodes.refusalOf("n4", added)).toContain(
       "member add n4 --learner --peer-urls=http://n4:2380",
@@ -50,9 +52,9 @@ describe("raft-nodes without ids in their flags", () => {
       nodes.client.call(etcdMethods.memberAdd, { peerURLs: ["http://n4:2380"], isLearner: true }),
     );
     nodes.start("n4", added);
-    expect(await nodes.untilMembers("n1 n2 n3 n4:learner")).toMatchObject(founders);
+    expect(await nodes.untilMembers("n1 n2 n3 n4:learner n5 n6")).toMatchObject(founders);
     await nodes.wipe("n3", "n4");
-    expect(await nodes.refusalOf("n3", FOUNDERS)).toContain("has run before");
+    expect(await nodes.refusalOf("n3", five)).toContain("has run before");
     expect(await nodes.refusalOf("n4", added)).toContain("has run before");
   });
 

@@ -73,7 +73,11 @@ export function requestedRoleOf(facts: Facts): RequestedRole {
   const { rejoin } = folder.record;
   if (["return", "voter"].includes(flags.requestedRole) && (rejoin !== undefined || isRecovered(facts))) {
     // A former member that the operator has removed since a failover must not take a vote back to the lost site.
-    const returns = rejoin !== undefined || flags.requestedRole === "return";
+    // The record of a raft-node goes aside with its data, and `rejoin` with it.
+    const returns =
+      rejoin !== undefined ||
+      (flags.isApart && folder.hasSetAside === true) ||
+      flags.requestedRole === "return";
     return returns && isAfterFailover(facts) ? "standby" : "voter";
   }
   return network?.hasCalled === true ? "return" : flags.requestedRole;

@@ -27,8 +27,16 @@ describe("a raft-node with data, and no ids in its flags", () => {
     expect(next(NODE, folder)).toMatchObject(asks("log"));
   });
 
+  it("corrects a name of the cluster that it could not check", () => {
+    expect(next({ ...NODE, cluster: "d" }, { anchor: IDENTITY, fence: FENCE })).toMatchObject({
+      record: { identity: { cluster: "d" } },
+    });
+  });
+
   it("refuses the data of another cluster", () => {
-    expect(next({ ...NODE, cluster: "d" }, { anchor: IDENTITY })).toMatchObject(says(/cluster c, not of d/));
+    expect(next({ ...NODE, cluster: "d" }, { anchor: IDENTITY }, { log: IDENTITY })).toMatchObject(
+      says(/cluster c, not of d/),
+    );
   });
 });
 
@@ -37,6 +45,29 @@ describe("a raft-node without data and ids", () => {
     expect(next({ ...NODE, mustJoin }, { ...EMPTY, contents: "other-files" })).toMatchObject(
       says(/other files/),
     );
+  });
+
+  it("does not join under the name of a member that runs", () => {
+    expect(next({ ...NODE, mustJoin: true, name: LEADER.name }, EMPTY, { notices: [LEADER] })).toMatchObject(
+      says(/another --name/),
+    );
+  });
+
+  it("returns as a standby once a failover has made it set its data aside", () => {
+    const notices = [
+      { ...LEADER, lineage: { clusterId: 9n, ancestors: [{ clusterId: 8n, isFailover: true }] } },
+    ];
+    const record = { hasBegun: false, admission: { memberId: 7n, isGranted: false } };
+    expect(
+      next({ ...NODE, requestedRole: "voter" }, { ...EMPTY, record, hasSetAside: true }, { notices }),
+    ).toMatchObject(asks("verdict", { application: { requestedRole: "standby" } }));
+  });
+
+  it("waits for the answer of a founder that runs", () => {
+    const founders = [{ id: LEADER.sender, name: LEADER.name, answer: undefined }];
+    expect(next(NODE, EMPTY, { notices: [LEADER], founders, reports: undefined })).toMatchObject({
+      kind: "wait",
+    });
   });
 
   it("takes its id as a late founder only if it has never run", () => {

@@ -10,9 +10,10 @@ export function adoptIdsOfData(facts: Facts): Step | undefined {
   const { flags, folder } = facts;
   const { log } = facts.heard;
   const { anchor, record, contents, fence } = folder;
-  if (!flags.isApart || flags.givenIds !== undefined || isInRecord(anchor, facts)) return undefined;
+  const supposed = anchor && { ...anchor, cluster: flags.cluster };
+  if (!flags.isApart || flags.givenIds !== undefined || isInRecord(supposed, facts)) return undefined;
   if (log === undefined && contents === "member" && fence === undefined) return ask({ about: "log" });
-  const owner = typeof log === "object" ? log : anchor && { ...anchor, cluster: flags.cluster };
+  const owner = typeof log === "object" ? log : supposed;
   if (owner === undefined || isInRecord(owner, facts)) return undefined;
   const { memberId, clusterId, cluster } = owner;
   const origin = flags.founders.some(({ id }) => id === memberId) ? "founder" : "joined";
@@ -37,12 +38,13 @@ export function refuseOtherCluster({ flags, folder }: Facts, { cluster }: Identi
   );
 }
 
-function isInRecord(ids: Facts["folder"]["anchor"], { flags, folder }: Facts): boolean {
+function isInRecord(
+  ids: Pick<Identity, "memberId" | "clusterId" | "cluster"> | undefined,
+  { flags, folder }: Facts,
+): boolean {
   const { identity } = folder.record;
   if (identity === undefined || identity.memberId !== ids?.memberId) return false;
   // `--force-new-cluster` changes the log before the identity, and a start with that flag finishes its work.
-  return (
-    ids.clusterId === identity.clusterId ||
-    (flags.forceNewCluster && ids.clusterId === identity.forced?.clusterId)
-  );
+  if (flags.forceNewCluster) return [identity.clusterId, identity.forced?.clusterId].includes(ids.clusterId);
+  return ids.clusterId === identity.clusterId && ids.cluster === identity.cluster;
 }

@@ -47,6 +47,12 @@ export function decideWithoutData(facts: Facts): Step {
   if (flags.mustJoin && !flags.hasOwnBroker && folder.record.admission === undefined) {
     if (heard.notices === undefined) return ask({ about: "notices" });
     if (heard.notices.length === 0) return awaitAtBrokers(facts);
+    // The leader tells namesakes apart by their peer URLs, which raft-nodes lack. It would let this one replace the other at its next restart.
+    if (isApart && heard.notices.some((notice) => notice.name === name))
+      return refuse(
+        "member-identity",
+        `Cannot join as ${name}: a member of this name runs. Choose another --name.`,
+      );
   }
   if (isApplying || (whenEmpty === "lost" && flags.autoHeal && !isFirstStartRepeated)) return apply(facts);
   if (whenEmpty !== "added" && identity?.origin !== "joined") return found(facts);
@@ -140,6 +146,7 @@ function findAddedNode(facts: Facts, founderId?: bigint): Step {
   const self =
     newest?.members.find(({ id }) => id === founderId) ??
     newest?.members.find((member) => hasOwnUrls(facts, member));
+  if (self !== undefined && heard.past === "has-founded") return applyOrRefuse(facts, self);
   // "unknown" would pass for a first start, but the members that list this one may only have been slow to answer.
   if (self !== undefined && heard.past !== "unknown")
     return joinById(facts, { memberId: self.id, clusterId: newest!.clusterId });
@@ -262,6 +269,11 @@ function joinAsFounder(
     if (!hasLeader) return wait;
     // A founder that no agreement names may have been left out, or removed and added again.
     const mayBeNew = !hasLost && flags.givenIds === undefined;
+    // A founder that runs, but was slow to answer, may know that this directory is the agreed one.
+    const isAnswerLate = heard.founders?.some(
+      ({ id, answer }) => answer === undefined && heard.notices?.some(({ sender }) => sender === id),
+    );
+    if (mayBeNew && isAnswerLate === true) return wait;
     return mayBeNew ? findAddedNode(facts, memberId) : applyOrRefuse(facts, { id: memberId });
   }
   // A founder that has lost its data never votes, even if the majority needs it.

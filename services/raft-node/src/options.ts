@@ -412,7 +412,8 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Giv
     ...storeOptionsOf(given),
     ...{ givenIds, mustJoin, initialCluster, initialClusterState: state },
     autoHeal: given.autoHeal || mustJoin,
-    requestedRole: requestedRoleOf(given),
+    // With ids in its flags, a standby that a person has removed does not add itself again.
+    requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(given) : "return",
     cluster: parseClusterName(cluster),
     listenMetricsUrls: given.listenMetricsUrls ?? [],
     clientUrls: given.clientUrls ?? [],

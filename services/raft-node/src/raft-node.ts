@@ -247,7 +247,7 @@ export class RaftNode {
       leader: () => view().raft.leader,
     });
     this.#versionRaise = new ClusterVersionRaise(
-      { memberId, clusterVersionMax: options.clusterVersionMax },
+      { memberId, clusterVersionMax: options.clusterVersionMax, founders: options.healing?.founders },
       {
         raft,
         status: () => view().raft,

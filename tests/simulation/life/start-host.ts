@@ -144,12 +144,14 @@ export class StartHost implements LifecycleHost {
     if (part === "state") machine.disk.fence = undefined;
     else {
       checkSetAside(machine, part === "data" ? this.#asked : undefined);
-      // `member.json` and `recovered.json` lie beside the data.
-      const hasIdentity = part === "data" && !machine.world.isApart;
-      const record = { ...NO_RECORD, rejoin, rivalId, identity: hasIdentity ? identity : undefined };
+      // `member.json` and `recovered.json` lie beside the data. A raft-node has neither.
+      const { isApart } = machine.world;
+      const record = isApart
+        ? NO_RECORD
+        : { ...NO_RECORD, rejoin, rivalId, identity: part === "data" ? identity : undefined };
       const setAside = settingAside(machine.disk);
       Object.assign(machine.disk, { record, setAside, data: undefined, fence: undefined });
-      machine.disk.hasSetAside = part === "data";
+      machine.disk.hasSetAside = isApart || part === "data";
     }
     if (part === "member") this.#disconnect();
     await this.#changed(`sets its ${part} aside`);

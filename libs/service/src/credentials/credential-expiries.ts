@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { backgroundClock, everyBeat, type Clock } from "@quorate/base";
 import { CERTIFICATE_DAYS_MIN, type CredentialFacts } from "@quorate/inspection";
 import { certificatesIn } from "@quorate/tls";
@@ -76,6 +76,8 @@ class ExpiringFile {
     if (path === undefined || this.#isReading) return;
     this.#isReading = true; // no second read while the disk hangs
     try {
+      // A pipe can be read only once, and the login needs it.
+      if (!(await stat(path)).isFile()) return;
       const content = await readFile(path);
       if (this.#content?.equals(content)) return;
       this.#content = content;

@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { backgroundClock, everyBeat, messageOf, type Clock } from "@quorate/base";
 import type { Logger } from "../telemetry/logger";
 
@@ -36,6 +36,8 @@ export class SecretFiles implements Disposable {
     const before = this.#seen;
     this.#seen = undefined;
     try {
+      // A pipe can be read only once, and opening it again may block for ever.
+      for (const path of this.paths) if (!(await stat(path)).isFile()) return;
       const contents = await Promise.all(this.paths.map((path) => readFile(path)));
       this.#seen = contents.map((content) => content.toString("base64")).join();
       if (this.#seen !== before) return;

@@ -7,19 +7,13 @@ import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
 
 /** The brokers of members that joined later call the only founder every second. */
 const LONE_WAIT_MS = 1500;
-/** With `--auto-heal` nobody watches such a start, so it waits for several calls, also on one machine. */
-const HEALING_LONE_WAIT_MS = 3500;
 
 /** Returns the flags of the member's raft-node, and what its broker adds to them. */
 export function flagsOf(options: MemberOptions): Flags {
   const settings = memberSettingsOf(options);
   const flags = nodeFlagsOf(nodeOptionsOf(options, settings));
   const hasOwnBroker = options.natsUrl === undefined;
-  const loneWaitMs = flags.autoHeal
-    ? HEALING_LONE_WAIT_MS
-    : flags.peerUrls.every(isLocalUrl)
-      ? 0
-      : LONE_WAIT_MS;
+  const loneWaitMs = flags.autoHeal ? flags.loneWaitMs : flags.peerUrls.every(isLocalUrl) ? 0 : LONE_WAIT_MS;
   return {
     ...flags,
     givenCluster: options.givenCluster,

@@ -4,6 +4,9 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { GivenNodeOptions, NodeOptions } from "../options";
 
+/** With `--auto-heal` nobody watches the start of the only founder. So it gives members that joined later the time to appear. */
+const HEALING_LONE_WAIT_MS = 3500;
+
 /** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */
 export function nodeFlagsOf(options: GivenNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
@@ -11,7 +14,8 @@ export function nodeFlagsOf(options: GivenNodeOptions): Flags {
   const ids = founders.map(({ id }) => id);
   return {
     ...{ name, cluster, givenIds, founders, autoHeal, forceNewCluster, mustJoin, requestedRole },
-    ...{ givenCluster: cluster, givenPeers: [], hasOwnBroker: false, loneWaitMs: 0 },
+    ...{ givenCluster: cluster, givenPeers: [], hasOwnBroker: false },
+    loneWaitMs: autoHeal && givenIds === undefined ? HEALING_LONE_WAIT_MS : 0,
     isApart: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
     whenEmpty: meaningOfEmpty(options),

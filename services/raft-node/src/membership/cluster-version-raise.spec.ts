@@ -10,13 +10,13 @@ const MEMBERSHIP: Membership = {
   configuration: { incoming: [SELF, VOTER], outgoing: [], learners: [LEARNER] },
 };
 
-function build(membership = MEMBERSHIP) {
+function build(membership = MEMBERSHIP, founders?: bigint[]) {
   const told: RaftMessage[] = [];
   const heard = new Map<MemberId, number>();
   const answering = new Set<MemberId>([VOTER, LEARNER]);
   const status: { role: Role; established: boolean } = { role: "leader", established: true };
   const raise = new ClusterVersionRaise(
-    { memberId: SELF, clusterVersionMax: 3 },
+    { memberId: SELF, clusterVersionMax: 3, founders },
     {
       raft: { tell: (message) => told.push(message) },
       status: () => {
@@ -64,6 +64,13 @@ describe("ClusterVersionRaise", () => {
     heard.set(VOTER, 3);
     answering.delete(LEARNER);
     expect(raised() !== undefined).toBe(isRaised);
+  });
+
+  it("lets members publish their versions although a founder was left out", () => {
+    const { raised, heard, answering } = build(MEMBERSHIP, [SELF, VOTER]);
+    heard.set(VOTER, 3);
+    answering.delete(LEARNER);
+    expect(raised()).toMatchObject({ version: 2 });
   });
 
   it("waits while a member runs an older build", () => {

@@ -1,7 +1,7 @@
 import { type ActorRef, minOf } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
 import type { MemberId, PeerStatus, RaftStatus } from "@quorate/raft";
-import { CLUSTER_VERSION_USUAL, type Membership } from "@quorate/state-machine";
+import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
 import type { RaftMessage } from "../messages/raft-messages";
 
 /** The part of the Raft status that is needed here. */
@@ -23,7 +23,12 @@ export class ClusterVersionRaise {
   #membership: Membership;
 
   constructor(
-    private readonly options: { readonly memberId: MemberId; readonly clusterVersionMax: number },
+    private readonly options: {
+      readonly memberId: MemberId;
+      readonly clusterVersionMax: number;
+      /** The founders that have agreed to begin the cluster, if this member is one of them. */
+      readonly founders?: readonly bigint[] | undefined;
+    },
     private readonly dependencies: {
       readonly raft: ActorRef<RaftMessage>;
       readonly status: () => LeaderStatus;
@@ -60,10 +65,13 @@ export class ClusterVersionRaise {
   }
 
   #versionOf(member: MemberId, answering: ReadonlySet<MemberId>): number {
-    const { memberId, clusterVersionMax } = this.options;
+    const { memberId, clusterVersionMax, founders = [] } = this.options;
     if (member === memberId) return clusterVersionMax;
     if (answering.has(member)) return this.dependencies.heard(member) ?? 0;
     const isUnstarted = this.#membership.members.some(({ id, name }) => id === member && name === "");
-    return isUnstarted ? clusterVersionMax : 0;
+    if (isUnstarted) return clusterVersionMax;
+    // A founder that was left out must not hold back this version: for a raft-node without client URLs, only its published version
+    // tells a lost disk from a first start.
+    return founders.length > 0 && !founders.includes(member) ? SINCE.publishedVersions : 0;
   }
 }

@@ -17,7 +17,8 @@ export function agentCommand(): Command {
       const found = isAlone || QUORATE_NATS_URL || QUORATE_CLUSTER ? {} : await clusterHere();
       runStateless(
         "quorate-backup-agent",
-        (_argv, env) => parseAgentOptions(argv, { ...found, ...env }),
+        // This command often runs in a member's environment, and must not take the member's metrics port.
+        (_argv, env) => parseAgentOptions(argv, { ...found, ...env, QUORATE_LISTEN_METRICS_URLS: undefined }),
         startAgent,
       );
     });
