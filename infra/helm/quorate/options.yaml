@@ -113,6 +113,7 @@ kv-gateway:
   - page
   - listen-page-urls
   - prefix-depth
+  - trace-keys
   - max-connections
   - max-connections-per-address
   - max-concurrent-streams
