@@ -70,7 +70,7 @@ describe("raft-nodes without ids in their flags", () => {
     await write(nodes, "with ids");
     await nodes.kill("n1");
     nodes.start("n1");
-    expect(`${(await write(nodes, "without")).clusterId}`).toBe(`${0xc1}`);
+    expect(`${(await write(nodes, "without")).clusterId}`).toBe(String(0xc1));
 
     await nodes.restartAs("other");
     expect(await nodes.refusalOf("n1")).toContain("of the cluster prod, not of other");
