@@ -21,6 +21,7 @@ const SERVICES = {
   g2: "kv-gateway",
   f1: "watch-fanout",
   a1: "backup-agent",
+  n2: "raft-node",
 } as const;
 type Name = keyof typeof SERVICES;
 const OWNERS = { n1: "n1", g1: "gateway g1", f1: "fan-out f1", a1: "backup agent a1" };
@@ -47,15 +48,15 @@ describe("doctor and the metrics of separate services", () => {
     children.set(name, child);
     owned.defer(() => killAndWait(child));
   };
-  const start = (name: Name): void => {
+  const start = (name: Name, more: readonly string[] = []): void => {
     const own = {
-      "raft-node": ["--data-dir", file("data"), "--ballast-bytes", "0"],
+      "raft-node": ["--data-dir", file(name), "--auto-heal", "--ballast-bytes", "0"],
       "kv-gateway": [],
       "watch-fanout": [],
       "backup-agent": ["--target", file("backups")],
     }[SERVICES[name]];
     launch(name, nodeExecutable, [
-      ...[serviceMain(SERVICES[name]), "--name", name, "--cluster", "prod", ...own],
+      ...[serviceMain(SERVICES[name]), "--name", name, "--cluster", "prod", ...own, ...more],
       ...[name.startsWith("g") ? "--listen-client-urls" : "--listen-metrics-urls", urlOf(name)],
       ...["--nats-url", `tls://127.0.0.1:${ports[0]}`, "--broker-credentials", file("creds")],
       ...["--broker-cert-file", file("cert"), "--broker-key-file", file("key")],
@@ -90,7 +91,7 @@ describe("doctor and the metrics of separate services", () => {
 
   beforeAll(async () => {
     folder = owned.use(await temporaryFolder("service-health")).path;
-    ports = [...(await freePorts(6))];
+    ports = [...(await freePorts(7))];
     renew(3, 24);
     writeFileSync(file("ca"), authority.pair.cert);
     const tls = `tls { cert_file: "${file("cert")}", key_file: "${file("key")}", ca_file: "${file("ca")}", verify: true }`;
@@ -99,7 +100,7 @@ describe("doctor and the metrics of separate services", () => {
       `listen: "127.0.0.1:${ports[0]}"\nmax_payload: 8MB\n${tls}\n${operator.configuration()}`,
     );
     launch("broker", findNatsServer()!, ["-c", file("nats.conf")]);
-    FIRST.forEach(start);
+    for (const name of FIRST) start(name);
   });
   afterAll(() => owned.disposeAsync());
 
@@ -137,9 +138,24 @@ describe("doctor and the metrics of separate services", () => {
   });
 
   it("report no service that was restarted, or stopped on purpose", async () => {
-    stateless.forEach(start);
+    for (const name of stateless) start(name);
     await untilDoctor("g2", ["running: g1, g2", "running: f1", "running: a1"], /it is down/);
     for (const name of stateless) await killAndWait(children.get(name)!, "SIGTERM");
     await untilDoctor("g2", ["running: g2"], /it is down|running: [fa]1/);
+  });
+
+  it("report a killed raft-node through its own gateway", async () => {
+    start("n2", ["--join", "--spare"]);
+    await untilDoctor("g2", ["n2 ok follows as a spare"]);
+    start("g1", ["--home-member", "n2"]);
+    await untilDoctor("g1", ["running: g1, g2"]);
+    await killAndWait(children.get("n2")!);
+    await untilDoctor("g1", ["n1 ok leads", "n2 warning"]);
+    const words = [serviceMain("quorate"), "status", "--endpoints", urlOf("g1")];
+    const { stderr } = await run(nodeExecutable, words, { timeoutMs: 60_000 });
+    expect(stderr).toContain("The gateway runs, but gets no answer from n2.");
+    await killAndWait(children.get("n1")!);
+    const withoutNodes = await run(nodeExecutable, words, { timeoutMs: 60_000 });
+    expect(withoutNodes.stderr).toContain(`A gateway runs at ${urlOf("g1")}, but no member answers it.`);
   });
 });

@@ -30,7 +30,7 @@ export function electCommand(): Command {
       if ((value === undefined) !== (flags.listen === true)) {
         throw usageError("elect takes either a value to campaign with, or --listen.");
       }
-      process.exitCode = await withClient(flags, (client) =>
+      process.exitCode = await withClient({ ...flags, isOverviewOptional: true }, (client) =>
         interruptible((signal) =>
           value === undefined
             ? listen(client, name, format, signal)

@@ -5,16 +5,24 @@ import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { clusterAddressOf, endpointFlagsOf, withClient } from "./connection";
 import { lostAnswersIn } from "./error-advice";
+import { silentMembers } from "./silent-home";
 import { withoutLogin } from "./unreachable-broker";
 
 const STATUS_MS = 2000;
+/** The first overview after a pause can take almost three seconds. */
+const OVERVIEW_MS = 3500;
+const NO_MEMBER =
+  "no member answers it. Start the members. If they have founded a new cluster, such as from a backup, restart all separate gateways and fan-outs.";
 
 /** Returns why a call had no answer in time, and what to do, after looking at the cluster once more. */
 export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string> {
   const flags = { ...given, healthIsEnough: true, isOverviewOptional: true };
-  const leaderId = await leaderOf(flags).catch((error: unknown) =>
-    error instanceof AccessError ? "refused" : lostAnswersIn(messageOf(error)),
-  );
+  const [leaderId, silent] = await Promise.all([
+    leaderOf(flags).catch((error: unknown) =>
+      error instanceof AccessError ? "refused" : lostAnswersIn(messageOf(error)),
+    ),
+    withClient(flags, (client) => silentMembers(client, { timeoutMs: OVERVIEW_MS })).catch(() => undefined),
+  ]);
   if (leaderId === "refused")
     return "A member answers, but it may see no leader. `status` tells that to a --user with a valid password.";
   if (typeof leaderId === "string") return `${capitalized(leaderId)}.`;
@@ -24,15 +32,19 @@ export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string>
   }
   if (leaderId !== undefined)
     return "The cluster works, but this call took too long. Try again, or wait longer with --timeout SECONDS.";
+  if (Array.isArray(silent))
+    return `The gateway runs, but gets no answer from ${silent.join(", ")}. Its status and snapshots need its --home-member. Run \`quorate doctor\` for the next step.`;
   const endpoints = endpointFlagsOf(flags, process.env)?.endpoints;
   if (endpoints !== undefined)
-    return `Nothing answers at ${endpoints}. The member may be stopped or hang, or this machine may not reach it.`;
+    return silent === "all"
+      ? `A gateway runs at ${endpoints}, but ${NO_MEMBER}`
+      : `Nothing answers at ${endpoints}. The member may be stopped or hang, or this machine may not reach it.`;
   const address = await clusterAddressOf(flags);
   const heard = await clustersHeard(address).catch((): string[] => []);
   const { cluster, servers } = address;
   const where = withoutLogin(servers);
   if (heard.includes(cluster))
-    return `A gateway of the cluster "${cluster}" runs at ${where}, but no member answers it. Start the members.`;
+    return `A gateway of the cluster "${cluster}" runs at ${where}, but ${NO_MEMBER}`;
   const missing = `No gateway of a cluster "${cluster}" answers at ${where}.`;
   return heard.length === 0
     ? `${missing} Start the cluster, or choose another with --cluster or --nats-url.`

@@ -1,5 +1,6 @@
 import { pause } from "@quorate/base";
 import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
+import { homeStatus } from "./silent-home";
 
 /** Time limit for the first attempt at each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
@@ -31,8 +32,8 @@ export async function requireQuorum(client: Pick<QuorateClient, "members">): Pro
 }
 
 /** Fails by the command's deadline if no member answers. A watch needs no majority, but would try to open for ever. It reports other failures itself. */
-export async function requireReachable(client: Pick<QuorateClient, "status">): Promise<void> {
-  await client.status().catch((error: unknown) => {
+export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
+  await homeStatus(client).catch((error: unknown) => {
     if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
       throw error;
   });

@@ -20,6 +20,7 @@ import { readGauges } from "../inspect/quota-gauges";
 import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { endpointFlagsOf, withClient, type ReachedCluster } from "../../connection/connection";
+import { homeStatus } from "../../connection/silent-home";
 import { parseOutputFormat } from "../../output/output-format";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
 import {
@@ -33,7 +34,8 @@ import { securityFindings, checkServedCertificates } from "./security";
 
 /** What the examined member and the others have answered. */
 interface Survey {
-  readonly status: MemberStatus;
+  /** Missing while the home member of a separate gateway is down. */
+  readonly status: MemberStatus | undefined;
   /** etcd and earlier builds have none. */
   readonly overview: Overview | undefined;
   readonly answers: readonly Answer[];
@@ -46,19 +48,20 @@ export function doctorCommand(): Command {
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, reached) => {
-        const status = await client.status();
+        const status = await homeStatus(client);
         const overview = await overviewOf(client);
         // A leader that has just lost its majority still calls itself so, but answers nothing more.
         const hasLeader =
-          status.leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader);
+          status?.leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader);
         const listed = hasLeader ? await client.members() : undefined;
         const answers = await askAll(listed ?? overview?.members ?? [], flags);
         const survey = { status, overview, answers };
         const [found, second, kept] = await Promise.all([
           listed ? examine(client, listed, survey, flags, reached) : withoutLeader(survey),
-          secondClusterProblem(survey, answers, (url) =>
-            url === undefined ? overviewOf(client) : overviewAt(url, flags),
-          ),
+          status &&
+            secondClusterProblem({ status, overview }, answers, (url) =>
+              url === undefined ? overviewOf(client) : overviewAt(url, flags),
+            ),
           keptBySilentMembers(client, overview),
         ]);
         const isTold = found.some(({ subject, state }) => subject === second?.subject && state === "error");
@@ -95,7 +98,12 @@ function withoutLeader({ status: own, overview, answers }: Survey): Finding[] {
   const witnesses = overview.members.filter(({ role, state, clientUrls }) => {
     const status = answers.find(({ url }) => url === clientUrls.join())?.status;
     if (state !== undefined) return hasLeader && role === "leader";
-    return status?.clusterId === own.clusterId && status.memberId !== own.memberId && status.leaderId !== 0n;
+    return (
+      own !== undefined &&
+      status?.clusterId === own.clusterId &&
+      status.memberId !== own.memberId &&
+      status.leaderId !== 0n
+    );
   });
   if (witnesses.length > 0)
     return [cutOffProblem(witnesses), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
@@ -118,7 +126,10 @@ async function examine(
     overview?.details?.backups ?? backupsOf(flags, reached),
     clusterAdvice(listed, reached, survey.status),
   ]);
-  const urls = members.flatMap(({ member, silence }) => (silence === undefined ? member.clientUrls : []));
+  // Several raft-nodes may advertise one gateway.
+  const urls = [
+    ...new Set(members.flatMap(({ member, silence }) => (silence === undefined ? member.clientUrls : []))),
+  ];
   const [clocks, certificates] = await Promise.all([
     checkClocks(urls),
     checkServedCertificates(urls, Date.now()),
@@ -168,10 +179,10 @@ async function hasUsers(client: QuorateClient): Promise<boolean | undefined> {
   }
 }
 
-function examineMember(member: Member, { answers, status: { clusterId }, overview }: Survey): ExaminedMember {
+function examineMember(member: Member, { answers, status: own, overview }: Survey): ExaminedMember {
   const { status, silence, needsCa } = answers.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.
-  const isOwn = status?.memberId === member.id && status.clusterId === clusterId;
+  const isOwn = status?.memberId === member.id && status.clusterId === own?.clusterId;
   const seen = overview?.members.find(({ id }) => id === hexId(member.id));
   if (needsCa === true && seen !== undefined) return { member, status, silence: undefined, seen };
   return { member, status: isOwn ? status : undefined, silence, seen };

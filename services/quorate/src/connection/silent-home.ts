@@ -1,0 +1,32 @@
+import { QuorateError, type CallOptions, type MemberStatus, type QuorateClient } from "@quorate/client";
+
+/**
+ * Returns the names of the members that don't answer the gateway. A separate gateway serves on while its home member is down, but its
+ * Status fails. So a failed Status alone doesn't show that the cluster is out of reach.
+ *
+ * @returns `undefined` if all members answer, or if there is no overview.
+ */
+export async function silentMembers(
+  client: Pick<QuorateClient, "inspection">,
+  options: CallOptions = {},
+): Promise<string[] | "all" | undefined> {
+  const overview = await client.inspection.overview(options).catch(() => undefined);
+  if (overview === undefined) return undefined;
+  const names = overview.members.filter(({ state }) => state === undefined).map(({ name }) => name);
+  if (names.length === overview.members.length) return "all";
+  return names.length === 0 ? undefined : names;
+}
+
+/** @returns `undefined` if the gateway's home member is silent, while other members answer. */
+export async function homeStatus(
+  client: Pick<QuorateClient, "status" | "inspection">,
+): Promise<MemberStatus | undefined> {
+  try {
+    return await client.status();
+  } catch (error) {
+    const isSilent =
+      error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code);
+    if (isSilent && Array.isArray(await silentMembers(client))) return undefined;
+    throw error;
+  }
+}
