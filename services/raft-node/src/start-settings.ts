@@ -102,11 +102,13 @@ export function hasGivenId(part: string): boolean {
 /** Reads the `--initial-cluster` of a raft-node. A founder with peer URLs gets the id that `quorate member` would give it. */
 export function initialMembersOf(parts: readonly string[], cluster: string): InitialMember[] {
   const withUrls = parts.filter((part) => part.includes("://"));
+  // Founders with different lists get different ids, so that none counts another for its own cluster.
+  const list = parts.toSorted().join();
   const others = parts
     .filter((part) => !withUrls.includes(part))
     .map((part) => {
       const [name = "", id] = part.split("=");
-      return { name, id: id === undefined ? founderId([`${name}=`], cluster) : parseHexId(id) };
+      return { name, id: id === undefined ? founderId([`${name}=${list}=`], cluster) : parseHexId(id) };
     });
   const founders = withUrls.length === 0 ? [] : foundersOf(parseInitialCluster(withUrls.join()), cluster);
   return [...others, ...founders].map((founder) => ({ ...founder, id: founder.id as MemberId }));
