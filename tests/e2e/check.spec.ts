@@ -116,7 +116,7 @@ describe("quorate check", () => {
     expect(gateway.exitCode).toBe(1);
     const node = await check("raft-node", "--name=n1");
     expect(node.exitCode).toBe(2);
-    expect(node.stderr).toContain("--member-id");
+    expect(node.stderr).toContain("--data-dir");
     const { stdout } = await check("watch-fanout", "--listen-metrics-url=http://127.0.0.1:0");
     expect(stdout).toMatch(/--listen-metrics-urls\s+│ ok/);
   }, 60_000);

@@ -98,7 +98,9 @@ export class CallBatcher {
     const shared = sharedContext(batch);
     const payload = encodeBatchRequest(
       batch.map(({ request, trace }) =>
-        trace?.traceparent === shared ? request : { ...request, traceparent: trace?.traceparent },
+        trace?.traceparent === shared
+          ? request
+          : { kind: request.kind, bytes: request.bytes, traceparent: trace?.traceparent },
       ),
     );
     // Each call has a deadline of its own, so the message needs the latest of them.

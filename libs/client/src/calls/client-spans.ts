@@ -31,6 +31,8 @@ const STATUS_ERROR = 2;
  * the application has neither a tracer nor a trace. No method throws, whatever the application's tracer does.
  */
 export class ClientSpans {
+  /** By operation. A call outside a trace needs this for the sampler, even if it then gets no span. */
+  readonly #starts = new Map<string, SpanStart>();
   #isInBackground = false;
 
   constructor(private readonly options: ClientSpansOptions) {}
@@ -58,10 +60,7 @@ export class ClientSpans {
     const parent = this.context();
     if (this.#isInBackground) return isSampled(parent) ? undefined : passing(parent);
     if (!this.#makesSpan(parent)) return passing(parent);
-    const { cluster } = this.options;
-    const name = spanNameOf(operation);
-    const attributes = { "db.system.name": "quorate", "db.namespace": cluster, "db.operation.name": name };
-    const span = started({ name: `${name} ${cluster}`, kind: "client", attributes }, parent);
+    const span = started(this.#starts.get(operation) ?? this.#describe(operation), parent);
     if (span !== undefined && request !== undefined) this.nameKey(span, request);
     return span;
   }
@@ -90,6 +89,15 @@ export class ClientSpans {
   /** An id that the application has chosen tells as much as a key. So by default a span has only the part that the library has made. */
   nameJob(span: ClientSpan | undefined, storedId: string, id: string): void {
     span?.set("messaging.message.id", this.options.traceKeys === true ? id : storedId.split("~", 1)[0]);
+  }
+
+  #describe(operation: string): SpanStart {
+    const { cluster } = this.options;
+    const name = spanNameOf(operation);
+    const attributes = { "db.system.name": "quorate", "db.namespace": cluster, "db.operation.name": name };
+    const start = { name: `${name} ${cluster}`, kind: "client", attributes } as const;
+    this.#starts.set(operation, start);
+    return start;
   }
 
   /** The option `traceparent` means that another tracer than OpenTelemetry has the trace. */

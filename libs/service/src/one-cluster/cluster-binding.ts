@@ -163,6 +163,9 @@ export class ClusterBinding implements ClusterScope {
     this.#report(
       others,
       `This process serves cluster ${hexId(clusterIdentity.clusterId)}${ownNames}.${restart}`,
+      own.length === 0 && replaced !== undefined
+        ? "No member of this process's cluster answers. If the other cluster has replaced it, as after a restore, only restart this process. "
+        : "",
     );
   }
 
@@ -177,11 +180,13 @@ export class ClusterBinding implements ClusterScope {
     return withLeader.length > 0 ? withLeader : candidates;
   }
 
-  #report(others: readonly Heard[], consequence: string): void {
+  #report(others: readonly Heard[], consequence: string, firstAdvice = ""): void {
     const { logger } = this.dependencies;
     const names = others.map(({ name, lineage }) => `${name} (cluster ${hexId(lineage.clusterId)})`).sort();
     const remedy =
-      names.length === 0 ? undefined : `${remedyText({ kind: "choose-cluster" })} ${consequence}`;
+      names.length === 0
+        ? undefined
+        : `${firstAdvice}${remedyText({ kind: "choose-cluster" })} ${consequence}`;
     this.#fault = remedy && `another cluster of the same name runs, with other data: ${names.join(", ")}`;
     if (remedy === this.#remedy) return;
     this.#remedy = remedy;

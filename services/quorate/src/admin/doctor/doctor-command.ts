@@ -140,9 +140,9 @@ async function examine(
     hasUsers: await hasUsers(client),
     gateways: overview?.details?.gateways,
     // Only `quorate member` has peer URLs of this kind, and a gateway of its own name.
-    // A member that is down has its own finding.
+    // A member that is down has its own finding. A raft-node reports no peer URL, even if `member add` has listed one for it.
     memberNames: members
-      .filter(({ seen }) => seen === undefined || seen.state !== undefined)
+      .filter(({ seen }) => seen === undefined || (seen.state !== undefined && seen.peerUrls?.length !== 0))
       .map(({ member }) => member)
       .filter(({ name, peerUrls }) => name !== "" && /^(?:http|unix)/.test(peerUrls.join()))
       .map(({ name }) => name),
