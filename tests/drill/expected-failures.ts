@@ -40,7 +40,7 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
     fault: "Separate services need --force-new-cluster, which uses the revisions of lost writes again.",
     topologies: ["services"],
     events: ["quorum-loss"],
-    findings: /^revisions: |^watch: .* events are missing/,
+    findings: /^revisions: |^watch: .* events are missing|^informer: .* keys differ/,
   },
 ];
 
