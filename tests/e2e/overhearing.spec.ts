@@ -137,7 +137,7 @@ describe("a client of the broker without a secret", () => {
     await expect(anybody.auth.addUser("u", "p")).rejects.toMatchObject(refusal);
     await expect(anybody.auth.changePassword("u", "p")).rejects.toMatchObject(refusal);
     await nats.flush();
-    // Each `connect` asks the broker whether the cluster is there.
-    expect(heard).toEqual(Array(5).fill(`quorate.c.kv.batch with 0 bytes and ${FRAGMENT_HEADER}`));
+    // Each `connect` asks the broker whether the cluster is there. The last client may call, so it also probes four times for an answer.
+    expect(heard).toEqual(Array(5 + 4).fill(`quorate.c.kv.batch with 0 bytes and ${FRAGMENT_HEADER}`));
   });
 });
