@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { CapturedOutput, killAndWait } from "../harness/child-process";
 import { findProgram } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
+import { writeNscStandIn } from "../harness/nsc-stand-in";
 import { freePorts } from "../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
@@ -42,14 +43,18 @@ function blocksOf(language: string): string[] {
         })
         .replace(/10\.0\.0\.\d/g, "127.0.0.1")
         .replaceAll("/etc/quorate", join(folder.path, `m${member}`));
+    writeNscStandIn(folder.path);
     await using shell = new WalkThroughShell({
       directory: folder.path,
       scratch: folder.path,
       environment: {
         ETCDCTL_API: "3",
-        PATH: [dirname(nodeExecutable), join(repositoryRoot, "services/quorate/bin"), process.env.PATH].join(
-          ":",
-        ),
+        PATH: [
+          folder.path,
+          dirname(nodeExecutable),
+          join(repositoryRoot, "services/quorate/bin"),
+          process.env.PATH,
+        ].join(":"),
       },
     });
     const run = (commands: string): Promise<string> =>

@@ -10,9 +10,14 @@ const NSC = String.raw`#!/bin/sh
 case "$1 $2" in
   "add user") shift 2; printf '%s\n' "$@" > "$0.$2.$4" ;;
   "generate creds") cat "$0.$4.$6" ;;
+  "add account" | "push --account") ;;
   *) exit 1 ;;
 esac
 `;
+
+export function writeNscStandIn(folder: string): void {
+  writeFileSync(join(folder, "nsc"), NSC, { mode: 0o755 });
+}
 
 /**
  * Runs the script `nsc-users.sh` in `out`, and signs these users as the script has asked. Neither Debian nor conda-forge has `nsc`.
@@ -20,7 +25,7 @@ esac
  * @returns The brokers' configuration.
  */
 export async function runNscScript(out: string, users: readonly string[]): Promise<string> {
-  writeFileSync(join(out, "nsc"), NSC, { mode: 0o755 });
+  writeNscStandIn(out);
   await succeed("env", [`PATH=${out}:${process.env["PATH"]}`, "sh", join(out, "nsc-users.sh")]);
   const operator = new NatsOperator();
   const [text, list] = [{ type: "string" }, { type: "string", multiple: true }] as const;
