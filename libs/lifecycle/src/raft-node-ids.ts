@@ -3,8 +3,8 @@ import type { Identity } from "./record";
 import { ask, refuse, type Step } from "./step";
 
 /**
- * Makes the record of a raft-node say whose data it has. The record may lack that, or be out of date, if the data were restored or have
- * run with their ids in the flags. The log always knows.
+ * Copies a raft-node's ids from its Raft log into its record. The record may lack them, or have old ones, after a restore or after a run
+ * with `--member-id`. If the log can't be read, the ids come from the anchor.
  */
 export function adoptIdsOfData(facts: Facts): Step | undefined {
   const { flags, folder } = facts;
@@ -29,7 +29,7 @@ export function adoptIdsOfData(facts: Facts): Step | undefined {
   return { kind: "write", record: { ...record, identity } };
 }
 
-/** A member goes on under the name in its data. A raft-node can't, because its gateways and its broker user go by the flag. */
+/** Refuses data with another cluster name than `--cluster`. Unlike a member, a raft-node can't use the stored name: its gateways use the flag. */
 export function refuseOtherCluster({ flags, folder }: Facts, { cluster }: Identity): Step | undefined {
   if (!flags.isApart || cluster === flags.cluster) return undefined;
   return refuse(

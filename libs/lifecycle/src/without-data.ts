@@ -47,7 +47,8 @@ export function decideWithoutData(facts: Facts): Step {
   if (flags.mustJoin && !flags.hasOwnBroker && folder.record.admission === undefined) {
     if (heard.notices === undefined) return ask({ about: "notices" });
     if (heard.notices.length === 0) return awaitAtBrokers(facts);
-    // The leader tells namesakes apart by their peer URLs, which raft-nodes lack. It would let this one replace the other at its next restart.
+    // The leader detects a duplicate name by the peer URLs, which raft-nodes lack. So this process would replace the running member as
+    // soon as that member restarts.
     if (isApart && heard.notices.some((notice) => notice.name === name))
       return refuse(
         "member-identity",
