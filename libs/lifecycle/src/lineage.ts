@@ -27,16 +27,34 @@ export interface Fork extends LogEnd {
 export interface Ancestor extends ClusterIdentity {
   /** `undefined`: an earlier build did the recovery, or the new cluster was made from another ancestor. */
   readonly fork?: Fork | undefined;
-  /** The time of the recovery, in milliseconds since 1970. `undefined`: an earlier build did it. */
+  /**
+   * The operator has confirmed the loss of its writes up to this time, in milliseconds since 1970. That is the time of the recovery, unless
+   * `quorate recover --keep` has set a later one. `undefined`: an earlier build did the recovery.
+   */
   readonly replacedAt?: number | undefined;
-  /** A failover has replaced it. Its members then stop serving when they hear of that, even if they have a leader. */
+  /** `quorate site failover` has replaced it, so its voters at other sites return as standbys. */
   readonly isFailover?: boolean | undefined;
+  /** The successor continues its Raft log. A failover of an earlier build did that without saying so: ask {@link continuesLog}. */
+  readonly isInPlace?: boolean | undefined;
+  /** The revision at which the successor has begun. Only set for the source of its data, and not by earlier builds. */
+  readonly nextRevision?: number | undefined;
+}
+
+/** A successor of a cluster, as it was at one order of the operator. */
+export interface Successor {
+  readonly clusterId: bigint;
+  /** See {@link orderedAt}. */
+  readonly orderedAt: number;
 }
 
 /** A cluster with those that it replaces. */
 export interface Lineage extends ClusterIdentity {
-  /** The newest comes first. */
+  /** The source of its data comes first. */
   readonly ancestors: readonly Ancestor[];
+  /** The successors that this cluster has outlived: it has taken writes after they were ordered, so they don't replace it. */
+  readonly outlived?: readonly Successor[] | undefined;
+  /** Set if a restore or `--force-new-cluster` has made it from a copy that may lack writes: the last log index of that copy. */
+  readonly restoredIndex?: number | undefined;
 }
 
 /** The mark of an ancestor of which only the id was known, as from a backup of an earlier build. It matches every mark. */
@@ -83,4 +101,63 @@ export function hasFailedOverFrom(
     clusterIdentity !== undefined &&
     ancestorIn(successor, clusterIdentity)?.isFailover === true
   );
+}
+
+export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
+  return isInPlace === true || isFailover === true;
+}
+
+/** Returns the time of the operator's last order for a cluster, in milliseconds since 1970. It ranks the successors of one cluster. */
+export function orderedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
+  return ancestors.reduce((latest, { replacedAt = 0 }) => Math.max(latest, replacedAt), 0);
+}
+
+/**
+ * Returns the entry by which the operator's orders put `successor` in the place of `own`, if they do.
+ *
+ * Two recoveries of one cluster may know nothing of each other, or may each name the other. Then the later order counts. If it doesn't name
+ * the earlier cluster, nobody has confirmed the loss of any write there.
+ */
+export function replacementOf(successor: Lineage, own: Lineage): Ancestor | undefined {
+  const [named, reverse] = [ancestorIn(successor, own), ancestorIn(own, successor)];
+  if (isSameCluster(successor, own)) return undefined;
+  if ((named === undefined) !== (reverse === undefined)) return named;
+  const order = orderedAt(successor) - orderedAt(own) || Number(successor.clusterId - own.clusterId);
+  if (order < 0) return undefined;
+  return (
+    named ??
+    (areRivals(successor, own) ? { clusterId: own.clusterId, mark: own.mark, replacedAt: 0 } : undefined)
+  );
+}
+
+/** Whether two recoveries have a common ancestor. A forced cluster only inherits its ancestors, so it is nobody's rival. */
+function areRivals(one: Lineage, other: Lineage): boolean {
+  return (
+    [one, other].every(({ ancestors }) => ancestors[0]?.nextRevision !== undefined) &&
+    one.ancestors.some((ancestor) => ancestorIn(other, ancestor) !== undefined)
+  );
+}
+
+export function hasOutlived({ outlived = [] }: Lineage, successor: Lineage): boolean {
+  return outlived.some(
+    (one) => one.clusterId === successor.clusterId && one.orderedAt >= orderedAt(successor),
+  );
+}
+
+/**
+ * Whether `one` is the cluster that counts, and `other` one that it has replaced or outlived. This is the ranking of clusters for members,
+ * gateways, `quorate recover` and backups. It is a partial order: unrelated clusters supersede each other in neither direction.
+ */
+export function supersedes(one: Lineage, other: Lineage): boolean {
+  if (hasOutlived(other, one)) return false;
+  return hasOutlived(one, other) || replacementOf(one, other) !== undefined;
+}
+
+/** Sorts by a partial order such as {@link supersedes}, which `sort` can't use. Where it gives no order, that of `items` stays. */
+export function rankedBy<T>(items: readonly T[], precedes: (one: T, other: T) => boolean): T[] {
+  const left = [...items];
+  return items.map(() => {
+    const best = left.findIndex((item) => !left.some((other) => precedes(other, item)));
+    return left.splice(Math.max(0, best), 1)[0]!;
+  });
 }
