@@ -61,7 +61,7 @@ describe("BackupCatalog", () => {
     const running = await scene.make(5, 0, 0xddn);
     await scene.catalog.refresh();
     expect(scene.ids).toEqual([running.id, former.id]);
-    scene.catalog.follow(0xddn);
+    scene.catalog.follow({ clusterId: 0xddn, ancestors: [] });
     expect(scene.ids).toEqual([former.id, running.id]);
   });
 });

@@ -1,3 +1,4 @@
+import type { Lineage } from "@quorate/lifecycle";
 import type { BackupRepository, RepositoryProblem } from "./backup-repository";
 import { inOrder } from "./backup-order";
 import type { BackupRecord, Manifest } from "./manifest";
@@ -11,7 +12,8 @@ export class BackupCatalog {
   #ordered: readonly BackupRecord[] = [];
   /** The last backup that this process made. It is the newest, whatever its time is, until another process makes one. */
   #last: BackupRecord | undefined;
-  #current: bigint | undefined;
+  #running: Lineage | undefined;
+  #lineages: readonly Lineage[] = [];
   #isLoaded = false;
 
   constructor(private readonly dependencies: { readonly repository: BackupRepository }) {}
@@ -21,7 +23,7 @@ export class BackupCatalog {
     return this.#isLoaded;
   }
 
-  /** In the order in which they were made, oldest first. */
+  /** Oldest first. Without the backups of clusters that have replaced the running one: see {@link inOrder}. */
   get backups(): readonly BackupRecord[] {
     return this.#ordered;
   }
@@ -36,6 +38,8 @@ export class BackupCatalog {
     const { repository } = this.dependencies;
     const ids = new Set(await repository.ids());
     const { manifests, problems } = await repository.load([...ids].filter((id) => !this.#records.has(id)));
+    const known = [...this.#records.values()].filter(({ id }) => ids.has(id));
+    this.#lineages = await repository.lineagesOf([...known, ...manifests]);
     for (const id of this.#records.keys()) if (!ids.has(id)) this.#records.delete(id);
     for (const manifest of manifests) this.#records.set(manifest.id, recordOf(manifest));
     if (manifests.length > 0) this.#last = undefined;
@@ -45,9 +49,8 @@ export class BackupCatalog {
   }
 
   /** Sets the running cluster. Its backups count as the newest, whatever the times of others are. */
-  follow(clusterId: bigint): void {
-    if (this.#current === clusterId) return;
-    this.#current = clusterId;
+  follow(running: Lineage): void {
+    this.#running = running;
     this.#sort();
   }
 
@@ -64,6 +67,12 @@ export class BackupCatalog {
     this.#ordered = this.#ordered.filter((backup) => backup.id !== id);
   }
 
+  /** Makes the next `refresh` read all backups again, also those that `backups` leaves out. */
+  forgetAll(): void {
+    this.#records.clear();
+    this.#ordered = [];
+  }
+
   async remove(backup: BackupRecord): Promise<void> {
     await this.dependencies.repository.remove(backup);
     this.forget(backup);
@@ -72,7 +81,10 @@ export class BackupCatalog {
   #sort(): void {
     const last = this.#records.get(this.#last?.id ?? "");
     const others = [...this.#records.values()].filter((record) => record !== last);
-    this.#ordered = [...inOrder(others, this.#current), ...(last === undefined ? [] : [last])];
+    this.#ordered = [
+      ...inOrder(others, this.#lineages, this.#running),
+      ...(last === undefined ? [] : [last]),
+    ];
   }
 }
 

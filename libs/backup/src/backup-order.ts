@@ -1,3 +1,5 @@
+import { rankedBy, supersedes, type Lineage } from "@quorate/lifecycle";
+import { lineageIn } from "./lineage";
 import type { BackupRecord } from "./manifest";
 
 /** Two backups whose times contradict their order, because the clock of an agent jumped. */
@@ -11,24 +13,33 @@ export interface ClockJump<B> {
 const SKEW_MS = 60_000;
 
 /**
- * Sorts backups in the order in which they were made, oldest first. Within a cluster the revision decides, because clocks can jump.
- * Clusters with the same name are ordered by the time of their last backup.
+ * Sorts backups so that the one to restore comes last. Within a cluster the revision decides, because clocks can jump. A cluster comes after
+ * those that it supersedes, because the agent of an abandoned site may go on making backups. Only where the lineages give no order, the time
+ * of the last backup decides.
  *
- * @param current The running cluster, if known. Its backups count as the newest.
+ * @param running The cluster of an agent. It comes last, and the clusters that rank above it are left out: their backups are not that
+ *   agent's to continue or to remove.
  */
-export function inOrder<B extends BackupRecord>(backups: readonly B[], current?: bigint): B[] {
-  const clusters = new Set(backups.map(({ clusterId }) => clusterId));
-  return [...clusters]
-    .map((clusterId) => ({
-      clusterId,
-      own: backups.filter((backup) => backup.clusterId === clusterId).toSorted(byHistory),
-    }))
-    .toSorted(
-      (one, other) =>
-        Number(one.clusterId === current) - Number(other.clusterId === current) ||
-        one.own.at(-1)!.createdAt - other.own.at(-1)!.createdAt,
-    )
-    .flatMap(({ own }) => own);
+export function inOrder<B extends BackupRecord>(
+  backups: readonly B[],
+  lineages: readonly Lineage[] = [],
+  running?: Lineage,
+): B[] {
+  const others = newestOfEachCluster(backups)
+    .filter(({ clusterId }) => clusterId !== running?.clusterId)
+    .toSorted((one, other) => other.createdAt - one.createdAt)
+    .map(({ clusterId }) => lineageIn(lineages, clusterId));
+  const ranked = rankedBy(running === undefined ? others : [running, ...others], supersedes);
+  return ranked
+    .slice(running === undefined ? 0 : ranked.indexOf(running))
+    .toReversed()
+    .flatMap(({ clusterId }) =>
+      backups.filter((backup) => backup.clusterId === clusterId).toSorted(byHistory),
+    );
+}
+
+export function newestOfEachCluster<B extends BackupRecord>(backups: readonly B[]): B[] {
+  return [...new Map(backups.toSorted(byHistory).map((backup) => [backup.clusterId, backup])).values()];
 }
 
 /** @param backups In the order in which they were made. */

@@ -44,7 +44,7 @@ describe.each([
       CHUNKS.map(({ length }) => length),
     );
     expect(Buffer.concat(await readAll(repository, manifest)).equals(Buffer.concat(CHUNKS))).toBe(true);
-    expect(await repository.list()).toEqual({ manifests: [manifest], problems: [] });
+    expect(await repository.list()).toEqual({ manifests: [manifest], problems: [], lineages: [] });
     expect(await repository.find(manifest.id)).toEqual(manifest);
   });
 
@@ -52,22 +52,24 @@ describe.each([
     const { store, repository, manifest: plain } = await build(key);
     const ancestors = [
       { clusterId: 0xb0n, mark: 7, fork: { term: 2, index: 9, revision: 4 }, replacedAt: NOON },
+      { clusterId: 0xb1n, isFailover: true, isInPlace: true, nextRevision: 99 },
     ];
+    const { clusterId } = plain;
     const manifest = await repository.write(
-      { ...headOf({ random: "00000002" }), lineage: { ancestors } },
+      { ...headOf({ random: "00000002" }), lineage: { clusterId, ancestors } },
       chunksOf([]),
       () => endOf(),
     );
     const marked = await repository.write(
-      { ...headOf({ random: "00000003" }), lineage: { mark: 5, ancestors: [] } },
+      { ...headOf({ random: "00000003" }), lineage: { clusterId, mark: 5, ancestors: [] } },
       chunksOf([]),
       () => endOf(),
     );
-    expect(await repository.lineageOf(manifest)).toEqual({ ancestors });
-    expect(await repository.lineageOf(marked)).toEqual({ mark: 5, ancestors: [] });
-    expect(await repository.lineageOf(plain)).toEqual({ ancestors: [] });
+    expect(await repository.lineageOf(manifest)).toEqual({ clusterId, ancestors });
+    expect(await repository.lineageOf(marked)).toEqual({ clusterId, mark: 5, ancestors: [] });
+    expect(await repository.lineageOf(plain)).toEqual({ clusterId, ancestors: [] });
     await store.write(`north/${plain.id}/lineage`, store.read(`north/${manifest.id}/lineage`));
-    expect(await repository.lineageOf(plain)).toEqual({ ancestors: [] });
+    expect(await repository.lineageOf(plain)).toEqual({ clusterId, ancestors: [] });
 
     for (const one of [plain, manifest, marked]) await repository.remove(one);
     const left = [];
@@ -161,7 +163,7 @@ describe.each([
     await repository.verify(manifest);
     await repository.remove(next);
     await repository.remove(manifest);
-    expect(await repository.list()).toEqual({ manifests: [], problems: [] });
+    expect(await repository.list()).toEqual({ manifests: [], problems: [], lineages: [] });
     const names: string[] = [];
     for await (const { name } of store.list("")) names.push(name);
     expect(names).toEqual([]);
@@ -234,14 +236,14 @@ describe("BackupRepository", () => {
       await store.delete(name);
       yield* read(name);
     };
-    expect(await repository.list()).toEqual({ manifests: [], problems: [] });
+    expect(await repository.list()).toEqual({ manifests: [], problems: [], lineages: [] });
     await expect(repository.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
   });
 
   it("holds the backups of one cluster", async () => {
     const { store, manifest } = await build();
     const other = new BackupRepository({ cluster: "south", key: undefined }, { store });
-    expect(await other.list()).toEqual({ manifests: [], problems: [] });
+    expect(await other.list()).toEqual({ manifests: [], problems: [], lineages: [] });
     await expect(other.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
     await expect(other.find("../north")).rejects.toThrow(NoSuchBackupError);
   });

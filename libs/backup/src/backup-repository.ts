@@ -1,11 +1,12 @@
 import { createHash } from "node:crypto";
+import type { Lineage } from "@quorate/lifecycle";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
-import { inOrder } from "./backup-order";
+import { inOrder, newestOfEachCluster } from "./backup-order";
 import { decodeData, encodeData } from "./data-file";
 import { BackupDamagedError, BackupFormatError, BackupKeyError, NoSuchBackupError } from "./errors";
-import { decodeLineage, encodeLineage, UNKNOWN_LINEAGE, type BackupLineage } from "./lineage";
+import { decodeLineage, encodeLineage } from "./lineage";
 import {
   decodeManifest,
   encodeManifest,
@@ -39,7 +40,7 @@ export interface RepositoryProblem {
 }
 
 export interface RepositoryContents {
-  /** In the order in which they were made, oldest first. */
+  /** `list` sorts them with {@link inOrder}. */
   readonly manifests: readonly Manifest[];
   readonly problems: readonly RepositoryProblem[];
 }
@@ -82,7 +83,7 @@ export class BackupRepository {
    * @throws {BackupDamagedError} The data that was read back differs.
    */
   async write(
-    { lineage = UNKNOWN_LINEAGE, ...head }: BackupHead & { readonly lineage?: BackupLineage | undefined },
+    { lineage, ...head }: BackupHead & { readonly lineage?: Lineage | undefined },
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void = () => undefined,
@@ -105,16 +106,23 @@ export class BackupRepository {
     if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, "its manifest is too large");
     decodeManifest(id, encoded, key);
     await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
-    if (lineage.mark !== undefined || lineage.ancestors.length > 0)
+    if (lineage && (lineage.mark !== undefined || lineage.ancestors.length > 0 || lineage.outlived?.length))
       await store.write(this.#name(id, "lineage"), once(encodeLineage(id, lineage, key)));
     await store.write(this.#name(id, "manifest"), once(encoded));
     return manifest;
   }
 
   /** All backups. @throws {BlobStoreError} */
-  async list(): Promise<RepositoryContents> {
+  async list(): Promise<RepositoryContents & { readonly lineages: readonly Lineage[] }> {
     const { manifests, problems } = await this.load(await this.ids());
-    return { manifests: inOrder(manifests), problems };
+    const lineages = await this.lineagesOf(manifests);
+    return { manifests: inOrder(manifests, lineages), problems, lineages };
+  }
+
+  /** Reads the lineages that rank the clusters of these backups. A single cluster needs none. @throws {BlobStoreError} */
+  async lineagesOf(backups: readonly BackupRecord[]): Promise<readonly Lineage[]> {
+    const newest = newestOfEachCluster(backups);
+    return newest.length > 1 ? await Promise.all(newest.map((backup) => this.lineageOf(backup))) : [];
   }
 
   /** The ids of all backups. @throws {BlobStoreError} */
@@ -187,12 +195,13 @@ export class BackupRepository {
       throw new BackupDamagedError(id, "its data doesn't match its manifest");
   }
 
-  /** A backup of an earlier build tells nothing. @throws {BlobStoreError} */
-  async lineageOf({ id }: Pick<Manifest, "id">): Promise<BackupLineage> {
+  /** A backup of an earlier build tells only its cluster id. @throws {BlobStoreError} */
+  async lineageOf(backup: BackupRecord): Promise<Lineage> {
+    const unknown = { clusterId: backup.clusterId, ancestors: [] };
     try {
-      return decodeLineage(id, await this.#small(id, "lineage"), this.key);
+      return decodeLineage(backup, await this.#small(backup.id, "lineage"), this.key) ?? unknown;
     } catch (error) {
-      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return UNKNOWN_LINEAGE;
+      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return unknown;
       throw error;
     }
   }

@@ -145,7 +145,7 @@ describe("chainTo", () => {
     const manifests = inOrder([other, full, first]);
     expect(chainTo(manifests, "newest").chain).toEqual([other]);
     expect(chainTo(manifests, { time: minutes(6) }).chain).toEqual([full, first]);
-    expect(inOrder([other, full], full.clusterId)).toEqual([other, full]);
+    expect(inOrder([other, full], [], { clusterId: full.clusterId, ancestors: [] })).toEqual([other, full]);
   });
 
   it("finds a time in a year of backups with hundreds of thousands of marks", () => {

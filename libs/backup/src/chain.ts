@@ -1,4 +1,6 @@
+import { ancestorIn, rankedBy, supersedes, type Lineage } from "@quorate/lifecycle";
 import { NoSuchBackupError } from "./errors";
+import { lineageIn } from "./lineage";
 import type { BackupRecord, Manifest, RevisionMark } from "./manifest";
 import { Timeline } from "./timeline";
 
@@ -42,15 +44,19 @@ const SPANS_SHOWN_MAX = 8;
  * Finds the backups for a target. Users, roles and leases have no history, so the chain ends with the backup that is nearest to the
  * target.
  *
- * @param manifests In the order in which they were made.
+ * @param manifests As `BackupRepository.list` returns them, with its `lineages`.
  * @throws {NoSuchBackupError} There is no such chain. The text lists the available revisions.
  */
-export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): RestorePoint {
+export function chainTo(
+  manifests: readonly Manifest[],
+  target: RestoreTarget,
+  lineages: readonly Lineage[] = [],
+): RestorePoint {
   const links = [...linksOf(manifests).values()];
   const newest = links.at(-1)?.backup;
   if (newest === undefined) throw new NoSuchBackupError(noneAtAll(manifests));
   if (target !== "newest" && "time" in target) {
-    const { clusterId, ...moment } = markBefore(links, target.time);
+    const { clusterId, ...moment } = markBefore(links, target.time, lineages);
     return { ...nearestChain(links, moment.revision, clusterId, target.time), ...moment };
   }
   const way =
@@ -142,21 +148,31 @@ function nearestChain(
   return { chain: chainIn(best), revision };
 }
 
-/** If several clusters match, takes the one with the latest mark before `time`. */
+/** Of the clusters with a mark before `time`, takes one that none of the others supersedes, and then the one with the latest mark. */
 function markBefore(
   links: readonly BackupLink<Manifest>[],
   time: number,
+  lineages: readonly Lineage[],
 ): Pick<RestorePoint, "revision" | "time" | "next"> & { readonly clusterId: bigint } {
   const clusters = [...new Set(links.map(({ backup }) => backup.clusterId))];
   const moments = clusters.flatMap((clusterId) => {
     const moment = timelineOf(links, clusterId).at(time);
     return moment === undefined ? [] : [{ ...moment, clusterId }];
   });
-  const latest = moments.reduce<(typeof moments)[number] | undefined>(
-    (best, moment) => (best === undefined || moment.time >= best.time ? moment : best),
-    undefined,
+  const [best] = rankedBy(
+    moments.toSorted((one, other) => one.time - other.time).toReversed(),
+    (one, other) => supersedes(lineageIn(lineages, one.clusterId), lineageIn(lineages, other.clusterId)),
   );
-  if (latest !== undefined) return latest;
+  if (best !== undefined) {
+    // A successor may have begun by then, but have no mark yet. Its data were those of the fork, without the later writes of this cluster.
+    const own = lineageIn(lineages, best.clusterId);
+    const fork = lineages
+      .flatMap((lineage) => (supersedes(lineage, own) ? (ancestorIn(lineage, own) ?? []) : []))
+      .find(({ replacedAt = Infinity }) => replacedAt <= time)?.fork;
+    if (fork === undefined || fork.revision > best.revision) return best;
+    const writtenBy = timelineOf(links, best.clusterId).writtenBy(fork.revision)!;
+    return { ...best, revision: fork.revision, time: writtenBy, next: undefined };
+  }
   const first = links.reduce((least, { backup }) => Math.min(least, backup.createdAt), Infinity);
   throw new NoSuchBackupError(
     `No backup covers ${new Date(time).toISOString()}: the first one was made at ${new Date(first).toISOString()}`,

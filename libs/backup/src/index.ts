@@ -1,6 +1,5 @@
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
-export type { BackupLineage } from "./lineage";
 export { clockJumps, inOrder } from "./backup-order";
 export { BackupRepository, clustersIn, type RepositoryProgress } from "./backup-repository";
 export { chainOf, chainTo, linksOf, type BackupLink, type RestorePoint, type RestoreTarget } from "./chain";

@@ -287,6 +287,29 @@ describe("BackupAgent", () => {
     expect(kept).toEqual(backups);
   });
 
+  it("at an abandoned site continues its own backups, and leaves those of the successor alone", async () => {
+    const bed = new TestBed();
+    Object.assign(bed.cluster, { clusterId: 0xc2n, ancestors: [{ clusterId: 0xc1n }] });
+    const first = bed.start("a");
+    await bed.pass(30 * SECOND);
+    await first.stop();
+    Object.assign(bed.cluster, { clusterId: 0xc1n, ancestors: [], revision: 7 });
+    bed.start("b", { retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 } });
+    await bed.pass(6 * MINUTE);
+    bed.cluster.revision = 9;
+    await bed.pass(5 * MINUTE);
+    expect(await bed.backups()).toEqual(["full 7", "incremental 9", "full 5"]);
+  });
+
+  it("backs up an idle cluster once after the operator has kept it in place of another one", async () => {
+    const bed = new TestBed();
+    bed.start("a");
+    await bed.pass(30 * SECOND);
+    bed.cluster.ancestors = [{ clusterId: 0xc2n, replacedAt: NOON }];
+    await bed.pass(11 * MINUTE);
+    expect(await bed.backups()).toEqual(["full 5", "full 5"]);
+  });
+
   it("makes one backup after a restart for all that were missed", async () => {
     const bed = new TestBed();
     const agent = bed.start("a");

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, utf8, writeUint64, type Clock } from "@quorate/base";
+import type { Lineage } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
@@ -33,6 +34,7 @@ export class ScriptedCluster {
   revision = 5;
   compactRevision = -1;
   clusterId = 0xc1n;
+  ancestors: Lineage["ancestors"] = [];
   appliedIndex = 10;
   /** Rows of `meta` and `lease`, beside the position. */
   rows: readonly ColumnRows[] = [];
@@ -60,7 +62,8 @@ export class ScriptedCluster {
   #serve(member: MemberId, transport: Transport): void {
     const isSilent = (): boolean => this.silent.has(member);
     transport.subscribe(SUBJECTS.leader, ({ payload }) => {
-      const notice = { sender: member, term: 1, leader: MEMBERS[0], member: undefined };
+      const lineage: Lineage = { clusterId: this.clusterId, ancestors: this.ancestors };
+      const notice = { sender: member, term: 1, leader: MEMBERS[0], member: undefined, lineage };
       if (payload.length === 0 && !isSilent())
         transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
     });

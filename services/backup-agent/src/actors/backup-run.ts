@@ -12,6 +12,7 @@ import {
   type RepositoryProgress,
 } from "@quorate/backup";
 import { hexId, type Clock } from "@quorate/base";
+import { orderedAt, type Lineage } from "@quorate/lifecycle";
 import { isLearnerRole } from "@quorate/quorum";
 import { stateDigest } from "@quorate/state-source";
 import { type Logger, QUORATE_VERSION, type TraceContext, type Tracer } from "@quorate/service";
@@ -103,7 +104,7 @@ export class BackupRun {
       try {
         const view = await this.#step("survey", trace, () => source.survey());
         this.#refuseReplacement(view);
-        catalog.follow(view.clusterId);
+        catalog.follow(view.lineage);
         const last = isFullWanted ? undefined : await this.#parentFor(view);
         const needed = last === undefined ? "full" : await this.#kindAfter(last, view, trace);
         if (last !== undefined && needed === undefined) return { kind: "nothing-new", since: last };
@@ -165,6 +166,10 @@ export class BackupRun {
       return this.#makeFullInstead("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#makeFullInstead("the last backup has another encryption key");
+    // A restore ranks clusters by their newest backups, so even an idle cluster must store a new rank.
+    const lastOrder = lastOrderIn(view.lineage);
+    if (lastOrder > 0 && lastOrder > lastOrderIn(await this.dependencies.repository.lineageOf(parent)))
+      return this.#makeFullInstead("the cluster was kept in place of another one since the last backup");
     const link = linksOf(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
     if (link.length > CHAIN_MAX)
@@ -300,6 +305,11 @@ export class BackupRun {
       .remove({ id })
       .catch((error: unknown) => logger.warn("data of a failed backup could not be removed", { id, error }));
   }
+}
+
+/** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
+function lastOrderIn(lineage: Lineage): number {
+  return (lineage.outlived ?? []).reduce((last, one) => Math.max(last, one.orderedAt), orderedAt(lineage));
 }
 
 function behind(what: string): SourceError {

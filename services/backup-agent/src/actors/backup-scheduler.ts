@@ -205,7 +205,7 @@ export class BackupScheduler {
       keyId: this.nextKey.id,
     });
     repository.key = this.nextKey;
-    for (const backup of catalog.backups) catalog.forget(backup);
+    catalog.forgetAll();
     this.#isOpen = false;
   }
 

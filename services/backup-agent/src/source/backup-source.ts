@@ -1,11 +1,12 @@
-import type { BackupLineage } from "@quorate/backup";
+import type { Lineage } from "@quorate/lifecycle";
 import { NoSourceError, StateLostError, TwoClustersError } from "@quorate/state-source";
 import type { NodeStatus } from "@quorate/wire";
 
 /** The state of a cluster according to its members. */
 export interface ClusterView {
   readonly clusterId: bigint;
-  readonly lineage?: BackupLineage | undefined;
+  /** Members of an earlier build tell only the cluster id. */
+  readonly lineage: Lineage;
   readonly members: NodeStatus["members"];
   /** The newest revision that a member has applied. */
   readonly revision: number;

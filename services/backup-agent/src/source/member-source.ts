@@ -25,7 +25,7 @@ export class MemberSource {
   async survey(): Promise<ClusterView> {
     const statuses = await translated(this.#states.survey());
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
-    const { clusterId, lineage, members, appliedIndex } = newest;
+    const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex } = newest;
     const revision = maxOf(statuses.map((status) => status.revision));
     return { clusterId, lineage, members, appliedIndex, revision };
   }

@@ -61,7 +61,7 @@ async function openBackup(
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
   const point = stack.use(await openRestorePoint(choice));
   const manifest = point.point.chain.at(-1)!;
-  const { clusterId, revision, appliedTerm: term, appliedIndex: index, createdAt: madeAt } = manifest;
+  const { revision, appliedTerm: term, appliedIndex: index, createdAt: madeAt } = manifest;
   const row = await membershipIn(point.repository.read(manifest));
   const members = row?.members.map((member) =>
     named({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
@@ -69,7 +69,7 @@ async function openBackup(
   const copy = {
     name,
     where: `${manifest.id} in ${choice.from}`,
-    lineage: { clusterId, ...(await point.repository.lineageOf(manifest)) },
+    lineage: await point.repository.lineageOf(manifest),
     revision,
     last: { term, index },
     committed: { index, revision },

@@ -19,6 +19,8 @@ export interface OpenRestorePoint extends AsyncDisposable {
   readonly clusterOf: string;
   readonly repository: BackupRepository;
   readonly point: RestorePoint;
+  /** The ids of all clusters that have backups under the name `clusterOf`. */
+  readonly clusterIds: ReadonlySet<bigint>;
   /** What `restoreState` needs. Its chunks can be read once. */
   readonly state: Pick<RestoreRequest, "backups" | "revision" | "expected">;
 }
@@ -34,20 +36,31 @@ export async function openRestorePoint(
   const store = stack.use(await openBlobStore(given.from, { warn: printWarning }));
   const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
-  const point = await pointFor(repository, wanted);
+  const contents = await repository.list();
+  const point = pointFor(contents, wanted);
+  const clusterIds = new Set(contents.manifests.map(({ clusterId }) => clusterId));
   const { chain, revision } = point;
   const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
   const state = { backups, revision, expected: chain.at(-1)!.hashKv };
   const owned = stack.move();
-  return { clusterOf, repository, point, state, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return {
+    clusterOf,
+    repository,
+    point,
+    clusterIds,
+    state,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
 }
 
 /** Finds the backups for the requested state. @throws {CommandError} No readable backup has it. */
-async function pointFor(repository: BackupRepository, wanted: RestoreSelection): Promise<RestorePoint> {
-  const { manifests, problems } = await repository.list();
+function pointFor(
+  { manifests, problems, lineages }: Awaited<ReturnType<BackupRepository["list"]>>,
+  wanted: RestoreSelection,
+): RestorePoint {
   for (const { error } of problems) process.stderr.write(textLine(error.message));
   if (wanted.kind === "moment") {
-    const point = chainTo(manifests, wanted.target);
+    const point = chainTo(manifests, wanted.target, lineages);
     for (const note of notesOn(manifests, wanted.target, point)) process.stderr.write(textLine(note));
     return point;
   }
