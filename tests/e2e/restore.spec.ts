@@ -20,6 +20,7 @@ import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
+import { NamedNodes } from "../harness/named-nodes";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { onLinuxAsRoot, smallFileSystem } from "../harness/small-file-system";
@@ -94,6 +95,41 @@ async function hashAt(address: string, revision: number): Promise<{ hash: number
     client.close();
   }
 }
+
+// Goal: applications and broker permissions have the cluster's name, so a restore must be able to keep it.
+describe("raft-nodes without ids in their flags", () => {
+  it("are restored under their former name, each time as another cluster", async () => {
+    await using nodes = await NamedNodes.start();
+    const key = Buffer.from("key");
+    const read = () => nodes.until("a read", () => nodes.client.range({ key }));
+    nodes.start("n1", "--initial-cluster=n1");
+    await nodes.until("a write", () => nodes.client.put({ key, value: Buffer.from("backed up") }));
+    // An agent backs up at once only if its target is empty.
+    const backUpAside = async (): Promise<string> => {
+      const id = await nodes.backUp();
+      cpSync(nodes.path("backups"), nodes.path("all"), { recursive: true });
+      rmSync(nodes.path("backups"), { recursive: true });
+      return id;
+    };
+    const backup = await backUpAside();
+    const clusterIds = new Set([String((await read()).header?.clusterId)]);
+    for (const warning of [/^$/, /restored from this backup before/]) {
+      await nodes.wipe("n1");
+      await nodes.restartAs("prod");
+      const made = await quorate([
+        ...["restore", "--layout=raft-node", `--from=${nodes.path("all")}`, `--backup=${backup}`],
+        ...["--name=n1", "--initial-cluster=n1", "--cluster=prod", `--data-dir=${nodes.path("n1")}`],
+      ]);
+      expect(made).toMatchObject({ exitCode: 0, stderr: expect.stringMatching(warning) });
+      nodes.start("n1", "--initial-cluster=n1");
+      const { header, kvs } = await read();
+      expect(Buffer.from(kvs[0]!.value!).toString()).toBe("backed up");
+      clusterIds.add(String(header?.clusterId));
+      await backUpAside();
+    }
+    expect(clusterIds.size).toBe(3);
+  }, 180_000);
+});
 
 // Goal: a cluster without any member left can be restored at any revision in its backups, and never partly.
 describe("a cluster that was destroyed", () => {

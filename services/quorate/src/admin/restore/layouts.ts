@@ -36,13 +36,16 @@ export interface Layout {
 const MEMBERS_MAX = 9;
 const PEER_URL_DEFAULT = "http://localhost:2380";
 
+/** Gets the name of the new cluster and the id that is derived from its members, and returns the id to use. */
+type ChooseId = (cluster: string, derivedId: bigint) => bigint;
+
 /** @throws {CommandError} A flag is missing or invalid. */
-export function layoutOf(flags: RestoreFlags): Layout {
+export function layoutOf(flags: RestoreFlags, chooseId: ChooseId = (_, derivedId) => derivedId): Layout {
   switch (flags.layout) {
     case "member":
-      return memberLayout(flags);
+      return memberLayout(flags, chooseId);
     case "raft-node":
-      return raftNodeLayout(flags);
+      return raftNodeLayout(flags, chooseId);
     case "dev":
       return devLayout(flags);
     default:
@@ -51,9 +54,9 @@ export function layoutOf(flags: RestoreFlags): Layout {
 }
 
 /** The layout for `quorate member`. The ids are derived from the token and the peer URLs, as in a new cluster. */
-function memberLayout(flags: RestoreFlags): Layout {
+function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
   const name = flags.name ?? "default";
-  // A cluster of one member needs a token that was never used before, and nobody else must know it.
+  // Without a token this may be a copy beside a cluster that still runs, so it gets a name of its own.
   const newToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
   const token = clusterName("--initial-cluster-token", flags.initialClusterToken ?? newToken());
   const advertised = advertisedBy(name, flags);
@@ -68,7 +71,7 @@ function memberLayout(flags: RestoreFlags): Layout {
     );
   const members = foundersOf(founders, token);
   const memberId = founderId(own.peerUrls, token);
-  const clusterId = foundedClusterId(members.map(({ id }) => id));
+  const clusterId = chooseId(token, foundedClusterId(members.map(({ id }) => id)));
   const peers = founders.filter((founder) => founder !== own).flatMap(({ peerUrls }) => peerUrls);
   return {
     cluster: token,
@@ -121,7 +124,7 @@ function advertisedBy(name: string, { initialAdvertisePeerUrls, initialCluster }
 }
 
 /** Unless the flags give the ids, they are derived from the names, as in a new cluster. */
-function raftNodeLayout(flags: RestoreFlags): Layout {
+function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
   const cluster = clusterName("--cluster", needed(flags, "cluster"));
   const name = needed(flags, "name");
   const parts = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
@@ -139,7 +142,7 @@ function raftNodeLayout(flags: RestoreFlags): Layout {
     cluster,
     clusterId:
       flags.clusterId === undefined
-        ? foundedClusterId(members.map(({ id }) => id))
+        ? chooseId(cluster, foundedClusterId(members.map(({ id }) => id)))
         : idOf("--cluster-id", flags.clusterId),
     members: distinct(members),
     places: [{ memberId: own.id, directory: "." }],

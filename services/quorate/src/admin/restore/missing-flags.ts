@@ -55,7 +55,7 @@ export function withMembers(flags: RestoreFlags, initialCluster: string): Restor
     );
   if (names.length > 1 && flags.initialClusterToken === undefined)
     throw usageError(
-      "The new cluster needs a name that was never used before, the same for all members: --initial-cluster-token NAME.",
+      "The new cluster needs a name, the same for all members: --initial-cluster-token NAME. It may be the former name.",
     );
   return { ...flags, name, initialCluster };
 }

@@ -5,6 +5,7 @@ import { Command } from "commander";
 import { checkTarget, fillDirectory } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
 import { systemReason, keepMemoryLimit, MEMORY_SETTINGS } from "@quorate/service";
+import { printWarning } from "../../output/print-warning";
 import { ProgressLine } from "../../terminal/progress-line";
 import { formerMembers } from "./former-members";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
@@ -13,6 +14,7 @@ import { timeText } from "./point-notes";
 import { layoutOf, placesIn, type Layout } from "./layouts";
 import { bumpOf, selectionOf, type RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
+import { restoredId } from "./restored-id";
 
 /** `quorate restore`: creates the data directory of a new cluster's member from a backup. */
 export function restoreCommand(): Command {
@@ -41,7 +43,10 @@ export function restoreCommand(): Command {
       "--same-members",
       "in place of --initial-cluster: the names and peer URLs that the members had at the time of the backup (member)",
     )
-    .option("--initial-cluster-token <name>", "name of the new cluster, which was never used before (member)")
+    .option(
+      "--initial-cluster-token <name>",
+      "name of the new cluster, which may be the former name (member)",
+    )
     .option(
       "--initial-advertise-peer-urls <urls>",
       "addresses at which the others reach this member (member)",
@@ -50,7 +55,7 @@ export function restoreCommand(): Command {
       "--member-id <id>",
       "id of the member, with NAME=ID in --initial-cluster; derived from its name unless given (raft-node)",
     )
-    .option("--cluster <name>", "name of the new cluster (raft-node, dev)")
+    .option("--cluster <name>", "name of the new cluster, which may be the former name (raft-node, dev)")
     .option("--cluster-id <id>", "id of the new cluster; derived from the names unless given (raft-node)")
     .option("--members <count>", "number of members (dev)")
     .option(
@@ -68,16 +73,18 @@ export function restoreCommand(): Command {
 async function restore(given: RestoreFlags): Promise<void> {
   const [wanted, bumpRevision] = [selectionOf(given), bumpOf(given)];
   // Wrong flags are refused before the store is read, unless their meaning depends on it.
-  const ownLayout = given.sameMembers === true ? undefined : layoutOf(given);
+  if (given.sameMembers !== true) layoutOf(given);
   checkTarget(given.dataDir);
   await using opened = await openRestorePoint(given, wanted);
   keepMemoryLimit(MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data);
-  const { repository, point } = opened;
+  const { repository, point, clusterOf, clusterIds } = opened;
   const { chain } = point;
   const last = chain.at(-1)!;
   const flags =
-    ownLayout === undefined ? withMembers(given, await formerMembers(repository.read(last))) : given;
-  const layout = ownLayout ?? layoutOf(flags);
+    given.sameMembers === true ? withMembers(given, await formerMembers(repository.read(last))) : given;
+  const layout = layoutOf(flags, (cluster, id) =>
+    cluster === clusterOf ? restoredId(id, last.id, clusterIds, printWarning) : id,
+  );
   const total = chain.reduce((sum, { rows }) => sum + rows, 0);
   const progress = new ProgressLine(process.stderr, "rows");
   let shown = 0;
@@ -89,7 +96,7 @@ async function restore(given: RestoreFlags): Promise<void> {
         members: layout.members,
         bumpRevision,
         source: last.id,
-        formerIds: chain.flatMap(({ clusterId, members }) => [clusterId, ...members.map(({ id }) => id)]),
+        formerIds: [last.clusterId],
       },
       places: placesIn(layout, directory),
       ...opened.state,

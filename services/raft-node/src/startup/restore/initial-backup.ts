@@ -34,7 +34,6 @@ export async function stageInitialBackup(
   await using backup = await openBackup({ id, from, keyFile }, (text) => logger.warn(text));
   await rm(directory, { recursive: true, force: true });
   const { hash } = await restoreMembers({
-    // Members may have their former ids, because the cluster is another one.
     cluster: { cluster, clusterId, members, source, formerIds: [], bumpRevision: REVISION_BUMP },
     places: [{ memberId, directory }],
     record: { directoryId, agreement, identity },

@@ -97,10 +97,9 @@ describe("members that are restored from a backup", () => {
     expect((await start(directory!)).position.revision).toBe(2 ** 52);
   });
 
-  it("never get an id of the old cluster", async () => {
-    for (const [at, change] of [{ clusterId: 0xcn }, { formerIds: [2n] }].entries()) {
-      await expect(restore(`former-${at}`, [1n], change)).rejects.toBeInstanceOf(RestoreTargetError);
-      expect(existsSync(join(root, `former-${at}`))).toBe(false);
-    }
+  it("may keep their own ids, but not that of the old cluster", async () => {
+    await expect(restore("former", [1n], { clusterId: 0xcn })).rejects.toBeInstanceOf(RestoreTargetError);
+    expect(existsSync(join(root, "former"))).toBe(false);
+    await expect(restore("kept", [1n], { formerIds: [1n] })).resolves.toHaveLength(1);
   });
 });

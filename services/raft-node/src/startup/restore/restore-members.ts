@@ -25,7 +25,7 @@ export interface RestoredCluster {
   readonly bumpRevision: number;
   /** Identifies the backup. Members of different backups must not form a cluster. */
   readonly source: string;
-  /** Ids that the old cluster and its members have used. */
+  /** Cluster ids that the new cluster must not have. Members may keep their ids, because each message names its cluster. */
   readonly formerIds: readonly bigint[];
 }
 
@@ -44,7 +44,7 @@ export interface RestoreMembersRequest extends Pick<
  * Creates data directories for members of a new cluster from a backup. Members that are created on other hosts from the
  * same backup match: all logs and effect hashes begin at the same position.
  *
- * @throws {RestoreTargetError} The new cluster has an id that the old one has used.
+ * @throws {RestoreTargetError} The new cluster has the id of the old one.
  * @throws As `restoreState`. A half-filled directory is marked, and no member starts from it.
  */
 export async function restoreMembers(
@@ -78,7 +78,7 @@ export async function restoreMembers(
   for (const { directory, memberId } of places) {
     await foundLog(directory, cluster, memberId as MemberId, { index: restored.position.index, seed });
     // The id may come from a token that an earlier restore has used too.
-    const lineage = { clusterId, mark: seed || 1, ancestors: [] };
+    const lineage = { clusterId, mark: seed || 1, ancestors: [], restoredIndex: restored.position.index };
     writeRecord(directory, { hasBegun: true, lineage, ...request.record });
     markRestored(directory);
   }
@@ -131,11 +131,11 @@ function seedOf({ clusterId, members, source, bumpRevision }: RestoredCluster, r
   return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, bumpRevision])));
 }
 
-function refuseFormerIds({ clusterId, members, formerIds }: RestoredCluster): void {
-  const former = [clusterId, ...members.map(({ id }) => id)].find((id) => formerIds.includes(id));
-  if (former === undefined) return;
+/** Backups and members of earlier builds tell clusters apart by the id alone. */
+function refuseFormerIds({ clusterId, formerIds }: RestoredCluster): void {
+  if (!formerIds.includes(clusterId)) return;
   throw new RestoreTargetError(
-    `Cannot restore under the id ${hexId(former)}: the former cluster or one of its members had it, and could be confused with the new one. ` +
-      "Choose another id, or another token if ids are derived from it",
+    `Cannot restore under the cluster id ${hexId(clusterId)}: the former cluster had it, and could be confused with the new one. ` +
+      "Choose another --cluster-id, or leave that flag out. The name and the member ids may stay",
   );
 }
