@@ -1,7 +1,9 @@
 import { concatBytes, hexId, parseHexId, readUint32, textOf, utf8, writeUint32 } from "@quorate/base";
+import { askFounding, serveFounding } from "@quorate/raft-node";
 import type { SharedRow } from "@quorate/state-machine";
-import { answerTo, type Transport } from "@quorate/transport";
+import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
+import * as z from "zod";
 import type { EntryWithRequest } from "./logged-commands";
 
 /*
@@ -34,10 +36,8 @@ export interface HandoverDependencies {
 }
 
 /** With `after`, the member asks for the handover. Without it, whether there is one. */
-interface Question {
-  readonly handover: string;
-  readonly after?: number;
-}
+const QUESTION = z.object({ handover: z.string(), after: z.number().optional() });
+type Question = z.infer<typeof QUESTION>;
 
 interface Head {
   readonly handover: "not-yet" | "ready" | "too-far" | "given";
@@ -51,11 +51,6 @@ interface Head {
 const HANDOVER_BYTES_MAX = 128 * 1024 * 1024;
 const LOOK_MS = 1000;
 const FETCH_MS = 30_000;
-const QUESTION_START = '{"handover":';
-
-export function isHandoverQuestion(payload: Uint8Array): boolean {
-  return textOf(payload.subarray(0, QUESTION_START.length)) === QUESTION_START;
-}
 
 /** Answers the other members of one cluster from its creation on, and asks them. It owns the transport. */
 export class Handovers implements AsyncDisposable {
@@ -65,11 +60,9 @@ export class Handovers implements AsyncDisposable {
     private readonly ids: { readonly memberId: bigint; readonly clusterId: bigint },
     private readonly dependencies: HandoverDependencies,
   ) {
-    const { transport, subjects } = dependencies;
-    transport.subscribe(subjects.founding(ids.memberId), ({ payload, reply }) => {
-      if (reply === undefined || !isHandoverQuestion(payload)) return;
-      transport.publish(reply, this.#answer(payload));
-    });
+    serveFounding(dependencies, ids.memberId, ["handover", QUESTION], (question, answer) =>
+      answer(this.#answer(question)),
+    );
   }
 
   /** The state must be on disk, with its log. */
@@ -107,9 +100,8 @@ export class Handovers implements AsyncDisposable {
     return this.dependencies.transport[Symbol.asyncDispose]();
   }
 
-  #answer(payload: Uint8Array): Uint8Array {
+  #answer({ handover, after }: Question): Uint8Array {
     try {
-      const { handover, after } = JSON.parse(textOf(payload)) as Question;
       const offered = handover === hexId(this.ids.clusterId) ? this.#offered : undefined;
       if (offered === undefined) return encode({ handover: "not-yet" });
       if (after === undefined) return encode({ handover: "ready" });
@@ -120,20 +112,13 @@ export class Handovers implements AsyncDisposable {
     }
   }
 
-  async #ask(
+  #ask(
     member: bigint,
     asked: Pick<Question, "after">,
     timeoutMs: number,
   ): Promise<{ readonly head: Head; readonly parts: readonly Uint8Array[] } | undefined> {
-    const { transport, subjects } = this.dependencies;
     const question: Question = { handover: hexId(this.ids.clusterId), ...asked };
-    const answer = await answerTo(
-      transport,
-      subjects.founding(member),
-      utf8(JSON.stringify(question)),
-      timeoutMs,
-    );
-    return answer && decode(answer);
+    return askFounding(this.dependencies, member, question, decode, timeoutMs);
   }
 }
 

@@ -1,11 +1,11 @@
-import { hexId, textOf, utf8 } from "@quorate/base";
-import { ID, jsonWithIds, TEXTS_BY_ID } from "@quorate/storage";
-import { answerTo, type Subscription, type Transport } from "@quorate/transport";
+import { hexId } from "@quorate/base";
+import { askFounding, serveFounding } from "@quorate/raft-node";
+import { ID, TEXTS_BY_ID } from "@quorate/storage";
+import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
 import type { BallotQuestion, Report } from "./ballot";
 import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from "./ballot-text";
-import { isHandoverQuestion } from "./handover";
 
 /** The answer of another member. */
 export type PeerAnswer =
@@ -50,11 +50,10 @@ export class TakeoverPeers implements Disposable {
     private readonly options: TakeoverPeersOptions,
     private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   ) {
-    const { transport, subjects } = dependencies;
     const { self, clusterId, answer } = options;
-    this.#answering = transport.subscribe(subjects.founding(self), ({ payload, reply }) => {
-      const question = decodeBallotQuestion(payload, clusterId);
-      if (reply === undefined || isHandoverQuestion(payload)) return;
+    // Each founder gets an answer, also one that asks for no ballot.
+    const read = (payload: Uint8Array) => ({ question: decodeBallotQuestion(payload, clusterId) });
+    this.#answering = serveFounding(dependencies, self, ["founders", read], ({ question }, reply) => {
       const { report, agrees } = answer(question ?? { kind: "report" });
       const copy = {
         clusterId: hexId(clusterId),
@@ -64,7 +63,7 @@ export class TakeoverPeers implements Disposable {
         hasLeader: false,
       };
       const takeover = question && { report: reportFields(report), agrees };
-      transport.publish(reply, utf8(jsonWithIds({ state: "begun", copy, takeover })));
+      reply({ state: "begun", copy, takeover });
     });
   }
 
@@ -79,22 +78,13 @@ export class TakeoverPeers implements Disposable {
   }
 
   async #askOne(id: bigint, question: BallotQuestion): Promise<PeerAnswer> {
-    const { transport, subjects } = this.dependencies;
     const { self, clusterId } = this.options;
     const payload = encodeBallotQuestion(self, clusterId, question);
-    const answer = await answerTo(transport, subjects.founding(id), payload, ANSWER_MS);
-    return answer === undefined ? { kind: "none" } : decodeAnswer(answer);
-  }
-}
-
-/** Any client may publish here, so a malformed answer counts as none. */
-function decodeAnswer(payload: Uint8Array): PeerAnswer {
-  try {
-    const { state, takeover, copy, clusterId, directories } = ANSWER.parse(JSON.parse(textOf(payload)));
+    const answer = await askFounding(this.dependencies, id, payload, ANSWER, ANSWER_MS);
+    if (answer === undefined) return { kind: "none" };
+    const { state, takeover, copy, directories } = answer;
     if (state === "empty") return { kind: "empty" };
     if (takeover !== undefined) return { kind: "report", ...takeover };
-    return { kind: "running", clusterId: copy?.clusterId ?? clusterId, directories };
-  } catch {
-    return { kind: "none" };
+    return { kind: "running", clusterId: copy?.clusterId ?? answer.clusterId, directories };
   }
 }

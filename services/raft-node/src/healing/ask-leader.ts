@@ -9,15 +9,10 @@ import {
 } from "@quorate/lifecycle";
 import { tryDecode } from "@quorate/protocol";
 import type { Logger } from "@quorate/service";
-import { answerTo, type Transport } from "@quorate/transport";
+import type { Transport } from "@quorate/transport";
 import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
-import {
-  decodeHealMessage,
-  encodeHealMessage,
-  type HealMessage,
-  type HealRequest,
-  type SurveyReport,
-} from "./heal-messages";
+import { askFounding } from "../messages/founding-subject";
+import { decodeHealMessage, type HealMessage, type HealRequest, type SurveyReport } from "./heal-messages";
 
 export interface PeerAccess {
   /** Logged in with the permissions of a raft-node. */
@@ -100,14 +95,13 @@ export function pastOf(
 }
 
 /** @returns `undefined` if no answer comes in time. */
-export async function askMember(
+export function askMember(
   member: bigint,
   message: HealMessage,
   timeoutMs: number,
-  { transport, subjects }: Omit<PeerAccess, "clock">,
+  access: Omit<PeerAccess, "clock">,
 ): Promise<HealMessage | undefined> {
-  const answer = await answerTo(transport, subjects.founding(member), encodeHealMessage(message), timeoutMs);
-  return answer && decodeHealMessage(answer);
+  return askFounding(access, member, message, decodeHealMessage, timeoutMs);
 }
 
 /** Returns what the members on these brokers say about their leaders. The quickest one may have lost its leader, so all are heard. */

@@ -4,8 +4,9 @@ import { isSameCluster, type ClusterIdentity, type LogEnd } from "@quorate/lifec
 import { isJoint, type MemberId, type RaftStatus, type Term } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
-import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
+import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
+import { serveFounding } from "../messages/founding-subject";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { DEFAULT_LEADER_PRIORITY, Placements, type Placement } from "../sites/placements";
 import { PreferredLeader } from "../sites/preferred-leader";
@@ -167,10 +168,8 @@ export class Healer {
   }
 
   open(): void {
-    const { transport, subjects } = this.dependencies;
-    this.#subscription = transport.subscribe(subjects.founding(this.options.memberId), (message) =>
-      this.#receive(message),
-    );
+    const protocol = ["healing", decodeHealMessage] as const;
+    this.#subscription = serveFounding(this.dependencies, this.options.memberId, protocol, this.#receive);
   }
 
   close(): void {
@@ -264,13 +263,9 @@ export class Healer {
     return clusterIdentity === undefined || isSameCluster(clusterIdentity, this.options.clusterIdentity);
   }
 
-  #receive({ payload, reply }: InboundMessage): void {
-    const message = decodeHealMessage(payload);
-    if (message?.kind === "introduction" && this.#isOfThisCluster(message))
+  readonly #receive = (message: HealMessage, answer: (content: HealMessage) => void): void => {
+    if (message.kind === "introduction" && this.#isOfThisCluster(message))
       return this.#placements.heard(message, this.dependencies.clock.now());
-    if (message === undefined || reply === undefined) return;
-    const answer = (content: HealMessage): void =>
-      void this.dependencies.transport.publish(reply, encodeHealMessage(content));
     if (message.kind === "survey" && this.#isOfThisCluster(message))
       return void this.#report(message.about).then(answer);
     if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;
@@ -279,7 +274,7 @@ export class Healer {
     if (settled !== undefined) return answer(settled);
     this.#askedAt = this.dependencies.clock.now();
     if (this.#requests.length < REQUESTS_MAX) this.#requests.push({ request: message, answer });
-  }
+  };
 
   async #report(about: readonly MemberId[]): Promise<SurveyReport> {
     const { view, isServing, isHeld } = this.dependencies;
@@ -310,13 +305,8 @@ export class Healer {
     withinMs: number,
   ): Promise<SurveyReport | undefined> {
     if (member === this.options.memberId) return this.#report([]);
-    const { clusterIdentity } = this.options;
-    const answer = await askMember(
-      member,
-      { kind: "survey", history: clusterIdentity, about },
-      withinMs,
-      this.dependencies,
-    );
+    const survey = { kind: "survey", history: this.options.clusterIdentity, about } as const;
+    const answer = await askMember(member, survey, withinMs, this.dependencies);
     return answer?.kind === "report" && this.#isOfThisCluster(answer) ? answer : undefined;
   }
 

@@ -1,6 +1,6 @@
-import { textOf, utf8 } from "@quorate/base";
+import { utf8 } from "@quorate/base";
 import type { FounderAnswer } from "@quorate/lifecycle";
-import { decodeAnswer, decodeQuestion, encodeAnswer, encodeQuestion } from "./founder-answer";
+import { decodeAnswer, encodeAnswer } from "./founder-answer";
 
 const COPY = { clusterId: 0xc1n, revision: 6, lastIndex: 9, appliedIndex: 9, hasLeader: true };
 const ANSWERS: FounderAnswer[] = [
@@ -12,18 +12,9 @@ const ANSWERS: FounderAnswer[] = [
 describe("a message between founders", () => {
   it("is decoded as it was encoded", () => {
     for (const answer of ANSWERS) expect(decodeAnswer(encodeAnswer(answer))).toEqual(answer);
-    const question = { requester: 0xabn, hasBegun: true };
-    expect(decodeQuestion(encodeQuestion(question))).toEqual(question);
-  });
-
-  it("keeps the field names of a question, which other builds read", () => {
-    expect(textOf(encodeQuestion({ requester: 0xabn, hasBegun: true }))).toBe(
-      '{"asker":"ab","hasBegun":true}',
-    );
   });
 
   it("is ignored if it has the form of builds that agree on no directories", () => {
-    expect(decodeQuestion(new Uint8Array(0))).toBeUndefined();
     for (const text of ["new", "has-run", '{"state":"empty"}'])
       expect(decodeAnswer(utf8(text))).toBeUndefined();
   });

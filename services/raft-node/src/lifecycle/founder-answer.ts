@@ -5,12 +5,7 @@ import * as z from "zod";
 import { AGREEMENT } from "@quorate/member-folder";
 import { parsedJson } from "../messages/parsed-json";
 
-export interface FounderQuestion {
-  readonly requester: bigint;
-  readonly hasBegun: boolean;
-}
-
-const QUESTION = z.object({ asker: ID, hasBegun: z.boolean() });
+export const QUESTION = z.object({ asker: ID, hasBegun: z.boolean() });
 const COPY = z.object({
   ...{ clusterId: ID, mark: z.number().optional(), hasLeader: z.boolean() },
   ...{ revision: z.number(), lastIndex: z.number(), appliedIndex: z.number() },
@@ -24,16 +19,6 @@ const ANSWER = z.discriminatedUnion("state", [
   }),
   AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY.optional() }),
 ]);
-
-export function encodeQuestion({ requester, hasBegun }: FounderQuestion): Uint8Array {
-  return utf8(jsonWithIds({ asker: requester, hasBegun }));
-}
-
-/** @returns `undefined` if the question is malformed. */
-export function decodeQuestion(payload: Uint8Array): FounderQuestion | undefined {
-  const given = parsedJson(payload, QUESTION);
-  return given && { requester: given.asker, hasBegun: given.hasBegun };
-}
 
 export function encodeAnswer(answer: FounderAnswer): Uint8Array {
   const fields =

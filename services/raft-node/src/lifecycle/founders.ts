@@ -1,8 +1,9 @@
 import type { Clock, Timer } from "@quorate/base";
 import type { AskedFounder, FounderAnswer } from "@quorate/lifecycle";
-import { answerTo, type Subscription, type Transport } from "@quorate/transport";
+import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { decodeAnswer, decodeQuestion, encodeAnswer, encodeQuestion } from "./founder-answer";
+import { askFounding, serveFounding } from "../messages/founding-subject";
+import { decodeAnswer, encodeAnswer, QUESTION } from "./founder-answer";
 
 export interface FoundersOptions {
   readonly self: bigint;
@@ -31,17 +32,19 @@ export class Founders implements Disposable {
       readonly clock: Clock;
     },
   ) {
-    const { transport, subjects } = dependencies;
-    this.#answering = transport.subscribe(subjects.founding(options.self), ({ payload, reply }) => {
-      const question = decodeQuestion(payload);
-      if (question === undefined) return;
-      if (reply !== undefined) transport.publish(reply, encodeAnswer(options.answer()));
-      const kind = question.hasBegun ? "begun" : "empty";
-      if (this.#heard.get(question.requester) === kind) return;
-      this.#heard.set(question.requester, kind);
-      this.#hasHeard = true;
-      this.#pause?.end();
-    });
+    this.#answering = serveFounding(
+      dependencies,
+      options.self,
+      ["founders", QUESTION],
+      (question, answer) => {
+        answer(encodeAnswer(options.answer()));
+        const kind = question.hasBegun ? "begun" : "empty";
+        if (this.#heard.get(question.asker) === kind) return;
+        this.#heard.set(question.asker, kind);
+        this.#hasHeard = true;
+        this.#pause?.end();
+      },
+    );
   }
 
   /** Asks all other founders at once, and waits for half a second at most. */
@@ -68,13 +71,8 @@ export class Founders implements Disposable {
   }
 
   async #askOne({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
-    const { transport, subjects } = this.dependencies;
-    const question = encodeQuestion({
-      requester: this.options.self,
-      hasBegun: this.options.answer().kind === "begun",
-    });
-    const payload = await answerTo(transport, subjects.founding(id), question, ANSWER_MS);
-    const answer = payload && decodeAnswer(payload);
+    const question = { asker: this.options.self, hasBegun: this.options.answer().kind === "begun" };
+    const answer = await askFounding(this.dependencies, id, question, decodeAnswer, ANSWER_MS);
     this.#heard.set(id, answer?.kind);
     return { id, name, answer };
   }

@@ -1,10 +1,10 @@
-import { hexId, messageOf, utf8, type ActorRef, type Clock, type Instant } from "@quorate/base";
+import { hexId, messageOf, type ActorRef, type Clock, type Instant } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
 import { isSameCluster, type ClusterIdentity, type FailoverOrder } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { SINCE, standbysOf, type AppliedPosition, type Membership } from "@quorate/state-machine";
-import { ID, jsonWithIds } from "@quorate/storage";
-import { answerTo, type InboundMessage, type Subscription, type Transport } from "@quorate/transport";
+import { ID } from "@quorate/storage";
+import type { Subscription, Transport } from "@quorate/transport";
 import {
   encodeSiteResult,
   type SiteOrder,
@@ -13,8 +13,8 @@ import {
   type Subjects,
 } from "@quorate/wire";
 import * as z from "zod";
+import { askFounding, serveFounding } from "../messages/founding-subject";
 import { answerWith, refusal } from "../messages/node-answers";
-import { parsedJson } from "../messages/parsed-json";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { FailoverAgreements } from "./failover-agreements";
 import { judgeFailover, judgeSwitch, type SiteReport } from "./site-rules";
@@ -109,10 +109,12 @@ export class SiteOrders {
   }
 
   open(): void {
-    const { transport, subjects, view } = this.dependencies;
-    this.#subscription = transport.subscribe(subjects.founding(view().raft.memberId), (message) =>
-      this.#receive(message),
-    );
+    const { view } = this.dependencies;
+    const self = view().raft.memberId;
+    this.#subscription = serveFounding(this.dependencies, self, ["sites", QUESTION], (question, answer) => {
+      if (this.hasSites && isSameCluster(question.cluster, this.cluster))
+        void this.#answer(question).then(answer);
+    });
     this.applied(view().position);
   }
 
@@ -193,25 +195,9 @@ export class SiteOrders {
     asked: Pick<Question, "proposed" | "begin">,
     withinMs = ANSWER_MS,
   ): Promise<Answer | undefined> {
-    const { transport, subjects, view } = this.dependencies;
     const question: Question = { kind: "site", cluster: this.cluster, ...asked };
-    if (member === view().raft.memberId) return await this.#answer(question);
-    const payload = await answerTo(
-      transport,
-      subjects.founding(member),
-      utf8(jsonWithIds(question)),
-      withinMs,
-    );
-    return payload && parsedJson(payload, ANSWER);
-  }
-
-  #receive({ payload, reply }: InboundMessage): void {
-    if (reply === undefined || !this.hasSites) return;
-    const question = parsedJson(payload, QUESTION);
-    if (question === undefined || !isSameCluster(question.cluster, this.cluster)) return;
-    void this.#answer(question).then((answer) =>
-      this.dependencies.transport.publish(reply, utf8(jsonWithIds(answer))),
-    );
+    if (member === this.dependencies.view().raft.memberId) return await this.#answer(question);
+    return await askFounding(this.dependencies, member, question, ANSWER, withinMs);
   }
 
   async #answer({ proposed, begin }: Question): Promise<Answer> {

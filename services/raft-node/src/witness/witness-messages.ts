@@ -1,11 +1,10 @@
-import { utf8 } from "@quorate/base";
 import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { ID, jsonWithIds } from "@quorate/storage";
-import { answerTo, type Subscription, type Transport } from "@quorate/transport";
+import { ID } from "@quorate/storage";
+import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import * as z from "zod";
-import { parsedJson } from "../messages/parsed-json";
+import { askFounding, serveFounding } from "../messages/founding-subject";
 
 const QUESTION = z.discriminatedUnion("kind", [
   /** Asks a voter to race for an object of a test. */
@@ -42,16 +41,10 @@ export class WitnessMessages {
   ) {}
 
   open(): void {
-    const { transport, subjects, answer } = this.dependencies;
-    this.#subscription = transport.subscribe(
-      subjects.founding(this.options.memberId),
-      ({ payload, reply }) => {
-        const asked = parsedJson(payload, ENVELOPE);
-        if (reply === undefined || asked === undefined || !isSameCluster(asked.cluster, this.options.cluster))
-          return;
-        void answer(asked.question).then((given) => transport.publish(reply, utf8(jsonWithIds(given))));
-      },
-    );
+    const { memberId, cluster } = this.options;
+    this.#subscription = serveFounding(this.dependencies, memberId, ["witness", ENVELOPE], (asked, reply) => {
+      if (isSameCluster(asked.cluster, cluster)) void this.dependencies.answer(asked.question).then(reply);
+    });
   }
 
   close(): void {
@@ -64,15 +57,8 @@ export class WitnessMessages {
     question: WitnessQuestion,
     withinMs: number,
   ): Promise<WitnessAnswer | undefined> {
-    const { transport, subjects, answer } = this.dependencies;
     const { memberId, cluster } = this.options;
-    if (member === memberId) return await answer(question);
-    const payload = await answerTo(
-      transport,
-      subjects.founding(member),
-      utf8(jsonWithIds({ cluster, question })),
-      withinMs,
-    );
-    return payload && parsedJson(payload, ANSWER);
+    if (member === memberId) return await this.dependencies.answer(question);
+    return await askFounding(this.dependencies, member, { cluster, question }, ANSWER, withinMs);
   }
 }
