@@ -1,4 +1,5 @@
 import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
+import type { StandbyFlag } from "@quorate/quorum";
 import type { Activity } from "./activity";
 import type { CredentialFacts, OwnedCredential, ProcessFacts, ServiceOverview } from "./processes";
 import type { QueueFacts } from "./queues";
@@ -43,7 +44,7 @@ export interface OverviewDetails {
 }
 
 /** A member in an overview. */
-export interface MemberOverview {
+export interface MemberOverview extends StandbyFlag {
   /** In hexadecimal. */
   readonly id: string;
   readonly name: string;
@@ -55,8 +56,6 @@ export interface MemberOverview {
   readonly site?: string | undefined;
   /** Set for a learner that waits to take the place of a silent voter. */
   readonly isSpare?: boolean | undefined;
-  /** Set for a learner that waits for a switch or a failover. */
-  readonly isStandby?: boolean | undefined;
   /** Only for a standby, if the leader knows how much of the log it has. */
   readonly lag?: Lag | undefined;
   /** Set if the member was added, and has not published its name yet. */

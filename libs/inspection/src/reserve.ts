@@ -43,10 +43,10 @@ export function canTalk(one: Participant, other: Participant): boolean {
 export function reserveOf(members: readonly Participant[], witness = witnessOf(members)): Reserve {
   const voters = members.filter(isShownAsVoter);
   const up = voters.filter(isUp);
-  // With an open witness any half is enough, which is the majority of one voter less.
-  const byCount = spareVotersOverLinks(up, voters.length - Number(witness?.state === "open"), canTalk);
-  const hasHalf = witness?.half?.every((id) => up.some((voter) => voter.id === id)) === true;
-  const spare = hasHalf ? Math.max(0, byCount) : byCount;
+  const spare = spareVotersOverLinks(up, voters.length, canTalk, {
+    isOpen: witness?.state === "open",
+    isHalfUp: witness?.half?.every((id) => up.some((voter) => voter.id === id)) === true,
+  });
   // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
   const isAtRisk = up.length < voters.length || (spare === 0 && voters.length > 1);
   const state = spare < 0 ? "error" : isAtRisk ? "warning" : "ok";

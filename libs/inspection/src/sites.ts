@@ -1,3 +1,4 @@
+import { isStandby, standbySitesOf } from "@quorate/quorum";
 import { numberText } from "./amounts";
 import type { MemberOverview } from "./overview";
 import { isUp, reserveOf } from "./reserve";
@@ -25,8 +26,8 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
   const at = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
   return names.map((name) => {
     const left = members.map((member) => (member.site === name ? { ...member, state: undefined } : member));
-    const standbys = at(name).filter(({ isStandby }) => isStandby);
-    const [fullest] = standbys
+    const [fullest] = at(name)
+      .filter(isStandby)
       .filter(isUp)
       .sort(
         (one, other) => (one.lag?.seconds ?? Number.MAX_VALUE) - (other.lag?.seconds ?? Number.MAX_VALUE),
@@ -36,7 +37,7 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
       members: at(name).map((member) => member.name),
       down: at(name).flatMap((member) => (isUp(member) ? [] : member.name)),
       isLossSurvived: reserveOf(left, witnessOf(members)).spare >= 0,
-      ...(standbys.length > 0 && !at(name).some(isShownAsVoter) && { standby: { lag: fullest?.lag } }),
+      ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: fullest?.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = at(name).flatMap(({ state }) =>
           at(site).flatMap(({ id }) => state?.machine?.roundTripsMs?.[id] ?? []),

@@ -1,4 +1,10 @@
-import { type MemberRole, hasVote, includesMajority, type VoterSets } from "@quorate/quorum";
+import {
+  type MemberRole,
+  hasVote,
+  includesMajority,
+  type StandbyFlag,
+  type VoterSets,
+} from "@quorate/quorum";
 import { compareCopies, compareLogEnds, ancestorsHeld, type Copy } from "./compare-copies";
 import {
   ancestorIn,
@@ -53,13 +59,12 @@ export interface Gap {
   readonly mayRun?: boolean;
 }
 
-export interface KnownMember {
+export interface KnownMember extends StandbyFlag {
   readonly id: bigint;
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
-  readonly isStandby?: boolean;
 }
 
 /** What is left of a cluster. */

@@ -11,3 +11,4 @@ export { isHalf, isMajority, includesMajority, majorityOf, spareVoters } from ".
 export { hasVote, isLearnerRole, roleOfLearnerFlag, type ByRole, type MemberRole } from "./member-role";
 export { couldBeQuorum, isQuorum, quorumValue, voteResult, type Claims, type VoteResult } from "./quorum";
 export { spareVotersOverLinks } from "./links";
+export { isStandby, standbySitesOf, type StandbyFlag, type Standing } from "./standby";

@@ -1,4 +1,4 @@
-import { majorityOf } from "./majority";
+import { neededVoters } from "./majority";
 
 /**
  * Like `spareVoters`, for a network in which some pairs of voters can't talk. A leader needs a majority that it reaches itself.
@@ -7,15 +7,19 @@ import { majorityOf } from "./majority";
  * largest k for which that is still a majority. So it never promises too much, and it is exact if all pairs can talk.
  *
  * @param up The voters that work. `voters` counts the others too.
+ * @param witness `isHalfUp`: a half has claimed it, and is up. That half needs no other voter.
  */
 export function spareVotersOverLinks<Voter>(
   up: readonly Voter[],
   voters: number,
   canTalk: (one: Voter, other: Voter) => boolean,
+  witness = { isOpen: false, isHalfUp: false },
 ): number {
+  const needed = neededVoters(voters, witness.isOpen);
   const margins = up
-    .map((one) => up.filter((other) => other === one || canTalk(one, other)).length - majorityOf(voters))
+    .map((one) => up.filter((other) => other === one || canTalk(one, other)).length - needed)
     .sort((one, other) => other - one);
-  const [best = -majorityOf(voters)] = margins;
-  return best < 0 ? best : margins.findLastIndex((margin, lost) => margin >= lost);
+  const [best = -needed] = margins;
+  if (best < 0) return witness.isHalfUp ? 0 : best;
+  return margins.findLastIndex((margin, lost) => margin >= lost);
 }

@@ -3,6 +3,11 @@ export function majorityOf(voters: number): number {
   return (voters >> 1) + 1;
 }
 
+/** Returns the fewest voters that can serve. With an open witness any half is enough, which is the majority of one voter less. */
+export function neededVoters(voters: number, hasWitness: boolean): number {
+  return majorityOf(voters - Number(hasWitness));
+}
+
 export function isMajority(count: number, voters: number): boolean {
   return count >= majorityOf(voters);
 }

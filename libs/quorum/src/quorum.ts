@@ -6,7 +6,7 @@
  * that doesn't know of the claim counts only majorities, which is always safe.
  */
 import type { VoterSets } from "./configuration";
-import { majorityOf } from "./majority";
+import { majorityOf, neededVoters } from "./majority";
 
 /** The half that has claimed each object of the witness, by the object's address. */
 export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
@@ -56,8 +56,7 @@ export function isQuorum<Id>(
 export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
   const suffices = (voters: readonly Id[], object: string | undefined): boolean =>
     voters.length === 0 ||
-    voters.filter((voter) => counts(voter)).length >=
-      majorityOf(voters.length - Number(object !== undefined));
+    voters.filter((voter) => counts(voter)).length >= neededVoters(voters.length, object !== undefined);
   return (
     suffices(configuration.incoming, configuration.incomingObject) &&
     suffices(configuration.outgoing, configuration.outgoingObject)

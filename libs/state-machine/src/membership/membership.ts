@@ -1,4 +1,4 @@
-import type { MemberRole } from "@quorate/quorum";
+import { isStandby, type MemberRole, type StandbyFlag, type Standing } from "@quorate/quorum";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_FIRST } from "../cluster-version";
 
@@ -19,9 +19,6 @@ export interface ClusterMember {
   /** The voter whose place a joining learner takes. That one stays a voter until then. A spare with it waits for that place alone. */
   readonly replaces?: MemberId;
 }
-
-/** "joining": becomes a voter once it is stable. "spare": takes the place of a silent voter. "standby": waits for a switch or a failover. */
-export type Standing = "joining" | "spare" | "standby";
 
 /** A member that healing has given up. */
 export interface Departure {
@@ -103,8 +100,8 @@ export type MembershipChange =
   /** `by`, a new member or a learner, replaces the voter `id`. Finished when "leave-joint" is applied. */
   | { readonly kind: "replace"; readonly id: MemberId; readonly by: ClusterMember }
   | { readonly kind: "update"; readonly id: MemberId; readonly peerUrls: readonly string[] }
-  /** Attributes that a member publishes. */
-  | {
+  /** Attributes that a member publishes. Its `--standby` counts only for a learner without a standing. */
+  | (StandbyFlag & {
       readonly kind: "publish";
       readonly id: MemberId;
       readonly name: string;
@@ -112,9 +109,7 @@ export type MembershipChange =
       /** The highest cluster version that the member can apply; 0: not published. */
       readonly clusterVersionMax: number;
       readonly site?: string | undefined;
-      /** It runs with `--standby`. That counts only for a learner without a standing. */
-      readonly isStandby?: boolean | undefined;
-    }
+    })
   /**
    * A majority is lost for ever, so the cluster starts again as cluster `clusterId` with this one member. It is never proposed:
    * `--force-new-cluster` writes it into the log of the survivor, where it counts as committed.
@@ -175,9 +170,9 @@ export function isLearner(membership: Membership, id: MemberId): boolean {
 export function becomesStandby(
   membership: Membership,
   member: ClusterMember,
-  isStandby: boolean | undefined,
+  hasFlag: boolean | undefined,
 ): boolean {
-  return isStandby === true && isLearner(membership, member.id) && member.standing === undefined;
+  return hasFlag === true && isLearner(membership, member.id) && member.standing === undefined;
 }
 
 /** Returns the members that vote once their site has all the votes. Spares and plain learners stay what they are. */
@@ -185,10 +180,10 @@ export function votersAt(membership: Membership, site: string): ClusterMember[] 
   return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));
 }
 
-export function votesWithItsSite(membership: Membership, { id, standing }: ClusterMember): boolean {
-  return !isLearner(membership, id) || standing === "standby" || standing === "joining";
+export function votesWithItsSite(membership: Membership, member: ClusterMember): boolean {
+  return !isLearner(membership, member.id) || isStandby(member) || member.standing === "joining";
 }
 
 export function standbysOf({ members }: Membership): ClusterMember[] {
-  return members.filter(({ standing }) => standing === "standby");
+  return members.filter(isStandby);
 }

@@ -8,7 +8,7 @@ import {
   wireId,
   type WireInt64,
 } from "@quorate/protocol";
-import { roleOfLearnerFlag, type MemberRole } from "@quorate/quorum";
+import { isStandby, roleOfLearnerFlag, type MemberRole } from "@quorate/quorum";
 import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange, MembershipRequest } from "@quorate/state-machine";
 import { memberOf, wireMember, type NodeMember } from "./node-status";
@@ -138,7 +138,7 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
           member: wireClusterMember(member, "learner"),
           joining: standing === "joining",
           spare: standing === "spare",
-          standby: standing === "standby" || null,
+          standby: isStandby({ standing }) || null,
           replaces: wireId(replaces),
           former: wireId(former),
           at,

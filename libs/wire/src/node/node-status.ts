@@ -11,7 +11,13 @@ import {
   wireId,
   type etcdserverpb,
 } from "@quorate/protocol";
-import { type MemberRole, isLearnerRole, roleOfLearnerFlag, type VoterSets } from "@quorate/quorum";
+import {
+  isLearnerRole,
+  roleOfLearnerFlag,
+  type MemberRole,
+  type StandbyFlag,
+  type VoterSets,
+} from "@quorate/quorum";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { Alarm } from "@quorate/state-machine";
 import { knownMember, termOf } from "../raft-numbers";
@@ -80,13 +86,12 @@ export interface IntegrityStatus {
   readonly hashChecks: number;
 }
 
-export interface NodeMember {
+export interface NodeMember extends StandbyFlag {
   readonly id: MemberId;
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
-  readonly isStandby?: boolean;
 }
 
 export function encodeNodeStatus(status: NodeStatus): Uint8Array {

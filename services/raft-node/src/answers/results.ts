@@ -1,6 +1,6 @@
 import { assertNever, EMPTY_BYTES } from "@quorate/base";
 import { encodeAuth } from "@quorate/auth";
-import { roleIn } from "@quorate/quorum";
+import { isStandby, roleIn } from "@quorate/quorum";
 import type { Term } from "@quorate/raft";
 import type { CommandOutcome, Membership, ReadOutcome } from "@quorate/state-machine";
 import {
@@ -56,7 +56,7 @@ export function listMembers(membership: Membership): NodeMember[] {
   return membership.members.map((member) => ({
     ...member,
     role: roleIn(membership.configuration, member.id),
-    ...(member.standing === "standby" && { isStandby: true }),
+    ...(isStandby(member) && { isStandby: true }),
   }));
 }
 

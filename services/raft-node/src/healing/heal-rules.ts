@@ -22,7 +22,7 @@
  */
 import { hexId } from "@quorate/base";
 import { compareCopies, type Copy, type Verdict } from "@quorate/lifecycle";
-import { couldBeQuorum, isMajority } from "@quorate/quorum";
+import { couldBeQuorum, isMajority, isStandby } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
   isLearner,
@@ -249,9 +249,9 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
 
 function roleText(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
   const isSpare = member.standing === "spare" && !isJoining(member);
-  const role = isSpare ? "a spare" : member.standing === "standby" ? "a standby" : "a learner";
+  const role = isSpare ? "a spare" : isStandby(member) ? "a standby" : "a learner";
   // After a failover, the former voters return as standbys that have set their data aside.
-  const emptied = member.standing === "standby" ? "has lost its data or set them aside" : "has lost its data";
+  const emptied = isStandby(member) ? "has lost its data or set them aside" : "has lost its data";
   if (former !== undefined)
     return `${role}, because ${label(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : emptied}`;
   return isSpare && wish !== "spare"

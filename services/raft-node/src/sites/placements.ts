@@ -1,14 +1,14 @@
 import { hexId, type Instant } from "@quorate/base";
+import type { StandbyFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 
 export const DEFAULT_LEADER_PRIORITY = 1;
 
 /** What the flags of a member say about its place in the cluster. */
-export interface Placement {
+export interface Placement extends StandbyFlag {
   readonly site?: string | undefined;
   readonly leaderPriority: number;
-  readonly isStandby?: boolean | undefined;
 }
 
 /** The member that `move-leader` has named, and the term in which it leads for that reason. */

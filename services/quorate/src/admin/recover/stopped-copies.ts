@@ -10,7 +10,7 @@ import {
   replacedNodeDirectories,
   setAsideIn,
 } from "@quorate/member-folder";
-import { objectsOf, roleIn } from "@quorate/quorum";
+import { isStandby, objectsOf, roleIn } from "@quorate/quorum";
 import { openMemberCopy } from "@quorate/raft-node";
 import { named, type SurveyAnswer } from "./survey-answer";
 
@@ -31,7 +31,7 @@ export async function readStopped(
     },
     cluster: identity.clusterName,
     members: membership.members.map((member) =>
-      named({ ...member, role: roleIn(configuration, member.id), isStandby: member.standing === "standby" }),
+      named({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),
     ),
     ...(configuration.outgoing.length > 0 && { joint: configuration }),
     witnessObjects: Object.values(objectsOf(configuration)),
