@@ -60,6 +60,8 @@ describe("a standby site", () => {
         await operator.untilWhole(sites[to], sites[from]);
         await operator.until("a standby to be ready", () => operator.isReady(sites[from][0]!));
       }
+      await succeed(operator, "m1", "site", "switch", "west", "east");
+      await operator.untilWhole(cluster.names, []);
       revisions.sort((a, b) => a - b);
       expect(revisions.at(-1)! - revisions[0]!).toBe(revisions.length - 1);
       for (const watch of watches) {
@@ -124,6 +126,10 @@ describe("a standby site", () => {
       );
       await operator.client("m2").put({ key: KEY, lease });
 
+      expect(await operator.quorate("m2", "doctor")).toMatchObject({
+        exitCode: 1,
+        stdout: expect.stringMatching(/site west.*none of its standbys answers/),
+      });
       members.start("m1");
       await untilSwitchable(operator, "m2", "west", ["m1"]);
       await cluster.untilLogged("m1", `keeps revision ${lost.revision},`);

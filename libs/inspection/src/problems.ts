@@ -33,6 +33,7 @@ import { fullQuotaProblems } from "./quota-problems";
 import { linkProblem, reserveOf } from "./reserve";
 import { credentialProblem, serviceProblems } from "./service-problems";
 import { isShownAsVoter } from "./shown-role";
+import { standbySiteProblems } from "./sites";
 import { witnessOf, witnessProblem } from "./witness";
 
 /** A good disk syncs within 10 ms nearly always. */
@@ -98,6 +99,8 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
       .map((member) => memberProblem(member, situation, overview.time)),
+    // Without a leader, this gateway may be the one that is cut off.
+    ...(situation.hasLeader ? standbySiteProblems(members) : []),
     ...serviceProblems(details?.services ?? [], overview.time),
     linkProblem(members),
     claim ? undefined : witness,

@@ -1,4 +1,5 @@
 import { isStandby, standbySitesOf } from "@quorate/quorum";
+import type { Problem } from "./advice";
 import { numberText } from "./amounts";
 import type { MemberOverview } from "./overview";
 import { isUp, reserveOf } from "./reserve";
@@ -46,6 +47,24 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
           ? []
           : { site, ms: times.reduce((one, other) => Math.max(one, other)) };
       }),
+    };
+  });
+}
+
+/** Returns an error for each standby site of which no standby answers. After a failover that is the lost site, until it returns. */
+export function standbySiteProblems(members: readonly MemberOverview[]): Problem[] {
+  return standbySitesOf(members, isShownAsVoter).flatMap((site) => {
+    const standbys = members.filter((member) => member.site === site && isStandby(member));
+    if (standbys.some(({ state }) => state !== undefined)) return [];
+    const names = standbys.map(({ name }) => name).join(", ");
+    const removals = standbys.map(({ id }) => `quorate member remove ${id}`).join("; ");
+    return {
+      subject: `site ${site}`,
+      state: "error",
+      text: "none of its standbys answers, so it can't take over if the voters are lost",
+      remedy:
+        `Start ${names}, or repair the network to this site. After a failover, former voters rejoin as standbys by themselves. ` +
+        `If the site won't return, remove its standbys: ${removals}.`,
     };
   });
 }

@@ -28,7 +28,7 @@ export interface NewMember {
 
 /** Where the votes shall move. */
 export interface SiteChoice {
-  /** A failover needs it only if the standbys of several sites answer. */
+  /** Several sites are separated by commas. A failover needs it only if the standbys of several sites answer. */
   readonly site?: string | undefined;
   /** Changes nothing, and only tells what would be done. */
   readonly dryRun?: boolean | undefined;

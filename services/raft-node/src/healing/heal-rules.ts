@@ -22,7 +22,7 @@
  */
 import { hexId } from "@quorate/base";
 import { compareCopies, type Copy, type Verdict } from "@quorate/lifecycle";
-import { couldBeQuorum, isMajority, isStandby } from "@quorate/quorum";
+import { couldBeQuorum, isMajority, isStandby, standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
   isLearner,
@@ -411,7 +411,9 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
   const spares =
     successors.length > 0
       ? successors
-      : membership.members.filter((one) => one.standing === "spare" && !isJoining(one));
+      : membership.members.filter(
+          (one) => one.standing === "spare" && !isJoining(one) && !isDormant(one, situation),
+        );
   if (spares.length === 0 || isComing || answers(voter.id, situation)) return undefined;
   const taker = successors.map(label)[0] ?? "A spare";
   if (!isSilentFor(voter.id, limits.spareAfterMs, situation))
@@ -430,6 +432,22 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
       text,
     }
   );
+}
+
+/**
+ * A spare at a standby site waits until its site votes. If it replaced a voter of another site, a switch to its own site would give that
+ * site one voter more than the operator has chosen.
+ */
+function isDormant({ site }: ClusterMember, situation: Situation): boolean {
+  if (site === undefined) return false;
+  const { members, configuration } = situation.membership;
+  // A standby that has just returned under a new id has not published its site yet, and may be the only one of this site.
+  const placed = members.map((one) =>
+    one.clusterVersionMax === undefined && isStandby(one) && !isSilentFor(one.id, STARTING_MS, situation)
+      ? { site, ...one }
+      : one,
+  );
+  return standbySitesOf(placed, ({ id }) => configuration.incoming.includes(id)).includes(site);
 }
 
 /**

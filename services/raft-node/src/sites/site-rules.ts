@@ -8,7 +8,7 @@
  */
 import { hexId } from "@quorate/base";
 import { compareLogEnds, keptRevisionsText, type LogEnd } from "@quorate/lifecycle";
-import { isQuorum } from "@quorate/quorum";
+import { isQuorum, standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
   SINCE,
@@ -43,15 +43,23 @@ export interface SiteSurvey {
   readonly reports: readonly SiteReport[];
 }
 
+/** Splits the `site` of an order, such as "a,b,c". The name of a site has no comma. */
+export function parseSites(list: string): string[] {
+  return [...new Set(list.split(",").flatMap((name) => name.trim() || []))];
+}
+
 /** @param recentIndex What the leader had applied a moment ago. Writes would wait for a new voter that lags more. */
 export function judgeSwitch(
-  site: string,
+  list: string,
   { membership, reports }: SiteSurvey,
   recentIndex: number,
 ): (SitePlan & { readonly change?: SiteChange }) | SiteRefusal {
   const { members, configuration, clusterId } = membership;
-  const voters = votersAt(membership, site);
-  if (voters.length === 0) return unknownSite(site, membership);
+  const sites = parseSites(list);
+  const unknown = sites.length === 0 ? list : sites.find((one) => votersAt(membership, one).length === 0);
+  if (unknown !== undefined) return unknownSite(unknown, membership);
+  const site = sites.join();
+  const voters = sites.flatMap((one) => votersAt(membership, one));
   const plan = { site, voters: voters.map(nameOf).sort(), clusterId };
   const former = members.filter((one) => configuration.incoming.includes(one.id) && !voters.includes(one));
   const gaining = voters.filter(({ id }) => !configuration.incoming.includes(id));
@@ -74,9 +82,25 @@ export function judgeSwitch(
     `The votes move to site ${site}: ${namesOf(voters)}. Nothing is lost.`,
     former.length > 0 && `These voters become standbys: ${namesOf(former)}.`,
     nowhere.length > 0 && `Warning: the way back needs --site at ${namesOf(nowhere)}.`,
+    sites.length === 1 && fewerVotersNote(site, voters.length, membership),
     reserveNote(voters.length),
   ].filter((note) => note !== false);
   return { ...plan, notes, change: { kind: "switch", voters: voters.map(({ id }) => id) } };
+}
+
+/** An operator who returns to three zones may name only one of them, and would get a single voter. */
+function fewerVotersNote(
+  site: string,
+  voters: number,
+  { members, configuration }: Membership,
+): string | false {
+  const { incoming } = configuration;
+  const sites = new Set([site, ...standbySitesOf(members, ({ id }) => incoming.includes(id))]);
+  return (
+    voters < incoming.length &&
+    sites.size > 1 &&
+    `Warning: the number of voters falls from ${incoming.length} to ${voters}. Several sites can share the votes: \`quorate site switch ${[...sites].sort().join(" ")}\`.`
+  );
 }
 
 /** A dry run also gets a plan while the cluster lives, because it is the rehearsal. */

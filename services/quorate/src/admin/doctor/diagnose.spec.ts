@@ -53,6 +53,34 @@ function withOverview(
   return { ...sound, members, overview: { time: 600_000, members: listed, alarms: [], ...more } };
 }
 
+describe("quorate doctor with a standby site", () => {
+  const voters = [{ site: "west" }, { site: "west" }, { site: "west" }];
+  const standby = { site: "east", role: "learner", isStandby: true } as const;
+  const down = { ...standby, state: undefined };
+  const errors = (...more: Partial<MemberOverview>[]) =>
+    diagnose(withOverview([...voters, ...more])).filter(({ state }) => state === "error");
+
+  it("fails if no standby of the site answers, and says how to get them back or remove them", () => {
+    expect(errors(down, down)).toMatchObject([
+      {
+        subject: "site east",
+        remedy: expect.stringMatching(/^Start m4, m5,.*member remove 4.*member remove 5/),
+      },
+    ]);
+    expect(errors(down, standby)).toEqual([]);
+    expect(errors({ ...down, site: "west" })).toEqual([]);
+  });
+
+  it("says that a spare at that site replaces no voter", () => {
+    const textAt = (site: string) =>
+      diagnose(withOverview([...voters, standby, { site, role: "learner", isSpare: true }])).find(
+        ({ subject }) => subject === "m5",
+      )?.text;
+    expect(textAt("east")).toContain("replaces no voter");
+    expect(textAt("north")).toContain("follows as a spare, at");
+  });
+});
+
 describe("quorate doctor", () => {
   it("says how many more members may be lost", () => {
     expect(diagnose(sound)[0]).toMatchObject({

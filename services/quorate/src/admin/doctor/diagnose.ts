@@ -65,6 +65,8 @@ export function diagnose(facts: ClusterFacts): Finding[] {
   // Without an overview, a member that doctor can't ask may well be running.
   const judged = members.filter(({ state, isUnstarted }) => state !== undefined || isUnstarted);
   const witness = witnessOf(members);
+  const sites = sitesOf(members);
+  const standbySites = sites.filter(({ standby }) => standby).map(({ name }) => name);
   const findings = [
     majorityFinding(overview, facts),
     ...(facts.overview
@@ -72,9 +74,9 @@ export function diagnose(facts: ClusterFacts): Finding[] {
       : problemsOf({ ...overview, members: judged }, { hasLeader: true, heals: undefined })),
     ...facts.members.flatMap(clientAddressFindings),
     // A topology that can't lose a site is the operator's choice, so it is no warning.
-    ...sitesOf(members).map((site) => ok(`site ${site.name}`, siteText(site))),
+    ...sites.map((site) => ok(`site ${site.name}`, siteText(site))),
     ...(witness ? [ok("witness", `${witness.address}: ${witnessText(witness, members)}`)] : []),
-    ...members.flatMap(wellFindings),
+    ...members.flatMap((member) => wellFindings(member, standbySites)),
     ...serviceFindings(overview),
     ...backupFindings(facts),
     ...facts.shape.map((advice) => warning("members", advice)),
@@ -168,12 +170,16 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
 }
 
 /** `diagnose` drops these findings for a subject that has a problem. */
-function wellFindings({ name, role, isSpare, isStandby, state }: MemberOverview): Finding[] {
+function wellFindings(
+  { name, role, isSpare, isStandby, site = "", state }: MemberOverview,
+  standbySites: readonly string[],
+): Finding[] {
   if (state === undefined) return [];
+  const spare = standbySites.includes(site) ? "spare that replaces no voter until its site votes" : "spare";
   const work = {
     leader: "leads",
     follower: "follows",
-    learner: `follows as a ${isSpare ? "spare" : isStandby ? "standby" : "learner"}`,
+    learner: `follows as a ${isSpare ? spare : isStandby ? "standby" : "learner"}`,
   }[role];
   const memory = state.machine?.memory;
   return [

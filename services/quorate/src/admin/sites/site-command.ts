@@ -24,8 +24,10 @@ export function siteCommand(): Command {
       .hook("preAction", (_site, command) => void parseOutputFormat(command.opts<SiteFlags>().writeOut))
       .addCommand(
         clusterCommand("switch")
-          .description("while both sites live: give this site the votes, and make the other voters standbys")
-          .argument("<site>", "as --site names it")
+          .description(
+            "while both sites live: give these sites the votes, and make the other voters standbys",
+          )
+          .argument("<site...>", "one or several, as --site names them")
           .option("--dry-run", "only show what would be done")
           .action(switchTo),
       )
@@ -40,9 +42,9 @@ export function siteCommand(): Command {
   );
 }
 
-async function switchTo(site: string, flags: SiteFlags): Promise<void> {
+async function switchTo(sites: readonly string[], flags: SiteFlags): Promise<void> {
   const move = await withClient(flags, ({ membership }) =>
-    membership.switchSite({ site, dryRun: flags.dryRun }),
+    membership.switchSite({ site: sites.join(), dryRun: flags.dryRun }),
   );
   say(flags, ...move.notes);
   await finish(move, flags);
