@@ -316,6 +316,7 @@ function nodeMetrics() {
       counts,
       standbys: () => ({ 2: { name: "m2" } }),
       witness: () => ({ state: "open" }),
+      recovery: () => ({ command: "quorate recover" }),
       roundTrips,
       waits: waitHistograms(),
       disk: { last: { freeBytes: 1, sizeBytes: 1 } },

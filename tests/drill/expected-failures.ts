@@ -10,9 +10,6 @@ export interface ExpectedFailure {
   readonly dependsOn?: string;
 }
 
-/** Instances that can't reach the cluster leave their jobs undone, and their informers fall behind the compaction. */
-const LIBRARY_CUT_OFF = /^stalled: \w+ of [ab] |^jobs: .* jobs are stuck|^informer: .* has been compacted/;
-
 export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
   {
     fault: "The client library stays at a broker that is cut off from the quorum.",
@@ -20,27 +17,6 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
     events: ["partition"],
     findings: /^stalled: \w+ of [ab] .* during the event$/,
     dependsOn: "the brokers that the instances have chosen",
-  },
-  {
-    fault:
-      "If an unlock or the finish of a job is among the lost writes, its key is back on a lease that the client keeps renewing.",
-    topologies: ["members", "witness", "standby"],
-    events: ["quorum-loss", "restore", "failover"],
-    findings: /^stalled: lock of |^jobs: .* jobs are stuck/,
-    dependsOn: "what was held at the last revision that is kept",
-  },
-  {
-    fault:
-      "Separate services can be recovered or restored only under a new name, which cuts off the applications on NATS.",
-    topologies: ["services"],
-    events: ["quorum-loss", "restore"],
-    findings: LIBRARY_CUT_OFF,
-  },
-  {
-    fault: "Separate services need --force-new-cluster, which uses the revisions of lost writes again.",
-    topologies: ["services"],
-    events: ["quorum-loss"],
-    findings: /^revisions: |^watch: .* events are missing|^informer: .* keys differ/,
   },
 ];
 

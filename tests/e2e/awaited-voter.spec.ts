@@ -84,7 +84,7 @@ describe("a voter that a majority needs", () => {
         texts.push(await quorate(cluster, ...words));
       for (const text of texts) {
         expect(text).toContain(`member ${id} was added as a voter, and has never started`);
-        expect(text).toContain("once with --force-new-cluster (a raft-node also needs a new --cluster");
+        expect(text).toContain("once with --force-new-cluster (a raft-node also needs a new --cluster-id");
         expect(text).not.toContain("member remove");
       }
 

@@ -103,8 +103,7 @@ describe("quorate recover", () => {
         const { members = [] } = await ask(cluster, "m1", "cluster/member/list", {}, token);
         return members.filter(({ isLearner }) => isLearner !== true).length === 3;
       });
-      for (const name of cluster.founders)
-        expect(existsSync(join(folder(name), "former-1/member/raft"))).toBe(true);
+      for (const name of cluster.founders) expect(existsSync(join(folder(name), "former-1"))).toBe(false);
     },
     240_000,
   );
@@ -231,38 +230,6 @@ describe("quorate recover", () => {
       await once(peer.listen(Number(new URL(peerUrl).port), "127.0.0.1"), "listening");
       const { stderr } = await quorate("recover", "--data-dir", cluster.planOf("m1").dataDir, "--yes");
       expect(stderr).toContain("runs, and may have a fuller copy");
-    },
-    240_000,
-  );
-
-  it.concurrent(
-    "leaves a former majority that has had a leader since, and doctor names the other cluster in both",
-    async () => {
-      await using cluster = await MemberCluster.plan({ members: 3 });
-      cluster.startFounders();
-      await cluster.leader();
-      await ask(cluster, "m1", "kv/put", { key: btoa("early") });
-      await Promise.all(cluster.founders.map((name) => cluster.kill(name)));
-      expect(await quorate("recover", "--data-dir", cluster.planOf("m1").dataDir, "--yes")).toMatchObject({
-        exitCode: 0,
-      });
-      cluster.start("m2");
-      cluster.start("m3");
-      await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
-      cluster.start("m1");
-      for (const [name, text] of [
-        ["m2", "has replaced this cluster"],
-        ["m1", "still runs"],
-      ] as const) {
-        await eventually(`${name} to notice`, WITHIN, () => cluster.logOf(name).includes("TWO CLUSTERS"));
-        expect(
-          await quorate("doctor", "--endpoints", cluster.planOf(name).address, "-w", "json"),
-        ).toMatchObject({
-          exitCode: 1,
-          stdout: expect.stringContaining(text),
-        });
-      }
-      expect((await ask(cluster, "m2", "kv/range", KEY)).kvs).toHaveLength(1);
     },
     240_000,
   );

@@ -33,6 +33,18 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
     return new SecuredMembers(members, certificates);
   }
 
+  /** Lets all members use a broker that runs already, instead of their own. */
+  useBroker(url: string): void {
+    for (const { name, flags, environment, natsUrl } of this.members.plans)
+      this.members.replan(name, {
+        environment,
+        flags: [
+          ...flags.filter((word) => !["--listen-nats-url", natsUrl].includes(word)),
+          `--nats-url=${url}`,
+        ],
+      });
+  }
+
   /** Starts the founders, turns users on, and writes a first key. */
   async found(): Promise<void> {
     this.members.startFounders();
@@ -68,8 +80,8 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
   }
 
   /** Runs `quorate recover --yes` on the machine of a member. */
-  recover(name: string, program = serviceMain("quorate")): Promise<Finished> {
-    const words = ["recover", "--yes", "--data-dir", this.pathOf(name), ...this.operator.login];
+  recover(name: string, program = serviceMain("quorate"), ...flags: readonly string[]): Promise<Finished> {
+    const words = ["recover", "--yes", "--data-dir", this.pathOf(name), ...this.operator.login, ...flags];
     return run(nodeExecutable, [program, ...words], { timeoutMs: 90_000 });
   }
 

@@ -123,7 +123,7 @@ export async function loseMemberDuringHealing(site: Site): Promise<void> {
   );
   await site.kill(dying);
   const { exitCode } = await operator.untilDoctor(survivor, "advise a recovery", ({ problems }) =>
-    problems.includes("`quorate recover`"),
+    problems.includes("`quorate recover --data-dir "),
   );
   expect(exitCode).toBe(1);
 }

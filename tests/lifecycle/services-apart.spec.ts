@@ -1,6 +1,8 @@
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 
+import { run } from "../harness/child-process";
+import { nodeExecutable, serviceMain } from "../harness/repository";
 import {
   checkTwoClusters,
   cutOffOneMember,
@@ -73,6 +75,15 @@ describe("services apart", () => {
   walk("keep the writes that only one raft-node has, and tell how to read them", (site) =>
     keepWritesOfOnlyHolder(site, join(site.diskOf("n1"), "set-aside-1")),
   );
+
+  walk("are recovered under their name when a second raft-node dies during a healing", async (site) => {
+    const { operator, names } = site;
+    await loseMemberDuringHealing(site);
+    const words = [serviceMain("quorate"), "recover", "--yes", "--data-dir", site.diskOf("n1")];
+    expect(await run(nodeExecutable, words, { timeoutMs: 90_000 })).toMatchObject({ exitCode: 0 });
+    site.start("n2");
+    await operator.untilHealthy(names);
+  });
 
   walk("go on with --force-new-cluster when a second raft-node dies during a healing", async (site) => {
     const { cluster, operator, names } = site;

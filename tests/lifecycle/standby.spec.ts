@@ -82,14 +82,7 @@ describe("a standby site", () => {
           : undefined;
       await using cluster = await SecuredMembers.plan({ members: 1, spare: 2 });
       const { members, operator } = cluster;
-      for (const { name, flags, environment, natsUrl } of shared ? members.plans : [])
-        members.replan(name, {
-          environment,
-          flags: [
-            ...flags.filter((word) => !["--listen-nats-url", natsUrl].includes(word)),
-            `--nats-url=${shared!.brokers[0]!.url}`,
-          ],
-        });
+      if (shared !== undefined) cluster.useBroker(shared.brokers[0]!.url);
       await twoSites(cluster, ["m2", "m3"]);
       await succeed(operator, "m1", "user", "add", "guest:guest");
       const { ID: lease } = await operator.client("m1").leaseGrant({ TTL: 600 });

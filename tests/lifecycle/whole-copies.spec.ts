@@ -210,7 +210,10 @@ describe("a recovered cluster that is lost", () => {
 
   walk("comes back from data that were set aside, if nobody had fetched its own", {}, async (cluster) => {
     const { members, operator } = cluster;
-    await cluster.kill(...THREE);
+    // With a write that the new cluster lacks, m2 can't follow with its data.
+    await cluster.kill("m1");
+    operator.giveUp([await operator.write("m2")]);
+    await cluster.kill("m2", "m3");
     expect(await cluster.recover("m1")).toMatchObject({ exitCode: 0 });
     members.start("m1");
     await operator.untilListed("m1");

@@ -128,6 +128,8 @@ function specsOf(suite: SpecSuite): string[] {
       return specs("tests/simulation", "healing");
     case "lives":
       return specs("tests/simulation", "life/");
+    case "recovery":
+      return specs("tests/simulation", "simulation/recovery/");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {

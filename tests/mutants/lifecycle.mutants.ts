@@ -10,17 +10,17 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "fuller-standby-follows",
     breaks: "a standby with writes beyond the failover keeps and reports them",
-    file: "libs/lifecycle/src/with-data.ts",
-    find: "!hasMore && mayKeepData(",
-    replace: "mayKeepData(",
+    file: "libs/lifecycle/src/meeting.ts",
+    find: "isSameLog && !hasMore && ",
+    replace: "isSameLog && ",
     ...LIVES,
   },
   {
     name: "old-site-serves-on",
-    breaks: "a site with a leader stops when it hears of a failover",
-    file: "libs/lifecycle/src/review.ts",
-    find: "successor?.replaced.isFailover === true",
-    replace: "successor?.replaced.isFailover === true && !own.hasLeader",
+    breaks: "a site that has served on stops when it hears that the failover is in use",
+    file: "libs/lifecycle/src/meeting.ts",
+    find: 'kind === "used" && from === clusterId',
+    replace: 'kind === "used" && from !== clusterId',
     ...LIVES,
   },
 
@@ -109,9 +109,9 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "former-member-hides-its-writes",
     breaks: "writes that a recovery lacks are reported",
-    file: "libs/lifecycle/src/with-data.ts",
-    find: "kept: earlier ?? kept",
-    replace: "kept: earlier",
+    file: "libs/lifecycle/src/meeting.ts",
+    find: "record.retirement?.kept ?? kept,",
+    replace: "record.retirement?.kept,",
     ...LIVES,
   },
   {
@@ -134,9 +134,9 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "former-member-drops-later-writes",
     breaks: "writes after a recovery stay in use",
-    file: "libs/lifecycle/src/with-data.ts",
-    find: "(copy.ledAt ?? 0) > replacedAt",
-    replace: "(copy.ledAt ?? 0) < 0",
+    file: "libs/lifecycle/src/meeting.ts",
+    find: "!isUnused && wroteAt > replacedAt",
+    replace: "isUnused && wroteAt > replacedAt",
     ...LIVES,
   },
   {
@@ -151,8 +151,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "recover-prefers-an-old-disk",
     breaks: "a recovered cluster comes before the one that it has replaced",
     file: "libs/lifecycle/src/recovery.ts",
-    find: 'return ancestorIn(one.lineage, other.lineage) !== undefined || compareCopies(one, other) === "ahead";',
-    replace: 'return isSameCluster(one.lineage, other.lineage) && compareCopies(one, other) === "ahead";',
+    find: "return supersedes(one.lineage, other.lineage);",
+    replace: "return false;",
     ...LIVES,
   },
   {
@@ -249,8 +249,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "gateway-changes-to-an-empty-cluster",
     breaks: "a gateway changes only to a successor",
     file: "libs/service/src/one-cluster/cluster-binding.ts",
-    find: "(!this.#hasHadLeader || this.options.followsUnrelated === true)",
-    replace: "(this.#hasHadLeader || true)",
+    find: "(!this.#hasHadLeader || this.options",
+    replace: "(true || this.options",
     ...LIVES,
   },
   {

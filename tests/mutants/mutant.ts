@@ -3,12 +3,20 @@ import { join } from "node:path";
 
 /**
  * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs: of the Raft
- * core by its transcripts, by the rules of the paper, by random clusters of cores, or by the search of all states; scenes, healings or
- * lives on simulated time; or the specs of one project. A path behind the slash selects some of its files.
+ * core by its transcripts, by the rules of the paper, by random clusters of cores, or by the search of all states; scenes, healings,
+ * lives or recoveries on simulated time; or the specs of one project. A path behind the slash selects some of its files.
  */
 export type Suite = "simulation" | SpecSuite;
 export type SpecSuite =
-  "transcripts" | "paper" | "core-random" | "search" | "scenes" | "healing" | "lives" | `unit:${string}`;
+  | "transcripts"
+  | "paper"
+  | "core-random"
+  | "search"
+  | "scenes"
+  | "healing"
+  | "lives"
+  | "recovery"
+  | `unit:${string}`;
 
 /** A planted bug, as data. Production code doesn't know it. */
 export interface Mutant {

@@ -232,11 +232,13 @@ export class DurabilityChecker {
   }
 
   /** The first entry of a term is the leader's own. The leader needs it to learn what is committed (thesis §6.4). */
-  #expectBeginning({ term, index, type }: Entry): void {
+  #expectBeginning({ term, index, type, data }: Entry): void {
     const before = this.#last;
     this.#last = { term, index };
     // With a witness, a leader appends further empty entries.
     if (type === "empty" && !(this.hasWitness && before?.term === term)) this.#begins(term, index);
+    // The source of a recovery writes its entry while its Raft is stopped.
+    if (type === "configuration" && decodeMembershipEntry(data).change.kind === "recover") return;
     if (before?.index === index - 1 && before.term < term && type !== "empty")
       this.#violated(`has a log in which term ${term} begins with a ${type}`);
   }

@@ -47,10 +47,11 @@ export class SimulatedDisks {
     return this.#created;
   }
 
-  /** Creates the log if there is none. */
-  openLog(clusterId: bigint): LogStorage {
+  /** Creates the log if there is none. @param clusterId `undefined`: opens the log of any cluster. */
+  openLog(clusterId: bigint | undefined): LogStorage {
     const { memberId, name, configuration, cacheBytesMax } = this.options;
     const options = { tailBytesMax: cacheBytesMax };
+    if (clusterId === undefined) return MemoryLogStorage.open(this.#log, undefined, options);
     if (this.#created) return MemoryLogStorage.open(this.#log, { clusterId, memberId }, options);
     this.#created = true;
     const identity = { clusterId, clusterName: "sim", memberId, memberName: name, directoryId: name };
@@ -60,6 +61,16 @@ export class SimulatedDisks {
   /** @param compacted The last compacted index of the log. */
   openState(compacted: LogIndex): MemorySnapshotStorage<StateColumn> {
     return new MemorySnapshotStorage(this.#state, compacted);
+  }
+
+  /** Opens a copy of the log and of the state. Only while it is down. */
+  openCopy(): { readonly log: LogStorage; readonly storage: MemorySnapshotStorage<StateColumn> } {
+    const log = MemoryLogStorage.open(filled(new MemoryLogDisk(), this.#log));
+    const { index } = log.start.compacted;
+    const { disk, sealed } = this.#state;
+    const place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS);
+    filled(place.disk, sealed?.index === index ? sealed.disk : disk);
+    return { log, storage: new MemorySnapshotStorage(place, index) };
   }
 
   openAnchor(): SlottedAnchor {
@@ -141,4 +152,12 @@ export class SimulatedDisks {
     this.failWrites("log", false);
     this.failWrites("state", false);
   }
+}
+
+function filled<Column extends string, Copy extends MemoryDisk<Column>>(
+  copy: Copy,
+  original: MemoryDisk<Column>,
+): Copy {
+  for (const column of original.columns) copy.tree(column).setPairs(original.tree(column).toArray());
+  return copy;
 }

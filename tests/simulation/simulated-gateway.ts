@@ -1,4 +1,4 @@
-import { seededPrng, type VirtualTime } from "@quorate/base";
+import { seededPrng, type Clock, type Scheduler } from "@quorate/base";
 import { NO_TRACER } from "@quorate/service";
 import type { LeaseId } from "@quorate/lease";
 import type { Transport } from "@quorate/transport";
@@ -27,7 +27,7 @@ export class SimulatedGateway {
       readonly limits?: SmallLimits["gateway"];
     },
     dependencies: {
-      readonly time: VirtualTime;
+      readonly time: Clock & Scheduler;
       readonly transport: Transport;
       readonly subjects: Subjects;
     },
@@ -90,6 +90,10 @@ export class SimulatedGateway {
 
   changeQuota(action: "set" | "remove", bytes: Uint8Array, done: AnswerCallback): void {
     this.#call(this.#gateway.quotas[action], bytes, done);
+  }
+
+  failOver(bytes: Uint8Array, done: AnswerCallback): void {
+    this.#call(this.#gateway.sites.failover, bytes, done);
   }
 
   askLease({ kind, bytes }: RawLeaseQuery, done: AnswerCallback): void {

@@ -1,12 +1,20 @@
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateMachineOptions } from "@quorate/state-machine";
+import type { ShortWay } from "@quorate/transport";
 import type { BackgroundWorkOptions } from "../../services/raft-node/src/apply/background-work";
 import type { QuotaOptions } from "../../services/raft-node/src/space/space-alarm";
 import type { AutoCompaction } from "../../services/raft-node/src/space/auto-compaction";
 import type { Placement } from "../../services/raft-node/src/sites/placements";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
+import type { RaftNode, RaftNodeDependencies, RaftNodeOptions } from "../../services/raft-node/src/raft-node";
+import type { SimulatedStart } from "./simulated-start";
 import type { LaneSpeed } from "./slow-lane";
 import type { SmallLimits } from "./small-limits";
+
+export interface Wiring {
+  readonly options: Partial<RaftNodeOptions>;
+  readonly dependencies: Partial<RaftNodeDependencies>;
+}
 
 export interface SimulatedMemberOptions {
   readonly name: string;
@@ -56,4 +64,8 @@ export interface SimulatedMemberOptions {
   readonly limits?: SmallLimits;
   /** True if it only communicates with other members. It serves no clients and doesn't announce its leadership. */
   readonly raftOnly?: boolean;
+  /** Returns the layer around each of its connections. */
+  readonly shortWay?: () => ShortWay;
+  /** Returns what a host that runs the real lifecycle adds to each start of the node. */
+  readonly wire?: (start: SimulatedStart, node: () => RaftNode) => Wiring;
 }

@@ -95,6 +95,8 @@ export class SimulatedMember implements CheckedMember {
   readonly changeListeners = new Set<() => void>();
   /** While this is true, the member can't apply puts. */
   failsEntries = false;
+  /** When its anchor was last written. */
+  anchoredAt = 0;
   readonly #build: BuildChoice;
   #durability: DurabilityChecker;
   readonly #hung = new Set<Disk>();
@@ -116,7 +118,13 @@ export class SimulatedMember implements CheckedMember {
   ) {
     const { time, prng, subjects } = dependencies;
     this.clock = new ProcessClock(time);
-    this.disks = new SimulatedDisks(options, { prng, cross: (boundary) => this.crashPoint.cross(boundary) });
+    this.disks = new SimulatedDisks(options, {
+      prng,
+      cross: (boundary) => {
+        this.crashPoint.cross(boundary);
+        if (boundary === "anchor-write") this.anchoredAt = time.now();
+      },
+    });
     this.#durability = this.#newDurabilityChecker();
     this.#build = new BuildChoice(options, { prng });
     this.#clusterId = options.clusterId;
@@ -331,6 +339,12 @@ export class SimulatedMember implements CheckedMember {
     return plan;
   }
 
+  /** A recovery has given its log to this cluster, while it was down. */
+  continueIn(clusterId: bigint): void {
+    this.#clusterId = clusterId;
+    this.#durability = this.#newDurabilityChecker();
+  }
+
   #newDurabilityChecker(): DurabilityChecker {
     const { voted, committed } = this.dependencies;
     const anchored = this.options.strictAnchor ? () => this.disks.anchored : undefined;
@@ -426,7 +440,7 @@ export class SimulatedMember implements CheckedMember {
   }
 
   #connect(): Transport {
-    const transport = this.dependencies.network.connect(this.name);
+    const transport = this.dependencies.network.connect(this.name, this.options.shortWay?.());
     return this.options.raftOnly === true ? peersOnly(transport) : transport;
   }
 

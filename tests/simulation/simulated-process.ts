@@ -258,8 +258,10 @@ export class SimulatedProcess {
     });
   }
 
-  #nodeOf({ log, state, decision }: SimulatedStart, observer: MemberObserver, bootNonce: number): RaftNode {
+  #nodeOf(start: SimulatedStart, observer: MemberObserver, bootNonce: number): RaftNode {
+    const { log, state, decision } = start;
     const { options } = this;
+    const wiring = options.wire?.(start, () => this.node);
     const { memberId, name, configuration, limits = LARGE_LIMITS } = options;
     const { prng, subjects, connect, durability, removed, outdated, damaged } = this.dependencies;
     const { incarnation, hardState, promised } = decision;
@@ -297,6 +299,7 @@ export class SimulatedProcess {
         unsafeOptions: [],
         clusterVersionMax: options.clusterVersionMax,
         bootNonce,
+        ...wiring?.options,
       },
       {
         transport: this.#process.over(connect()),
@@ -327,6 +330,7 @@ export class SimulatedProcess {
         removed,
         outdated,
         damaged,
+        ...wiring?.dependencies,
       },
     );
   }

@@ -5,10 +5,10 @@ import {
   remedyFor,
   remedyText,
   type KeptWrites,
-  type OtherCluster,
+  type LogEnd,
   type Remedy,
 } from "@quorate/lifecycle";
-import { includesMajority, isMajority } from "@quorate/quorum";
+import { includesMajority, isMajority, isStandby } from "@quorate/quorum";
 import { durationText, sizeText } from "./amounts";
 import type { BackupFacts, MemberOverview, SpaceFacts } from "./overview";
 import { isShownAsVoter } from "./shown-role";
@@ -161,12 +161,26 @@ export function absenceProblem({ name, id, peerUrls = [], absence }: MemberOverv
 }
 
 /** Whoever asks may be the one that is cut off, so this never says that the cluster has no leader. */
-export function noLeaderProblem(): Problem {
+/** @param members As far as they are known. They decide which command applies. */
+export function noLeaderProblem(members: readonly MemberOverview[] = []): Problem {
+  const answering = members.filter(({ state }) => state !== undefined);
+  const held = answering.find(({ state }) => state!.machine?.otherCluster?.split === "held");
+  if (held !== undefined) return twoClustersProblem(held);
+  const endOf = ({ state }: MemberOverview): LogEnd => state!.machine?.lastEntry ?? { term: 0, index: 0 };
+  const [newest] = answering.toSorted(
+    (a, b) => endOf(b).term - endOf(a).term || endOf(b).index - endOf(a).index,
+  );
+  const advice = {
+    kind: "restore-majority",
+    silent: members.flatMap((one) => (one.state === undefined && isShownAsVoter(one) ? one.name : [])),
+    at: newest && { name: newest.name, dataDir: newest.state!.machine?.dataDir },
+    standbySite: answering.find(isStandby)?.site,
+  } as const;
   return {
     subject: "leader",
     state: "error",
     text: "this member has no leader, because a majority of its voters doesn't run, or because it is cut off from them",
-    ...advised({ kind: "restore-majority" }),
+    ...advised(advice),
   };
 }
 
@@ -207,13 +221,16 @@ export function watchProblem(text: string): Problem {
   return { subject: "watches", state: "error", text, remedy };
 }
 
-export function twoClustersProblem(other: OtherCluster): Problem {
-  const state = other.mayBeIdle === true ? "warning" : "error";
+/** @param member It meets another cluster. */
+export function twoClustersProblem({ name, state: seen }: MemberOverview): Problem {
+  const { otherCluster, dataDir } = seen!.machine!;
+  const other = otherCluster!;
+  const state = other.mayBeIdle === true && other.split !== "serving" ? "warning" : "error";
   return {
     subject: "two clusters",
     state,
     text: otherClusterText(other),
-    ...advised(remedyFor(other)),
+    ...advised(remedyFor(other, { name, dataDir })),
   };
 }
 
@@ -284,8 +301,8 @@ export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | 
       (canRemove
         ? `Or start the voters that are down, and then remove it: quorate member remove ${ids[0]}. If none of them can come, `
         : "It can't be removed without a majority. If it will never come, ") +
-      `${survivor} once with --force-new-cluster (a raft-node also needs a new --cluster ` +
-      "and --cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which costs no majority.",
+      `${survivor} once with --force-new-cluster (a raft-node also needs a new ` +
+      "--cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which costs no majority.",
     action: { kind: "start", members: ids.map((id) => `member ${id}`) },
   };
 }

@@ -1,5 +1,4 @@
 import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
-import type { StandbyFlag } from "@quorate/quorum";
 import type { Activity } from "./activity";
 import type { CredentialFacts, OwnedCredential, ProcessFacts, ServiceOverview } from "./processes";
 import type { QueueFacts } from "./queues";
@@ -44,7 +43,7 @@ export interface OverviewDetails {
 }
 
 /** A member in an overview. */
-export interface MemberOverview extends StandbyFlag {
+export interface MemberOverview {
   /** In hexadecimal. */
   readonly id: string;
   readonly name: string;
@@ -56,6 +55,8 @@ export interface MemberOverview extends StandbyFlag {
   readonly site?: string | undefined;
   /** Set for a learner that waits to take the place of a silent voter. */
   readonly isSpare?: boolean | undefined;
+  /** Set for a learner that waits for a switch or a failover. */
+  readonly isStandby?: boolean | undefined;
   /** Only for a standby, if the leader knows how much of the log it has. */
   readonly lag?: Lag | undefined;
   /** Set if the member was added, and has not published its name yet. */
@@ -130,6 +131,8 @@ export interface MachineFacts {
   readonly settings: Readonly<Record<string, string>>;
   /** Set while this member meets another cluster of the same name. */
   readonly otherCluster?: OtherCluster | undefined;
+  /** Its `--data-dir`. Missing from earlier builds. */
+  readonly dataDir?: string | undefined;
   /** The peer URLs that it advertises. Missing from earlier builds. */
   readonly peerUrls?: readonly string[] | undefined;
   /** The members that don't answer it, by their ids in hexadecimal. Missing from earlier builds. */

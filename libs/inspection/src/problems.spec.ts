@@ -71,7 +71,7 @@ describe("problemsOf", () => {
     ],
     ["ffuu", /can't be removed without a majority.* greatest raft index once with --force-new-cluster/],
     ["Lfu", /^Start m3, .* remove it: quorate member remove 2\.$/],
-    ["fd", /^Ask the other members first.*quorate recover/],
+    ["fd", /^Start m2, or repair the network.*`quorate recover` on the machine of m1\./],
   ])("first tells the way out of %s", (roles, remedy) => {
     expect(problemsOf(cluster(roles))[0]?.remedy).toMatch(remedy);
   });
@@ -164,7 +164,13 @@ describe("problemsOf", () => {
   it.each([
     ["Lfa", [{ kind: "replace-member", name: "m3", id: "2", peerUrls: [] }]],
     ["Lfd", [{ kind: "start", members: ["m3"] }]],
-    ["fd", [{ kind: "restore-majority" }, { kind: "start", members: ["m2"] }]],
+    [
+      "fd",
+      [
+        { kind: "restore-majority", silent: ["m2"], at: { name: "m1" } },
+        { kind: "start", members: ["m2"] },
+      ],
+    ],
   ])("gives a program the steps for %s", (roles, actions) => {
     expect(problemsOf(cluster(roles)).map(({ action }) => action)).toEqual(actions);
   });

@@ -93,7 +93,8 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
   const claim = witness?.state === "error" ? witness : undefined;
   return [
     claim,
-    blocked ?? (isLeaderless ? noLeaderProblem() : undefined),
+    blocked ??
+      (isLeaderless && !isSplitBrain(twoClustersProblems(members)[0]) ? noLeaderProblem(members) : undefined),
     healing === undefined ? undefined : healingProblem(healing),
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
     ...members
@@ -111,7 +112,12 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     details?.backups && backupProblem(details.backups),
   ]
     .filter((problem) => problem !== undefined)
-    .sort(errorsFirst);
+    .sort((a, b) => Number(isSplitBrain(b)) - Number(isSplitBrain(a)) || errorsFirst(a, b));
+}
+
+/** It explains the members that are missing, and the advice to remove them would be wrong. */
+function isSplitBrain(problem: Problem | undefined): boolean {
+  return problem?.action?.kind === "keep-side";
 }
 
 function errorsFirst(a: Problem, b: Problem): number {
@@ -178,7 +184,7 @@ function memberProblem(member: MemberOverview, situation: Situation, time: numbe
 
 function twoClustersProblems(members: readonly MemberOverview[]): Problem[] {
   return members
-    .flatMap(({ state }) => state?.machine?.otherCluster ?? [])
+    .filter(({ state }) => state?.machine?.otherCluster !== undefined)
     .map(twoClustersProblem)
     .sort(errorsFirst)
     .slice(0, 1);

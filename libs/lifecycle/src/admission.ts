@@ -1,7 +1,7 @@
 import { hexId } from "@quorate/base";
 import { hasVote, majorityOf } from "@quorate/quorum";
 import type { Application, Facts, ListedMember, MemberReport, Verdict, RequestedRole } from "./facts";
-import type { Lineage } from "./lineage";
+import { continuesLog, type Lineage } from "./lineage";
 import { isOfCluster, leaderAmong } from "./leaders";
 import { vacatedBy } from "./moves";
 import { lineageOf, type Identity, type MemberRecord } from "./record";
@@ -76,6 +76,7 @@ export function requestedRoleOf(facts: Facts): RequestedRole {
     // The record of a raft-node goes aside with its data, and `rejoin` with it.
     const returns =
       rejoin !== undefined ||
+      folder.record.hasBegun ||
       (flags.isApart && folder.hasSetAside === true) ||
       flags.requestedRole === "return";
     return returns && isAfterFailover(facts) ? "standby" : "voter";
@@ -128,11 +129,7 @@ export function begin(
   if (isStored && record.admission?.isGranted === admission?.isGranted) {
     // A member that has found its cluster through a call didn't know the ancestors then. Its broker must tell them to a returning site.
     const { ancestors } = lineageOf(record, clusterId);
-    if (
-      flags.hasOwnBroker &&
-      network?.ancestors.length === 0 &&
-      ancestors.some(({ isFailover }) => isFailover)
-    )
+    if (flags.hasOwnBroker && network?.ancestors.length === 0 && ancestors.some(continuesLog))
       return { kind: "connect", network: { ...network, ancestors } };
     const warnings = flags.forceNewCluster
       ? ["--force-new-cluster has no effect: this member joins a cluster"]

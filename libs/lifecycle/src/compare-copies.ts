@@ -1,4 +1,12 @@
-import { ancestorIn, isSameCluster, type Ancestor, type Lineage, type LogEnd, type Fork } from "./lineage";
+import {
+  ancestorIn,
+  continuesLog,
+  isSameCluster,
+  type Ancestor,
+  type Lineage,
+  type LogEnd,
+  type Fork,
+} from "./lineage";
 import { endOf, partingOf, type RecentChanges } from "./recent-changes";
 
 /** The data of a member, or a backup. */
@@ -43,10 +51,10 @@ export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineag
   );
 }
 
-/** A member follows a failover before it has the whole log of the source. Until then, its own `end` is where it leaves the former cluster. */
+/** A member follows a recovery before it has the whole log of the source. Until then, its own `end` is where it leaves the former cluster. */
 export function ancestorsHeld({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
-  // The terms count on through failovers, but begin anew at a recovery.
-  const isInLog = (at: number): boolean => ancestors.slice(0, at + 1).every(({ isFailover }) => isFailover);
+  // The terms count on through recoveries in place, but begin anew where a copy is restored.
+  const isInLog = (at: number): boolean => ancestors.slice(0, at + 1).every(continuesLog);
   return ancestors.map((one, at) =>
     isInLog(at) && one.fork && compareLogEnds(end, one.fork) < 0 ? { ...one, fork: end } : one,
   );

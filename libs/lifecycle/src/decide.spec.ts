@@ -43,18 +43,6 @@ describe("a member with data", () => {
   );
 
   it.each([
-    ["a write after the recovery", { ...copyUpTo(12), ledAt: 5001 }, { rivalId: 8n }],
-    ["a write before it", { ...copyUpTo(12), ledAt: 5000 }, { retirement: { cause: "replaced" } }],
-    [
-      "only an election after it",
-      { ...copyUpTo(12), revision: 6, ledAt: 5001 },
-      { retirement: { cause: "replaced" } },
-    ],
-  ])("leaves the choice to a person only for writes since the recovery: %s", (_, copy, record) => {
-    expect(next({}, {}, { greetings: [successor(5)], copy })).toMatchObject({ kind: "write", record });
-  });
-
-  it.each([
     [{ kind: "wait", why: "" }, { kind: "wait" }],
     [{ kind: "refused", why: "" }, { kind: "refuse" }],
     [
@@ -174,7 +162,11 @@ describe("a member with data", () => {
   });
 
   it("reports its writes if it gives way to a backup that may be of another cluster", () => {
-    const step = next({}, {}, { greetings: [successor(ANY_MARK)] });
+    const step = next(
+      {},
+      {},
+      { greetings: [successor(ANY_MARK)], copy: { ...copyUpTo(10), fork: undefined } },
+    );
     expect(step).toHaveProperty("record.retirement.kept", { fromRevision: undefined, toRevision: 6 });
   });
 

@@ -1,8 +1,8 @@
 import { checkStep } from "./check-step";
 import type { Facts } from "./facts";
-import { afterFailovers } from "./failover";
 import { adoptIdsOfData } from "./raft-node-ids";
 import { refuse, type Step } from "./step";
+import { afterRecoveries } from "./succession";
 import { decideWithData, noteRival } from "./with-data";
 import { decideTakeover, decideWithoutData } from "./without-data";
 
@@ -11,7 +11,7 @@ import { decideTakeover, decideWithoutData } from "./without-data";
  * operator's order, the member's own data, the data of etcd, a running cluster. Only without any of them is a new cluster founded.
  */
 export function decide(facts: Facts): Step {
-  const step = nextStep(afterFailovers(facts));
+  const step = nextStep(afterRecoveries(facts));
   checkStep(facts, step);
   return step;
 }

@@ -74,7 +74,8 @@ export interface Flags {
  * Work that a start must finish before it may look at the data.
  * - "settling": an operator may have replaced `member/`.
  * - "initial-backup": the founders have agreed on a new cluster, and this one has not restored its first data yet.
- * - "succession": the data become those of the cluster after a failover.
+ * - "succession": the data become those of the cluster after a recovery.
+ * - "recovery": `quorate recover` has restored a backup beside the data, which it replaces.
  */
 export type UnfinishedWork = "recovery" | "settling" | "set-aside" | "initial-backup" | "succession";
 
@@ -161,7 +162,8 @@ export type Question =
       readonly asked: readonly bigint[];
       readonly clusterIdentity: ClusterIdentity;
     }
-  | { readonly about: "copy"; readonly fromIndex: number | undefined }
+  /** `fork`: the entry at which a successor has left this cluster. */
+  | { readonly about: "copy"; readonly fromIndex: number | undefined; readonly fork?: LogEnd | undefined }
   | { readonly about: "room"; readonly part: Fence["part"] };
 
 /**
@@ -174,6 +176,8 @@ export interface Answers {
   readonly greetings: readonly (Greeting | NoGreeting)[];
   /** The brokers that have called this process lately, and are not connected to it. */
   readonly callers: readonly BrokerName[];
+  /** What members of other clusters have said in such calls. It comes with `callers`. */
+  readonly claims: readonly Claim[];
   readonly founders: readonly AskedFounder[];
   /** From all members that run on the same brokers, of whatever cluster. */
   readonly notices: readonly Notice[];
@@ -231,7 +235,28 @@ export interface Surroundings {
   readonly vacated?: readonly Vacated[] | undefined;
   /** Another cluster with a leader that it meets itself. */
   readonly rival?: OtherCluster | undefined;
+  readonly claim?: Claim | undefined;
+  /** A recovery has made its cluster, and it knows of no client's write since. */
+  readonly isUnused?: boolean | undefined;
 }
+
+/**
+ * What a member tells the other cluster when a predecessor and its successor meet. See `meeting.ts`.
+ * - "outlived": the predecessor has served on, has all that the successor began with, and has a leader.
+ * - "leaderless": the same without a leader, so that nobody could go back to it.
+ * - "used": the successor has taken writes.
+ * - "held": the predecessor has writes of its own, and has stopped serving.
+ */
+export interface Claim {
+  readonly kind: (typeof CLAIM_KINDS)[number];
+  /** The ids of the sender's cluster and of the other one. */
+  readonly from: bigint;
+  readonly about: bigint;
+  /** The successor's last order that a predecessor knows. */
+  readonly orderedAt: number;
+}
+
+export const CLAIM_KINDS = ["outlived", "leaderless", "used", "held"] as const;
 
 /** A running member's view of who leads. */
 export interface Notice extends Surroundings {
@@ -296,4 +321,11 @@ export interface MeasuredCopy extends Pick<Copy, "last"> {
   readonly ledAt?: number | undefined;
   /** Whether the member is a learner, both at `committed` and at the end of its log. */
   readonly isLearner?: boolean | undefined;
+  /** A recovery has made its cluster, and its log has no client's write since. */
+  readonly isUnused?: boolean | undefined;
+  /** That of the question. */
+  readonly fork?: LogEnd | undefined;
+  readonly lacksFork?: boolean | undefined;
+  /** No client's write after `fork` is later than this time, in milliseconds since 1970. `undefined`: it has no such write. */
+  readonly wroteAt?: number | undefined;
 }

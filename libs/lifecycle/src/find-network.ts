@@ -1,6 +1,7 @@
 import type { BrokerName, Facts, Greeting, Network } from "./facts";
+import { orderedAt } from "./lineage";
 import { ask, connectTo, refuse, type Step } from "./step";
-import { greeted } from "./successors";
+import { clusterIdIn, greeted } from "./successors";
 
 /**
  * Connects a member without data to the brokers of its cluster. As in etcd, the token counts only for a new cluster, so the name may
@@ -8,7 +9,8 @@ import { greeted } from "./successors";
  *
  * @returns `undefined` once the member is where it belongs.
  */
-export function findNetwork(facts: Facts): Step | undefined {
+export function findNetwork(given: Facts): Step | undefined {
+  const facts = withoutCancelled(given);
   const { flags, folder, heard, network } = facts;
   const { record } = folder;
   const own = { cluster: flags.cluster, brokerCluster: flags.cluster, ancestors: [], peers: [] };
@@ -23,6 +25,8 @@ export function findNetwork(facts: Facts): Step | undefined {
   if (heard.greetings === undefined) return ask({ about: "greetings", urls, purpose: "check" });
   if (heard.callers === undefined) return ask({ about: "callers" });
   const present: Network = network ?? own;
+  const back = leaveCancelled(facts, present, urls);
+  if (back !== undefined) return back;
   const named = [...greeted(heard.greetings), ...(isFounder ? heard.callers : [])].filter(
     ({ cluster }) => cluster === present.cluster,
   );
@@ -45,6 +49,38 @@ export function findNetwork(facts: Facts): Step | undefined {
   return connectTo(heard.notices?.length ? present : networkAt(best, urls), network);
 }
 
+/** Members that wait at the brokers of a cancelled recovery look like a newer cluster, and would keep each other there. */
+function withoutCancelled(facts: Facts): Facts {
+  const { folder, heard } = facts;
+  if (folder.record.cancelled === undefined) return facts;
+  const greetings = heard.greetings?.filter((one) => "problem" in one || !isCancelled(one, facts));
+  const callers = heard.callers?.filter((one) => !isCancelled(one, facts));
+  return { ...facts, heard: { ...heard, ...(greetings && { greetings }), ...(callers && { callers }) } };
+}
+
+function isCancelled(name: Named, { folder: { record } }: Facts): boolean {
+  const { clusterId, orderedAt: at = -1 } = record.cancelled ?? {};
+  return clusterIdIn(name) === clusterId && orderedAt({ ancestors: [], ...name }) <= at;
+}
+
+/** A member that waits to join a recovered cluster goes to the former one, if that has outlived it and no member of it runs any more. */
+function leaveCancelled(facts: Facts, present: Network, urls: readonly string[]): Step | undefined {
+  const { flags, folder, heard } = facts;
+  const found = greeted(heard.greetings!).filter(({ cluster }) => cluster === present.cluster);
+  if (isCancelled(present, facts))
+    return found[0] && connectTo(networkAt(newestFirst(found)[0]!, urls), present);
+  const claim = heard.claims?.find(
+    ({ kind, about }) => kind === "outlived" && about === clusterIdIn(present),
+  );
+  if (claim === undefined || claim.orderedAt < orderedAt(present)) return undefined;
+  if (heard.notices === undefined) return ask({ about: "notices" });
+  const brokers = flags.brokersOf(present.cluster, claim.from);
+  const rejoin = found.flatMap(({ url, brokerCluster }) => (brokerCluster === brokers ? url : []));
+  if (heard.notices.length > 0 || rejoin.length === 0) return undefined;
+  const cancelled = { clusterId: claim.about, orderedAt: claim.orderedAt };
+  return { kind: "write", record: { ...folder.record, rejoin, cancelled } };
+}
+
 /** Learns the name from the first address that has a member, or else from a cluster that calls. */
 function findToJoin({ flags, folder, heard, elapsedMs }: Facts, urls: readonly string[]): Step {
   if (heard.greetings === undefined) return ask({ about: "greetings", urls, purpose: "join" });
@@ -52,7 +88,9 @@ function findToJoin({ flags, folder, heard, elapsedMs }: Facts, urls: readonly s
   const given = flags.givenCluster;
   // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name of their own.
   const isWanted = ({ cluster, brokerCluster }: BrokerName): boolean =>
-    isRejoining ? brokerCluster !== cluster : cluster === (given ?? cluster);
+    isRejoining
+      ? brokerCluster !== cluster || folder.record.cancelled !== undefined
+      : cluster === (given ?? cluster);
   const [found] = newestFirst(greeted(heard.greetings).filter(isWanted));
   if (found !== undefined) return { kind: "connect", network: networkAt(found, urls) };
   if (heard.callers === undefined) return ask({ about: "callers" });

@@ -91,18 +91,6 @@ export function ancestorIn(
     : found;
 }
 
-/** Whether a failover has replaced `clusterIdentity`, and `successor` comes from that. */
-export function hasFailedOverFrom(
-  successor: Pick<Lineage, "ancestors"> | undefined,
-  clusterIdentity: ClusterIdentity | undefined,
-): boolean {
-  return (
-    successor !== undefined &&
-    clusterIdentity !== undefined &&
-    ancestorIn(successor, clusterIdentity)?.isFailover === true
-  );
-}
-
 export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
   return isInPlace === true || isFailover === true;
 }

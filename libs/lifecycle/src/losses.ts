@@ -65,11 +65,16 @@ function lossInOneCluster(other: FoundData, chosen: FoundData, relation: Relatio
   return { kind: "acknowledged", fromRevision: shared === undefined ? undefined : shared + 1, isExact };
 }
 
-/** Says what is lost, or may be, if `chosen` becomes the cluster. If that is anything certain, it says the same for the other choices. */
-export function lossLines(chosen: FoundData, survey: Survey): string[] {
+/**
+ * Says what is lost, or may be, if `chosen` becomes the cluster. If that is anything certain, it says the same for the other choices.
+ *
+ * @param keepsSide The operator has chosen a side of a split brain, so neither another copy nor a plain restart is an alternative.
+ */
+export function lossLines(chosen: FoundData, survey: Survey, keepsSide = false): string[] {
   const copies = fullestFirst(survey.copies);
   const own = linesAgainst(chosen, copies);
-  const choices = own.some((line) => line.startsWith(LOST)) ? copies.filter((copy) => copy !== chosen) : [];
+  const choices =
+    !keepsSide && own.some((line) => line.startsWith(LOST)) ? copies.filter((copy) => copy !== chosen) : [];
   return [
     ...own,
     ...unseenLines(chosen, survey),
@@ -83,9 +88,26 @@ export function lossLines(chosen: FoundData, survey: Survey): string[] {
         ? [`With --use ${choice.name}, no copy above has more${except}.`]
         : [`With --use ${choice.name} instead:`, ...lines.map((line) => `  ${line}`)];
     }),
-    ...restartLines(survey),
+    ...(keepsSide ? [] : restartLines(survey)),
   ];
 }
+
+/** Says how old a copy's data are. The last heartbeat doesn't tell that, because a member that lags still hears its leader. */
+export function ageText(writtenAt: number | undefined, now: number): string {
+  if (writtenAt === undefined) return "the time of its newest write is unknown";
+  const seconds = Math.max(0, Math.round((now - writtenAt) / 1000));
+  const age =
+    seconds < 600
+      ? `${seconds} s`
+      : seconds < 36_000
+        ? `${Math.round(seconds / 60)} minutes`
+        : `${Math.round(seconds / 3600)} hours`;
+  return `its newest write is ${age} old`;
+}
+
+/** What every recovery means for applications. */
+export const AFTERMATH =
+  "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
 
 const LOST = "LOST";
 

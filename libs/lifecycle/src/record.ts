@@ -1,4 +1,4 @@
-import type { Lineage, Fork } from "./lineage";
+import type { Ancestor, Lineage, Fork, Successor } from "./lineage";
 import type { KeptWrites } from "./remedy";
 
 /** What a data directory says about its member. */
@@ -19,9 +19,13 @@ export interface MemberRecord {
   readonly retirement?: Retirement | undefined;
   /** Peer URLs of a recovered cluster that this member shall join, whatever its flags say. */
   readonly rejoin?: readonly string[] | undefined;
+  /** The peer URLs of the cluster that a recovery has replaced. A claim is answered there, even if the operator has removed those members. */
+  readonly predecessorPeers?: readonly string[] | undefined;
+  /** The recovery that was cancelled, while this member goes back to the former cluster. Brokers of that recovery don't attract it. */
+  readonly cancelled?: Successor | undefined;
   /**
-   * The id of this member's cluster, if that cluster has gone on although `quorate recover` has replaced it. Both clusters may then have
-   * writes that the other lacks, so only a person may end one of them.
+   * The id of this member's cluster, if it was restored on purpose although a recovery has replaced a cluster with that id. Neither of
+   * them stops the other. Earlier builds also set this in a split brain.
    */
   readonly rivalId?: bigint | undefined;
   /** This member's own peer URLs at its last start. A copy of the folder on another machine looks for its original there. */
@@ -36,29 +40,49 @@ export interface MemberRecord {
   readonly vacated?: readonly Vacated[] | undefined;
   /** The cluster that this member has left by `--force-new-cluster`, under the same name. A majority of its voters may still serve. */
   readonly forcedFrom?: { readonly clusterId: bigint; readonly voters: readonly Voter[] } | undefined;
-  /** A failover has chosen this member as its source. The next start begins it, or drops it. */
+  /** An order that an earlier build has stored at the source of a failover. The next start turns it into a succession. */
   readonly failoverOrder?: FailoverOrder | undefined;
-  /** A cluster that has failed over from this one. Shared brokers don't greet, so the running member notes it for its next start. */
+  /** The ids of clusters that were proposed to this member in a failover, and may have begun. The next failover replaces them too. */
+  readonly proposals?: readonly bigint[] | undefined;
+  /** A cluster that has replaced this one. Shared brokers don't greet, so the running member notes it for its next start. */
   readonly successor?: Lineage | undefined;
-  /** Set while the data are made those of the cluster after a failover. See `failover.ts`. */
+  /** Set while the data are made those of the cluster after a recovery. See `succession.ts`. */
   readonly succession?: Succession | undefined;
+  /** This member has followed a recovery with its data, and must still ask the leader for its place. */
+  readonly mayBeUnlisted?: boolean | undefined;
+  /** The former cluster has served on, at these peer URLs. The next start checks whether this member may go back. See `meeting.ts`. */
+  readonly outlivedBy?: readonly string[] | undefined;
+  /** That check has found a client's write in the log, which the state may not show yet. */
+  readonly isUsed?: boolean | undefined;
+  readonly split?: Split | undefined;
 }
 
-export interface FailoverOrder {
-  /** The new one. */
-  readonly clusterId: bigint;
-  /** In milliseconds since 1970. */
-  readonly orderedAt: number;
+export interface FailoverOrder extends Successor {
   /** The end of its log at that time, and the revision that it had applied. */
   readonly held: Fork;
-  /** The clusters of earlier orders whose source fell silent. If one of them has begun and returns, it must give way. The newest comes first. */
+  /** See `proposals`. */
   readonly abandoned?: readonly bigint[] | undefined;
 }
 
 export interface Succession {
   readonly lineage: Lineage;
-  /** The source writes the failover into its log. The others get that entry from it. */
+  /** The source writes the recovery into its log. The others get that entry from it. */
   readonly isSource: boolean;
+  /** The sites that vote afterwards. Default: the voters stay. */
+  readonly sites?: readonly string[] | undefined;
+  /** The source's addresses. Default: those in the list of members. */
+  readonly peerUrls?: readonly string[] | undefined;
+  readonly formerPeers?: readonly string[] | undefined;
+  readonly mayBeUnlisted?: boolean | undefined;
+}
+
+/** A split brain: this member's cluster and another one each have writes that the other lacks. */
+export interface Split {
+  /** This member's cluster. */
+  readonly clusterId: bigint;
+  readonly rival: Successor & Pick<Ancestor, "nextRevision">;
+  /** This side has stopped serving: its Raft stands still, until `quorate recover --keep` has chosen a side. */
+  readonly isHeld: boolean;
 }
 
 export interface Vacated {
@@ -119,6 +143,10 @@ export interface Retirement {
 /** Returns the lineage of a member of this cluster. What the record says about another cluster is left over from other data. */
 export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage {
   return lineage?.clusterId === clusterId ? lineage : { clusterId, ancestors: [] };
+}
+
+export function splitOf({ split }: MemberRecord, clusterId: bigint): Split | undefined {
+  return split?.clusterId === clusterId ? split : undefined;
 }
 
 /** Derives a cluster's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */

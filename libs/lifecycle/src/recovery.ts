@@ -7,10 +7,11 @@ import {
 } from "@quorate/quorum";
 import { compareCopies, compareLogEnds, ancestorsHeld, type Copy } from "./compare-copies";
 import {
-  ancestorIn,
   ANCESTORS_MAX,
   ANY_MARK,
   isSameCluster,
+  rankedBy,
+  supersedes,
   type Ancestor,
   type Fork,
   type Lineage,
@@ -30,13 +31,22 @@ export interface FoundData extends Copy {
   /** Set if its member must not vote with these data again. */
   readonly retiredAs?: Retirement["cause"] | undefined;
   /** Set for data that a member has given up, with the names that this member and its cluster had. */
-  readonly setAside?: { readonly directory: string; readonly name: string; readonly cluster: string };
+  readonly setAside?: {
+    readonly directory: string;
+    readonly name: string;
+    readonly cluster: string;
+    readonly memberId?: bigint;
+  };
   /** Set if its log may be longer. At its client address, a member of an earlier build tells only its term and its commit index. */
   readonly mayHaveMore?: boolean;
   /** Set for a member whose data directory is here. */
   readonly folder?: string;
   /** When a backup was made, in milliseconds since 1970. */
   readonly madeAt?: number;
+  /** When the leader wrote its newest revision, in milliseconds since 1970. */
+  readonly writtenAt?: number | undefined;
+  /** Its log has lost entries that its state has, so the log can't go on. */
+  readonly isLogShort?: boolean;
 }
 
 /** Returns what a member's record says about its data, which are of this cluster. */
@@ -80,6 +90,8 @@ export interface Survey {
   readonly running: readonly bigint[];
   /** The name of a member that says it has a leader. */
   readonly led: string | undefined;
+  /** Whether all members have last run a build that can follow a recovery in place. */
+  readonly canFollow?: boolean | undefined;
 }
 
 export const BACKUP = "backup";
@@ -102,16 +114,13 @@ export function fullestFirst(copies: readonly FoundData[]): FoundData[] {
       compareLogEnds(b.last, a.last) ||
       Number(b.folder !== undefined) - Number(a.folder !== undefined),
   );
-  // The comparison is only a partial order, so a sort can't use it.
-  return copies.map(() => {
-    const best = left.findIndex((copy) => !left.some((other) => surpasses(other, copy)));
-    return left.splice(Math.max(0, best), 1)[0]!;
-  });
+  return rankedBy(left, surpasses);
 }
 
 function surpasses(one: FoundData, other: FoundData): boolean {
   if (mayPrecedeRestore(one, other)) return false;
-  return ancestorIn(one.lineage, other.lineage) !== undefined || compareCopies(one, other) === "ahead";
+  if (!isSameCluster(one.lineage, other.lineage)) return supersedes(one.lineage, other.lineage);
+  return compareCopies(one, other) === "ahead";
 }
 
 /**
@@ -179,9 +188,17 @@ export function ancestorsOf(
   const forkless = others.flatMap(({ ancestors }) =>
     ancestors.map(({ clusterId, mark }) => ({ clusterId, mark, replacedAt })),
   );
-  return [...all, ...forkless]
-    .filter((ancestor, at, list) => list.findIndex((one) => standsFor(one, ancestor)) === at)
-    .slice(0, ANCESTORS_MAX);
+  return withinLimit(
+    [...all, ...forkless].filter(
+      (ancestor, at, list) => list.findIndex((one) => standsFor(one, ancestor)) === at,
+    ),
+  );
+}
+
+/** The first cluster stays, because the flags of raft-nodes name it. It is the last one with a fork. */
+export function withinLimit(ancestors: readonly Ancestor[]): Ancestor[] {
+  const first = ancestors.findLastIndex(({ fork }) => fork !== undefined);
+  return ancestors.filter((_, at) => at < ANCESTORS_MAX - 1 || at === Math.max(first, ANCESTORS_MAX - 1));
 }
 
 /** Whether a lineage that names `one` need not name `other`, because that is the same cluster, or only its id is known. */

@@ -12,15 +12,34 @@ export interface OtherCluster {
   readonly mayBeIdle?: boolean | undefined;
   /** Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two the other cluster is. */
   readonly twin?: "original" | "copy" | undefined;
+  /**
+   * Set if a recovery has made one cluster from the other, and the older one has taken writes since. In a split brain it says what this side
+   * does. "cancelling": the other cluster is unused, and goes back by itself.
+   */
+  readonly split?: "held" | "serving" | "cancelling" | undefined;
+}
+
+/** A member, and its `--data-dir` if that is known. */
+export interface MemberPlace {
+  readonly name: string;
+  readonly dataDir?: string | undefined;
 }
 
 /** Returns what an operator can do about another cluster. */
-export function remedyFor({ twin }: OtherCluster): Remedy {
+export function remedyFor({ twin, split }: OtherCluster, at?: MemberPlace): Remedy {
+  if (split !== undefined)
+    return split === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at };
   return { kind: twin === undefined ? "choose-cluster" : "separate-copy" };
 }
 
 /** Says what has happened, for the log, the health pages and `quorate doctor`. */
-export function otherClusterText({ url, isSuccessor, isUnrelated, twin }: OtherCluster): string {
+export function otherClusterText({ url, isSuccessor, isUnrelated, twin, split }: OtherCluster): string {
+  if (split === "held")
+    return `split brain: a recovery has replaced this cluster by the one at ${url}, but this one has taken writes since. It has stopped serving, and keeps its data`;
+  if (split === "serving")
+    return `split brain: the cluster that this one has replaced still runs at ${url}, with writes that nobody has given up. Only this side serves`;
+  if (split === "cancelling")
+    return `a recovery has replaced this cluster by the one at ${url}, but this one has taken writes since, and goes on`;
   if (twin === "original")
     return `this cluster runs on a copy of the data of the one at ${url}, and keeps away from it`;
   if (twin === "copy")
@@ -46,7 +65,18 @@ export type Remedy =
   /** These members are silent, and the cluster needs them. */
   | { readonly kind: "start"; readonly members: readonly string[] }
   /** No majority can be heard from here. It may still run behind a broken network. */
-  | { readonly kind: "restore-majority" }
+  | {
+      readonly kind: "restore-majority";
+      /** The voters that don't answer. Missing if this member has no data, or if nobody could tell. */
+      readonly silent?: readonly string[] | undefined;
+      /** The most up-to-date member that answers. */
+      readonly at?: MemberPlace | undefined;
+      /** Set if standbys answer. */
+      readonly standbySite?: string | undefined;
+    }
+  /** A split brain after a recovery. `at` is a member of the side that tells of it. */
+  | { readonly kind: "keep-side"; readonly at?: MemberPlace | undefined }
+  | { readonly kind: "await-cancel" }
   /** Empty founders wait for these founders. `mayLeaveOut`: the flag `--initial-cluster-without` exists here. */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
   /** The member must not come back under its id, which is in hexadecimal. */
@@ -78,14 +108,22 @@ export function remedyText(remedy: Remedy): string {
         `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}. ` +
         "A member that runs already says in its log what it waits for."
       );
-    case "restore-majority":
+    case "restore-majority": {
+      const { silent = [], at, standbySite } = remedy;
+      const where =
+        standbySite === undefined ? ` on the machine of ${at?.name ?? "a member that has its data"}` : "";
       return (
-        "Ask the other members first: they may be a majority behind a broken network. If their site is lost and this is a standby, " +
-        "run `quorate site failover`. If they are a majority, and the network is sound, move " +
-        "this data directory away, and add this member anew. If they don't run, start each one that has its " +
-        "data. If a majority is lost for good, run `quorate recover` on a member that is left. A raft-node, or a member with " +
-        "--nats-url, needs --force-new-cluster; newer writes may be missing in the copy that you choose."
+        `Start ${silent.join(", ") || "the other members"}, or repair the network: that loses nothing. If a majority is lost for good, ` +
+        `run \`${recoveryCommand(remedy)}\`${where}. It shows what is lost, and asks first.`
       );
+    }
+    case "keep-side":
+      return (
+        `To keep this side, run \`${recoveryCommand({ at: remedy.at }).replace("recover", "recover --keep")}\` on the machine of ${remedy.at?.name ?? "one of its members"}. ` +
+        "To keep the other side, do the same there. The command shows what is lost, and asks first."
+      );
+    case "await-cancel":
+      return "Nothing is needed: the other cluster goes back to this one if it has taken no write. If this lasts, repair the network from it to this one.";
     case "start-founders":
       return remedy.mayLeaveOut
         ? `Start ${remedy.members.join(", ")}. If data of this cluster may be there, wait for them: they may be the only copy. If the ` +
@@ -112,7 +150,7 @@ export function remedyText(remedy: Remedy): string {
       );
     case "choose-data":
       return (
-        "To go on with these data, start this member with --force-new-cluster (a raft-node also needs a new cluster name); writes that " +
+        "To go on with these data, start this member with --force-new-cluster; writes that " +
         `only the others had are missing there. To join the others instead, move the data directory away, and start it ${ADD_AGAIN}.`
       );
     case "read-kept-writes":
@@ -122,6 +160,17 @@ export function remedyText(remedy: Remedy): string {
         `http://127.0.0.1:12380 --listen-nats-url off\`.`
       );
   }
+}
+
+/** Returns the one command that ends a quorum loss. */
+export function recoveryCommand({
+  at,
+  standbySite,
+}: Omit<Extract<Remedy, { kind: "restore-majority" }>, "kind">): string {
+  if (standbySite !== undefined) return `quorate site failover ${standbySite}`;
+  if (at?.dataDir === undefined) return "quorate recover";
+  const isPlain = /^[\w./-]+$/.test(at.dataDir);
+  return `quorate recover --data-dir ${isPlain ? at.dataDir : `'${at.dataDir.replaceAll("'", "'\\''")}'`}`;
 }
 
 /** Says which writes were kept, as the end of a sentence: "revisions 5 to 9". */

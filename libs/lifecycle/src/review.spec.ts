@@ -1,7 +1,8 @@
 import { greeting, IDENTITY, says } from "../testing/starting-member";
 import type { Flags, Greeting, Notice } from "./facts";
 import type { Vacated } from "./record";
-import { review, sortVoters, watchedUrls, type RunningFacts } from "./review";
+import { review, sortVoters, watchedUrls } from "./review";
+import type { RunningFacts } from "./running-facts";
 
 const LINEAGE = { clusterId: 9n, ancestors: [] };
 const LONG_MS = 60_000;
@@ -9,6 +10,7 @@ const LONG_MS = 60_000;
 /** Reviews m1, whose brokers are those of a forced or recovered cluster if its id is odd. */
 function reviewed(more: Partial<RunningFacts>, founders = 3, hasLeader = true) {
   const flags = {
+    hasOwnBroker: true,
     founders: Array.from({ length: founders }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` })),
     ...{ peerUrls: ["http://new1"], givenPeers: [] },
     brokersOf: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
@@ -16,7 +18,8 @@ function reviewed(more: Partial<RunningFacts>, founders = 3, hasLeader = true) {
   const own = { clusterId: 9n, revision: 5, lastIndex: 9, appliedIndex: 9, hasLeader };
   return review({
     ...{ flags, own, record: { hasBegun: true }, cluster: "c", lineage: LINEAGE },
-    ...{ memberId: 1n, members: [], heard: {}, metMs: LONG_MS, ...more },
+    ...{ memberId: 1n, members: [], heard: {}, metMs: LONG_MS },
+    ...{ writes: { after: 0, isUnused: false, lacks: () => false }, ...more },
   });
 }
 
@@ -56,25 +59,6 @@ describe("a forced member", () => {
   it("ignores a cluster with another name", () => {
     const greetings = [greeting("m2", { cluster: "d", brokerCluster: "d" })];
     expect(reviewed({ heard: { greetings } })).toEqual({ meetsOtherBrokers: false });
-  });
-});
-
-describe("a member whose cluster was recovered elsewhere", () => {
-  const heard = { greetings: [greeting("m2", { brokerCluster: "c~11", ancestors: [{ clusterId: 9n }] })] };
-
-  it("gives way if it has no leader, and lets its next start find the successor", () => {
-    const changes = { formerPeers: ["http://m2"] };
-    expect(reviewed({ heard }, 3, false)).toEqual({ step: { kind: "restart", changes } });
-    const record = { hasBegun: true, ...changes };
-    expect(reviewed({ heard, record }, 3, false)).toEqual({ step: { kind: "restart" } });
-  });
-
-  it("stays for good once it has had a leader beside the successor", () => {
-    expect(reviewed({ heard }).step).toEqual({ kind: "change", changes: { rivalId: 9n } });
-    expect(reviewed({ heard, record: { hasBegun: true, rivalId: 9n } }, 3, false)).toEqual({
-      otherCluster: { url: "http://m2", isSuccessor: true },
-      rival: { url: "http://m2", isSuccessor: true },
-    });
   });
 });
 
@@ -195,6 +179,13 @@ describe("a running member", () => {
     expect(reviewed({ lineage, heard: { greetings: [other] } }).rival).toMatchObject({ isUnrelated: true });
   });
 
+  it("stays ready after a restore beside one member of a cluster that was recovered before", () => {
+    const greetings = [greeting("m3", { brokerCluster: "c~5", ancestors: [{ clusterId: 4n }] })];
+    const met = (restoredIndex?: number) =>
+      reviewed({ lineage: { ...LINEAGE, restoredIndex }, heard: { greetings } });
+    expect([met(7).otherCluster?.mayBeIdle, met().otherCluster?.mayBeIdle]).toEqual([true, false]);
+  });
+
   it("counts the voters that it has left only for their own cluster", () => {
     const voters = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: [] }));
     const record = { hasBegun: true, forcedFrom: { clusterId: 7n, voters } };
@@ -216,12 +207,6 @@ describe("a running member", () => {
     const members = ["c", "a"].map((url) => ({ id: 2n, peerUrls: [url] }));
     expect(reviewed({ record, members }).step).toEqual({ kind: "change", changes: { formerPeers: ["b"] } });
     expect(reviewed({ record, members: members.slice(0, 1) }).step).toBeUndefined();
-  });
-
-  it("gives way at once to a successor among its peers", () => {
-    const greetings = [greeting("m2", { brokerCluster: "c~11", ancestors: [{ clusterId: 9n }] })];
-    const record = { hasBegun: true, identity: IDENTITY };
-    expect(reviewed({ record, heard: { greetings } }, 3, false).step).toEqual({ kind: "restart" });
   });
 
   it("watches the members, or the peers of its record, and all that it has left", () => {

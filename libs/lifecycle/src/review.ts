@@ -1,58 +1,15 @@
 import { includesMajority, isMajority } from "@quorate/quorum";
-import { describeCopies, type AskedFounder, type CopyStatus, type FoundCopy } from "./decide-founding";
-import type { Answers, BrokerName, Flags, Notice } from "./facts";
-import { isSameCluster, hasFailedOverFrom, type Lineage } from "./lineage";
+import { describeCopies, type AskedFounder, type FoundCopy } from "./decide-founding";
+import type { BrokerName, Notice } from "./facts";
+import { ancestorIn, continuesLog, isSameCluster, supersedes, type Lineage } from "./lineage";
+import { mayReplace, meetAsPredecessor, meetAsSuccessor } from "./meeting";
 import { isOfCluster } from "./leaders";
-import {
-  isCautious,
-  originalAmong,
-  safeUrls,
-  stillVacated,
-  vacatedUrls,
-  withoutOriginals,
-  type Places,
-} from "./moves";
+import { isCautious, originalAmong, safeUrls, stillVacated, vacatedUrls, withoutOriginals } from "./moves";
 import type { OtherCluster } from "./remedy";
-import type { Agreement, MemberRecord } from "./record";
+import { splitOf, type Agreement, type MemberRecord } from "./record";
+import type { Review, RunningFacts } from "./running-facts";
 import { refuse, type Refusal } from "./step";
-import { greeted, successorsAmong } from "./successors";
-
-/** What a running member knows about itself and its surroundings. */
-export interface RunningFacts {
-  readonly flags: Flags;
-  readonly record: MemberRecord;
-  /** `quorate recover` has left an order in the folder. */
-  readonly hasOrder?: boolean;
-  /** The name of its cluster. */
-  readonly cluster: string;
-  readonly lineage: Lineage;
-  readonly own: CopyStatus;
-  readonly memberId: bigint;
-  /** As this one has applied them. */
-  readonly members: Places["members"];
-  /** A copy of its cluster has called lately, to say that it exists. */
-  readonly isCalledByCopy?: boolean | undefined;
-  /** `founders` has the answers of the other voters. They are asked only while this member has no leader. */
-  readonly heard: Partial<Pick<Answers, "founders" | "notices" | "greetings" | "callers">>;
-  /** For how many milliseconds the reviews have said `meetsOtherBrokers`. */
-  readonly metMs: number;
-}
-
-export interface Review {
-  /** "restart": the next start decides anew, after the changes of the record. */
-  readonly step?:
-    | { readonly kind: "restart"; readonly changes?: Partial<MemberRecord> }
-    | { readonly kind: "change"; readonly changes: Partial<MemberRecord> }
-    | Refusal
-    | undefined;
-  readonly otherCluster?: OtherCluster | undefined;
-  /** A broker with the name of this cluster belongs to another one. */
-  readonly meetsOtherBrokers?: boolean;
-  /** The other cluster, if it has a leader and this member meets it itself. */
-  readonly rival?: OtherCluster | undefined;
-  /** Only for a cautious member: further peer URLs that its broker may call. */
-  readonly calls?: readonly string[];
-}
+import { greeted, metAt, successorsAmong } from "./successors";
 
 /**
  * A member of a replaced cluster stops within this time once it meets the successor. Brokers of another cluster are reported only if they
@@ -62,47 +19,60 @@ const GIVE_WAY_MS = 8000;
 
 /** Returns what a running member must do about the clusters that it meets, and what it must report. */
 export function review(facts: RunningFacts): Review {
-  const { record, lineage, own, heard } = facts;
+  const { record, lineage, heard } = facts;
   if (facts.hasOrder === true) return { step: { kind: "restart" } };
-  const failedOver = heard.notices?.find((notice) => hasFailedOverFrom(notice.lineage, lineage));
-  if (failedOver !== undefined)
-    return { step: { kind: "restart", changes: { successor: failedOver.lineage } } };
   const brokers = facts.flags.brokersOf(facts.cluster, lineage.clusterId);
-  const { greetings = [] } = heard;
+  const { greetings = [], notices = [] } = heard;
   const calls = isCautious(record) && { calls: safeUrls(listedUrls(facts), greetings, record, brokers) };
-  const [successor] = successorsAmong(withoutOriginals(greetings, record), lineage);
-  // By a failover the operator has given up all later writes of this cluster too.
-  if (successor?.replaced.isFailover === true) return { step: restartTowards(successor.url, record) };
-  if (successor !== undefined) {
-    const otherCluster = { url: successor.url, isSuccessor: true };
-    const report = { otherCluster, rival: otherCluster, ...calls };
-    if (record.rivalId === lineage.clusterId) return report;
-    // `quorate recover` has replaced this cluster. A member without a leader restarts, and then joins the successor. But a cluster with a
-    // leader still acknowledges writes, which would be lost that way. Only a person may decide that.
-    const changes = { rivalId: lineage.clusterId };
-    return own.hasLeader
-      ? { ...report, step: { kind: "change", changes } }
-      : { step: restartTowards(successor.url, record) };
+  const others = facts.flags.hasOwnBroker
+    ? metAt(withoutOriginals(greetings, record))
+    : notices.flatMap((notice) => (notice.lineage ? { url: notice.name, lineage: notice.lineage } : []));
+  const successors = successorsAmong(others, lineage);
+  const replacing = successors.filter((one) => mayReplace(one, record.rivalId === lineage.clusterId));
+  const fellows = fellowNotices(facts);
+  const meeting = meetAsPredecessor(facts, replacing, fellows) ?? meetAsSuccessor(facts, fellows);
+  if (meeting !== undefined) return { ...meeting, ...calls };
+  // A leader that doesn't list this member never calls it, so the next start must ask for a place.
+  if (
+    record.mayBeUnlisted === true &&
+    !facts.own.hasLeader &&
+    fellows.some(({ sender, leader }) => sender === leader)
+  )
+    return { step: { kind: "restart" } };
+  if (successors[0] !== undefined) {
+    const otherCluster = { url: successors[0].url, isSuccessor: true };
+    return { otherCluster, rival: otherCluster, ...calls };
   }
   const separated = behindOtherBrokers(facts) ?? twinOf(facts, brokers);
   const met = onOwnBrokers(facts) ?? (facts.metMs >= GIVE_WAY_MS ? separated : undefined);
   const rival = met?.mayBeIdle === true ? undefined : met;
-  const changes = { ...returnedPeers(facts), ...endedMoves(facts) };
+  const isPast = facts.own.hasLeader && (record.proposals ?? record.mayBeUnlisted) !== undefined;
+  const changes = {
+    ...returnedPeers(facts),
+    ...endedMoves(facts),
+    ...(isPast && { proposals: undefined, mayBeUnlisted: undefined }),
+  };
   return {
     step: superseded(facts) ?? (Object.keys(changes).length > 0 ? { kind: "change", changes } : undefined),
     // The other cluster calls only the addresses that it knows, so a member that has joined later doesn't meet it.
-    otherCluster: rival ?? fellowNotices(facts).find((notice) => notice.rival)?.rival ?? met,
+    otherCluster: rival ?? fellows.find((notice) => notice.rival)?.rival ?? met,
     meetsOtherBrokers: separated !== undefined,
     rival,
     ...calls,
   };
 }
 
-/** A starting member greets only the addresses in its record. If it didn't find the successor there, it would restart for ever. */
-function restartTowards(url: string, { identity, formerPeers = [] }: MemberRecord): Review["step"] {
-  return [...(identity?.peers ?? []), ...formerPeers].includes(url)
-    ? { kind: "restart" }
-    : { kind: "restart", changes: { formerPeers: [...formerPeers, url] } };
+/** Whether a member of the cluster that this one has replaced runs, and may have served on. */
+export function hearsPredecessor({ flags, cluster, lineage, heard }: RunningFacts): boolean {
+  const [source] = lineage.ancestors;
+  if (source === undefined) return false;
+  return flags.hasOwnBroker
+    ? greeted(heard.greetings ?? []).some(
+        (one) => one.brokerCluster === flags.brokersOf(cluster, source.clusterId),
+      )
+    : (heard.notices ?? []).some(
+        (one) => one.leader !== undefined && one.lineage?.clusterId === source.clusterId,
+      );
 }
 
 /** Returns the peer URLs at which a running member listens for other clusters. */
@@ -112,6 +82,7 @@ export function watchedUrls(facts: Pick<RunningFacts, "record" | "members">): st
   return [
     ...listedUrls(facts),
     ...formerPeers,
+    ...(splitOf(record, record.identity?.clusterId ?? 0n) ? (record.predecessorPeers ?? []) : []),
     ...vacatedUrls(record),
     ...(forcedFrom?.voters.flatMap(({ peerUrls }) => peerUrls) ?? []),
   ];
@@ -153,7 +124,7 @@ function twinOf({ record, heard, isCalledByCopy }: RunningFacts, brokers: string
 
 function onOwnBrokers({ heard: { notices = [] }, lineage }: RunningFacts): OtherCluster | undefined {
   const others = notices.filter(
-    (notice) => !isOfCluster(notice, lineage) && !hasFailedOverFrom(lineage, notice.lineage),
+    (notice) => !isOfCluster(notice, lineage) && !supersedes(lineage, notice.lineage!),
   );
   const led = others.find(({ leader }) => leader !== undefined);
   const other = led ?? others[0];
@@ -180,8 +151,9 @@ function behindOtherBrokers({
   const other = running[0] ?? callers.find(isOther);
   if (other === undefined) return undefined;
   const former = lineage.ancestors.find((ancestor) => brokersOf(ancestor) === other.brokerCluster);
-  // After a failover the operator has chosen already. So this cluster stays ready while the other one gives way.
-  if (former?.isFailover === true) return { url: other.url, isSuccessor: false, mayBeIdle: true };
+  // The operator has chosen already. So this cluster stays ready while the other one gives way, or says why it doesn't.
+  if (former !== undefined && continuesLog(former))
+    return { url: other.url, isSuccessor: false, mayBeIdle: true };
   const isFormer = former !== undefined;
   // Guesses whether the other cluster has a leader. A replaced cluster that still runs has had one, or its members would have joined the
   // successor. A forced or recovered cluster begins with one. But the members that a forced cluster has left behind have a leader only if
@@ -193,7 +165,10 @@ function behindOtherBrokers({
   const areMajority = knowsVoters
     ? includesMajority(voters, (name) => names.has(name))
     : isMajority(names.size, Math.max(3, flags.founders.length));
-  const mayBeIdle = !isFormer && (knowsVoters || other.brokerCluster === cluster) && !areMajority;
+  // A recovered cluster that doesn't name a restored one is older than the restore, so its members were left behind too.
+  const precedesRestore = lineage.restoredIndex !== undefined && (running[0]?.ancestors.length ?? 0) > 0;
+  const mayBeIdle =
+    !isFormer && (knowsVoters || other.brokerCluster === cluster || precedesRestore) && !areMajority;
   return { url: other.url, isSuccessor: false, isUnrelated: !isFormer, mayBeIdle };
 }
 
@@ -248,8 +223,8 @@ function isOfAnother(
 ): boolean {
   // A founder that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
   const clusterIdentity = copy ?? (theirs?.clusterId === agreement?.clusterId ? undefined : theirs);
-  // A state from before a failover still lists the former voters, and it is they who must give way.
-  if (hasFailedOverFrom(lineage, clusterIdentity)) return false;
+  // A state from before a recovery still lists the former voters, and it is they who must give way.
+  if (clusterIdentity !== undefined && ancestorIn(lineage, clusterIdentity) !== undefined) return false;
   if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
   // Earlier builds have no marks.
   const [then, now] = [agreement, theirs].map((founding) => founding?.directories.get(id));

@@ -1,31 +1,47 @@
 import { parseHexId } from "@quorate/base";
 import type { Answers, Greeting, BrokerName } from "./facts";
-import { ancestorIn, type Ancestor, type ClusterIdentity } from "./lineage";
+import { rankedBy, replacementOf, supersedes, type Ancestor, type Lineage } from "./lineage";
+
+/** A member of another cluster. */
+export interface Met {
+  /** Its peer URL. On shared brokers, its name. */
+  readonly url: string;
+  readonly lineage: Lineage;
+}
+
+/** A member of a cluster that the operator has put in the place of this one. */
+export interface MetSuccessor extends Met {
+  readonly replaced: Ancestor;
+}
 
 /** Returns the greetings that came from members. */
 export function greeted(greetings: Answers["greetings"]): Greeting[] {
   return greetings.filter((greeting) => "brokerCluster" in greeting);
 }
 
-/** Returns the peers whose cluster replaces `clusterIdentity`. Those of a failover come first, then those that know the fork. */
-export function successorsAmong(
-  greetings: Answers["greetings"],
-  clusterIdentity: ClusterIdentity,
-): (Greeting & { readonly replaced: Ancestor })[] {
-  return greeted(greetings)
-    .flatMap((greeting) => {
-      const replaced = ancestorIn(greeting, clusterIdentity);
-      return replaced === undefined ? [] : [{ ...greeting, replaced }];
+export function metAt(greetings: Answers["greetings"]): Met[] {
+  return greeted(greetings).map((greeting) => ({
+    url: greeting.url,
+    lineage: { clusterId: clusterIdIn(greeting) ?? 0n, ancestors: greeting.ancestors },
+  }));
+}
+
+/** Returns those whose cluster replaces `own`. The newest cluster comes first, and there the member that knows the latest order. */
+export function successorsAmong(met: readonly Met[], own: Lineage): MetSuccessor[] {
+  const successors = met
+    .flatMap((one) => {
+      const replaced = replacementOf(one.lineage, own);
+      return replaced === undefined ? [] : [{ ...one, replaced }];
     })
-    .sort((a, b) => rankOf(a.replaced) - rankOf(b.replaced));
+    .sort(
+      ({ replaced: a }, { replaced: b }) =>
+        Number(a.fork === undefined) - Number(b.fork === undefined) ||
+        (b.replacedAt ?? 0) - (a.replacedAt ?? 0),
+    );
+  return rankedBy(successors, (one, other) => supersedes(one.lineage, other.lineage));
 }
 
-function rankOf({ isFailover, fork }: Ancestor): number {
-  if (isFailover === true) return 0;
-  return fork === undefined ? 2 : 1;
-}
-
-/** Returns the id of a forced, recovered or failed-over cluster, which ends the name of its brokers. */
+/** Returns the id of a forced or recovered cluster, which ends the name of its brokers. */
 export function clusterIdIn({ cluster, brokerCluster }: BrokerName): bigint | undefined {
   return brokerCluster === cluster ? undefined : parseHexId(brokerCluster.slice(cluster.length + 1));
 }

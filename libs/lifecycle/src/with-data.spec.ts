@@ -2,6 +2,7 @@ import {
   asks,
   copyUpTo,
   FENCE,
+  FORK,
   REPLACED_AT,
   greeting,
   IDENTITY,
@@ -125,9 +126,9 @@ describe("--force-new-cluster", () => {
     });
   });
 
-  it("needs a new token with shared brokers, and then asks for no voters", () => {
+  it("keeps the name on shared brokers too, and asks for no voters if it gets a new one", () => {
     const shared = { ...force, hasOwnBroker: false };
-    expect(next(shared)).toMatchObject(says(/needs a new --initial-cluster-token/));
+    expect(next(shared)).toHaveProperty("record.identity.forced.clusterId", 21n);
     expect(next({ ...shared, givenCluster: "d" }, {}, { voters: undefined })).toMatchObject({
       record: { identity: { forced: { clusterId: 20n, token: "d" } }, forcedFrom: undefined },
     });
@@ -172,10 +173,10 @@ describe("--force-new-cluster", () => {
 
 describe("a member of a replaced cluster", () => {
   const greetings = [successor(5)];
-  const late = { ...copyUpTo(12), ledAt: REPLACED_AT + 1 };
+  const late = { ...copyUpTo(12), ledAt: REPLACED_AT + 1, wroteAt: REPLACED_AT + 1 };
 
   it("measures its data before it gives way", () => {
-    expect(next({}, {}, { greetings, copy: undefined })).toEqual(asks("copy"));
+    expect(next({}, {}, { greetings, copy: undefined })).toEqual(asks("copy", { fork: FORK }));
   });
 
   it("goes by a peer that knows the fork", () => {
@@ -192,8 +193,9 @@ describe("a member of a replaced cluster", () => {
 
   it("keeps later writes also if the new cluster was made from another ancestor", () => {
     const forkless = greeting("m3", { ancestors: [{ clusterId: 8n, mark: 5, replacedAt: REPLACED_AT }] });
-    expect(next({}, {}, { greetings: [forkless], copy: late })).toHaveProperty("record.rivalId", 8n);
-    const early = { ...late, ledAt: REPLACED_AT };
+    const copy = { ...late, fork: undefined };
+    expect(next({}, {}, { greetings: [forkless], copy })).toHaveProperty("record.split.isHeld", true);
+    const early = { ...copy, wroteAt: REPLACED_AT };
     expect(next({}, {}, { greetings: [forkless], copy: early })).toHaveProperty(
       "record.retirement.cause",
       "replaced",
@@ -214,18 +216,18 @@ describe("a member of a replaced cluster", () => {
 
   it("keeps the writes that it has taken on older disks since the recovery, or reports them", () => {
     const record = (copy: ReturnType<typeof copyUpTo>) => next({}, {}, { greetings, copy });
-    expect(record({ ...late, revision: 4 })).toHaveProperty("record.rivalId", 8n);
-    const short = { ...late, ...copyUpTo(9), revision: 4 };
+    expect(record({ ...late, revision: 4 })).toHaveProperty("record.split.isHeld", true);
+    const short = { ...copyUpTo(9), ledAt: REPLACED_AT + 1, revision: 4 };
     expect(record(short)).toHaveProperty("record.retirement.kept", { toRevision: 4 });
     for (const copy of [
       { ...short, ledAt: REPLACED_AT },
-      { ...late, ...copyUpTo(10) },
+      { ...short, ...copyUpTo(10) },
     ])
       expect(record(copy)).toHaveProperty("record.retirement", { cause: "replaced", clusterId: 8n });
   });
 
   it("gives way if the successor has all its entries, whatever the clocks say", () => {
-    const copy = { ...late, ...copyUpTo(10), revision: 8 };
+    const copy = { ...copyUpTo(10), ledAt: REPLACED_AT + 1, revision: 8 };
     expect(next({}, {}, { greetings, copy })).toHaveProperty("record.retirement.cause", "replaced");
   });
 
@@ -316,7 +318,7 @@ describe("healing", () => {
     expect(next({}, { contents: "empty" })).toMatchObject({ remedy, ...says(/is empty/) });
     expect(next({}, retired("diverged", { kept: {} }))).toMatchObject(says(/cp -a dir .*`quorate recover`/));
     expect(next(RAFT_NODE, retired("removed"))).toMatchObject(
-      says(/they are\. It must not.*--force-new-cluster/),
+      says(/they are\. It must not.*`quorate recover`/),
     );
   });
 

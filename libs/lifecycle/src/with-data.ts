@@ -12,8 +12,7 @@
  * 2. The data were retired because their cluster was recovered: they are set aside once the new cluster would admit the member (`makeRoom`).
  * 3. The folder is a copy, and its original still runs: the start is refused (`refuseClone`).
  * 4. The member has a new address: it notes the old one, where its original may appear later (`moves.ts`).
- * 5. A peer belongs to a cluster that has replaced this one: the data are retired (`giveWay`). After a failover, a learner may keep
- *    them instead (`failover.ts`).
+ * 5. A peer belongs to a cluster that has replaced this one: the data follow it, are retired, or contest it (`meeting.ts`).
  * 6. The data are damaged or retired, or the log is gone: with `--auto-heal` they are set aside, otherwise the start is refused (`mend`).
  * 7. The member runs. If its folder holds no data any more, it must be admitted under a new id first (`run`).
  *
@@ -23,17 +22,28 @@
  */
 import { hexId } from "@quorate/base";
 import { apply, askForAdmission, mustApply, requestedRoleOf, isAfterFailover } from "./admission";
-import { compareCopies, compareLogEnds } from "./compare-copies";
-import type { Answers, Facts, Network } from "./facts";
-import { beginFailover, mayKeepData } from "./failover";
+import type { Facts, Network } from "./facts";
 import { findNetwork } from "./find-network";
-import { ancestorIn, hasFailedOverFrom, type Ancestor, type Lineage } from "./lineage";
+import { leaderAmong } from "./leaders";
+import { ancestorIn, continuesLog } from "./lineage";
+import { goBack, keptOf, mayReplace, meetAtStart } from "./meeting";
 import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
 import { refuseOtherCluster } from "./raft-node-ids";
-import { lineageOf, lineageMarkOf, NO_RECORD, type Identity, type Retirement } from "./record";
+import {
+  lineageOf,
+  lineageMarkOf,
+  NO_RECORD,
+  type FailoverOrder,
+  type Identity,
+  type Retirement,
+} from "./record";
 import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
-import { ask, clusterFlagOf, connectTo, refuse, type Step } from "./step";
-import { greeted, successorsAmong, clusterIdIn } from "./successors";
+import { ask, connectTo, refuse, type Step } from "./step";
+import { successionOf } from "./succession";
+import { greeted, metAt, successorsAmong } from "./successors";
+
+/** The brokers find each other within this time, and the source of a recovery leads at once. */
+const SOURCE_WAIT_MS = 3000;
 
 /** Decides for a folder in which a member has run. */
 export function decideWithData(facts: Facts): Step {
@@ -54,8 +64,45 @@ export function decideWithData(facts: Facts): Step {
     (moved && { kind: "write", record: moved }) ??
     giveWay(facts, identity) ??
     mend(facts, identity, retirement) ??
+    askForPlace(facts, identity) ??
     run(facts, identity)
   );
+}
+
+function beginFailover({ folder: { record } }: Facts, identity: Identity, order: FailoverOrder): Step {
+  const { clusterId, held: fork, orderedAt: at, abandoned = [] } = order;
+  const source = lineageOf(record, identity.clusterId);
+  const others = abandoned.map((id) => ({ clusterId: id, ancestors: [] }));
+  const succession = successionOf({
+    clusterId,
+    source,
+    fork,
+    others,
+    at,
+    revision: undefined,
+    isFailover: true,
+  });
+  return { kind: "write", record: { ...record, failoverOrder: undefined, succession } };
+}
+
+/**
+ * A member that has followed a recovery asks to be listed under its own id. If that id was removed, it joins like a member without data.
+ *
+ * The source may be lost for good. So without a leader the member runs after a while, and `review` lets it ask again. Only a running member
+ * shows its data to the next recovery, and meets the cluster that takes the place of its own.
+ */
+function askForPlace(facts: Facts, identity: Identity): Step | undefined {
+  const { mayBeUnlisted, ...record } = facts.folder.record;
+  if (mayBeUnlisted !== true) return undefined;
+  const { memberId: id, clusterId, peers } = identity;
+  const application = { id, clusterId, requestedRole: requestedRoleOf(facts) };
+  const verdict = connect(facts, identity) ?? askForAdmission(facts, "verdict", application);
+  if (verdict.kind === "granted") return { kind: "write", record };
+  const isLeaderless = "why" in leaderAmong(facts.heard.notices ?? [], lineageOf(record, clusterId));
+  if (verdict.kind === "wait" && isLeaderless && facts.elapsedMs >= SOURCE_WAIT_MS) return undefined;
+  if (verdict.kind !== "refused" && verdict.kind !== "expired") return verdict;
+  const rejoin = [...peers, ...(record.formerPeers ?? [])];
+  return { kind: "write", record: { ...record, retirement: { cause: "replaced", clusterId }, rejoin } };
 }
 
 /** Sets the data of a replaced cluster aside. They stay in place until the new cluster would admit this member, because it may be lost too. */
@@ -63,9 +110,17 @@ function makeRoom(facts: Facts, { kept }: Retirement): Step {
   const application = { id: facts.drawn.memberId, requestedRole: requestedRoleOf(facts) };
   // The search for the new cluster goes by what will be left of the record.
   const { folder } = facts;
-  const record = { ...NO_RECORD, rejoin: folder.record.rejoin ?? [] };
-  const verdict =
-    findNetwork({ ...facts, folder: { ...folder, record } }) ?? askForAdmission(facts, "trial", application);
+  const { rejoin = [], cancelled } = folder.record;
+  const search = findNetwork({
+    ...facts,
+    folder: { ...folder, record: { ...NO_RECORD, rejoin, cancelled } },
+  });
+  if (search?.kind === "write")
+    return {
+      ...search,
+      record: { ...folder.record, rejoin: search.record.rejoin, cancelled: search.record.cancelled },
+    };
+  const verdict = search ?? askForAdmission(facts, "trial", application);
   if (verdict.kind === "refused" || verdict.kind === "expired")
     return refuse(
       "member-identity",
@@ -73,7 +128,11 @@ function makeRoom(facts: Facts, { kept }: Retirement): Step {
     );
   if (verdict.kind !== "granted") return verdict;
   const loss = kept && ` They hold ${keptRevisionsText(kept)}, which the new cluster may lack`;
-  const note = `${isAfterFailover(facts) ? "a failover" : "quorate recover"} has replaced this member's cluster, so it sets its data aside and joins the new one.${loss ?? ""}`;
+  const cause =
+    cancelled === undefined
+      ? `${isAfterFailover(facts) ? "a failover" : "quorate recover"} has replaced this member's cluster`
+      : "the recovery that this member has followed is cancelled";
+  const note = `${cause}, so it sets its data aside and joins the ${cancelled ? "former" : "new"} one.${loss ?? ""}`;
   return { kind: "set-aside", part: "member", note };
 }
 
@@ -99,10 +158,13 @@ function isLeftInPlace(
   identity: Identity,
   retirement: Retirement | undefined,
 ): boolean {
-  // The flags of a raft-node name the new cluster. If its data were retired in that cluster, or a site has failed over from it,
+  const { successor } = folder.record;
+  // The flags of a raft-node name the new cluster. If its data were retired in that cluster, or a recovery has replaced it,
   // it has been forced before.
   if (flags.givenIds !== undefined)
-    return retirement !== undefined || hasFailedOverFrom(folder.record.successor, identity);
+    return (
+      retirement !== undefined || (successor !== undefined && ancestorIn(successor, identity) !== undefined)
+    );
   const { forced, clusterId, cluster } = identity;
   return forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.givenCluster);
 }
@@ -130,20 +192,15 @@ function force(facts: Facts, identity: Identity): Step {
   const clusterId = identity.forced?.clusterId ?? identity.clusterId;
   // The new id is on disk before the raft-node writes it into the log.
   if (clusterId === identity.clusterId) {
-    if (keepsName && !flags.hasOwnBroker)
-      return refuse(
-        "member-identity",
-        `With --nats-url, --force-new-cluster needs a new ${clusterFlagOf(flags)}: former members could come back to the same brokers.`,
-      );
     if (keepsName && heard.voters === undefined) return ask({ about: "voters" });
     const forcedFrom = keepsName ? { clusterId, voters: heard.voters! } : undefined;
     const drawnId = keepsName ? drawn.clusterId.separated : drawn.clusterId.renamed;
     const forced = { clusterId: drawnId, token: flags.givenCluster };
-    // A forced cluster doesn't list the members from before a failover, so they can't follow it with their data. Its own
-    // data may also end before that fork.
-    const ancestors = lineageOf(record, identity.clusterId).ancestors.map(({ isFailover, ...one }) =>
-      isFailover === true ? { ...one, fork: undefined } : one,
-    );
+    // The members from before a recovery can't follow a forced cluster with their data, which may also end before that fork.
+    const ancestors = lineageOf(record, identity.clusterId).ancestors.map((one) => ({
+      ...{ clusterId: one.clusterId, mark: one.mark, replacedAt: one.replacedAt },
+      fork: continuesLog(one) ? undefined : one.fork,
+    }));
     const lineage = { clusterId: drawnId, ancestors };
     return {
       kind: "write",
@@ -180,7 +237,7 @@ export function noteRival({ flags, folder: { record }, heard }: Facts): Step | u
     return undefined;
   if (heard.greetings === undefined)
     return ask({ about: "greetings", urls: identity.peers, purpose: "check" });
-  const hasRival = successorsAmong(heard.greetings, lineageOf(record, identity.clusterId)).length > 0;
+  const hasRival = successorsAmong(metAt(heard.greetings), lineageOf(record, identity.clusterId)).length > 0;
   return hasRival ? { kind: "write", record: { ...record, rivalId: identity.clusterId } } : undefined;
 }
 
@@ -222,85 +279,23 @@ function knownUrls({ flags, folder: { record } }: Facts, { peers }: Identity): s
   return [...peers, ...flags.givenPeers, ...(record.formerPeers ?? []), ...vacatedUrls(record)];
 }
 
-/** Retires the data if another cluster has replaced theirs. This comes before the first vote. */
+/** Looks for a cluster that has replaced this member's. This comes before the first vote. */
 function giveWay(facts: Facts, identity: Identity): Step | undefined {
-  const {
-    flags,
-    folder: { record },
-    heard,
-  } = facts;
-  const lineage = lineageOf(record, identity.clusterId);
-  if (!flags.hasOwnBroker) return record.successor && giveWayTo(record.successor, [], lineage, facts);
+  const { flags, folder, heard } = facts;
+  const { successor, rivalId } = folder.record;
+  const own = lineageOf(folder.record, identity.clusterId);
+  const back = goBack(facts, own);
+  if (back !== undefined) return back;
+  if (!flags.hasOwnBroker)
+    return successor && meetAtStart(facts, own, successorsAmong([{ url: "", lineage: successor }], own));
   if (heard.greetings === undefined)
     return ask({ about: "greetings", urls: knownUrls(facts, identity), purpose: "check" });
-  const successors = successorsAmong(withoutOriginals(heard.greetings, record), lineage);
-  const [best] = successors;
-  if (best === undefined || (record.rivalId === identity.clusterId && best.replaced.isFailover !== true))
-    return undefined;
-  const successor = { clusterId: clusterIdIn(best) ?? 0n, ancestors: best.ancestors };
-  return giveWayTo(
-    successor,
-    successors.map(({ url }) => url),
-    lineage,
+  const successors = successorsAmong(metAt(withoutOriginals(heard.greetings, folder.record)), own);
+  return meetAtStart(
     facts,
+    own,
+    successors.filter((one) => mayReplace(one, rivalId === own.clusterId)),
   );
-}
-
-/** @param rejoin The peer URLs at which the successor was heard. */
-function giveWayTo(
-  successor: Lineage,
-  rejoin: readonly string[],
-  lineage: Lineage,
-  facts: Facts,
-): Step | undefined {
-  const { record } = facts.folder;
-  const { clusterId } = lineage;
-  const replaced = ancestorIn(successor, lineage);
-  if (replaced === undefined) return undefined;
-  const { copy } = facts.heard;
-  if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
-  const { fork, isFailover = false } = replaced;
-  // The successor's log doesn't matter, only where it has left this cluster.
-  const hasMore =
-    copy === "unreadable" ||
-    compareCopies({ lineage, ...copy }, { lineage: successor, last: { term: Infinity, index: 0 } }) ===
-      "diverged";
-  if (!hasMore && mayKeepData(facts, lineage, successor, copy))
-    return { kind: "write", record: { ...record, succession: { lineage: successor, isSource: false } } };
-  if (hasMore && !isFailover && record.retirement === undefined && hasServedSince(replaced, copy))
-    return { kind: "write", record: { ...record, rivalId: clusterId } };
-  const kept = mayHaveGoneBack(replaced, copy)
-    ? keptOf(copy, undefined)
-    : hasMore
-      ? keptOf(copy, fork && fork.revision + 1)
-      : undefined;
-  // Writes that an earlier cluster lacked are missing in its successor too.
-  const earlier = record.retirement?.kept;
-  const retirement = { cause: "replaced", clusterId, kept: earlier ?? kept } as const;
-  return { kind: "write", record: { ...record, retirement, rejoin } };
-}
-
-/**
- * Whether the replaced cluster has gone on after the recovery. The operator has given up only the writes before it, and no log can tell
- * those from later ones. So this compares the clocks of two machines. If they differ, the writes are still kept and reported.
- */
-function hasServedSince(replaced: Ancestor, copy: Answers["copy"]): boolean {
-  // A later log with fewer revisions than the fork comes from disks that went back in time.
-  return copy !== "unreadable" && copy.revision !== replaced.fork?.revision && wasLedSince(replaced, copy);
-}
-
-/**
- * Whether a log that ends before the fork may still have writes of its own. Members that return from older disks elect a leader in a term
- * that the fork has passed. A member that only lags looks the same, so this is a reason to report its data, but not to keep them in use.
- */
-function mayHaveGoneBack(replaced: Ancestor, copy: Answers["copy"]): boolean {
-  const { fork } = replaced;
-  if (copy === "unreadable" || fork === undefined) return false;
-  return compareLogEnds(copy.last, fork) < 0 && wasLedSince(replaced, copy);
-}
-
-function wasLedSince({ replacedAt = Infinity }: Ancestor, copy: Exclude<Answers["copy"], string>): boolean {
-  return (copy.ledAt ?? 0) > replacedAt;
 }
 
 /** Sets unusable data aside. A log stays in place until the leader would admit this member again: a cluster without a majority may need it. */
@@ -361,10 +356,6 @@ function mend(facts: Facts, identity: Identity, retirement: Retirement | undefin
   if (flags.givenIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
     return { kind: "write", record: { ...record, identity: { ...identity, hasRun: true, peers } } };
   return { kind: "set-aside", part: "data", note: `healing: the old data are set aside: ${why}` };
-}
-
-function keptOf(copy: Answers["copy"], fromRevision: number | undefined): Retirement["kept"] {
-  return copy === "unreadable" ? {} : { fromRevision, toRevision: copy.revision };
 }
 
 function run(facts: Facts, identity: Identity): Step {
@@ -432,12 +423,11 @@ export function retirementText({ cause, kept }: Retirement): string {
 function refuseRetired(facts: Facts, identity: Identity, retirement: Retirement): Step {
   const { name } = facts.flags;
   const { path } = facts.folder;
-  const lastResort = facts.flags.hasOwnBroker ? "`quorate recover`" : "--force-new-cluster";
   const reading = retirement.kept && ` ${remedyText({ kind: "read-kept-writes", path })}`;
   return refuse(
     "fenced",
     `Cannot start ${name}: ${retirementText(retirement)}. Its data are kept as they are.${reading ?? ""} It must not come back under its id. ` +
-      `If the majority is lost for good, use ${lastResort}. The following advice needs a majority.`,
+      "If the majority is lost for good, use `quorate recover`. The following advice needs a majority.",
     replacementOf(facts, identity),
   );
 }

@@ -16,7 +16,7 @@ export const IDENTITY: Identity = {
 export const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
 export const RUN: MemberRecord = { hasBegun: true, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
 export const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
-const FORK = { term: 2, index: 10, revision: 6 };
+export const FORK = { term: 2, index: 10, revision: 6 };
 export const REPLACED_AT = 5000;
 export const FENCE = {
   part: "log",
@@ -48,7 +48,7 @@ const SILENCE: Partial<Answers> = {
 
 export function copyUpTo(index: number): MeasuredCopy {
   const last = { term: 2, index };
-  return { last, committed: last, revision: index - 4, fromRevision: undefined };
+  return { last, committed: last, revision: index - 4, fromRevision: undefined, fork: FORK };
 }
 
 export function greeting(name: string, more: Partial<Greeting> = {}): Greeting {

@@ -64,3 +64,5 @@ export {
 export { AGREEMENT, RECORD } from "./record/record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";
 export { isPlacingData, placeStagedData, STAGED_DATA } from "./node/first-data";
+export * from "./record/order-file";
+export * from "./data-place";

@@ -7,6 +7,7 @@ import { ID } from "@quorate/storage";
 import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 import { explainFence, fenceOf } from "./node/fence-mark";
 import { isPlacingData } from "./node/first-data";
+import { hasSuccessionOrder } from "./record/order-file";
 import { readRecord, RECORD_FILE } from "./record/record-file";
 import { isHalfRestored } from "./node/target-directory";
 import { isSettingAside, setAsideIn } from "./node/set-aside";
@@ -26,7 +27,8 @@ export function readNodeFolder(path: string): Folder {
 
 function unfinishedIn(path: string, { succession }: MemberRecord): Folder["unfinished"] {
   if (isSettingAside(path)) return "set-aside";
-  return isPlacingData(path) ? "initial-backup" : succession && "succession";
+  if (isPlacingData(path)) return "initial-backup";
+  return succession !== undefined || hasSuccessionOrder(path) ? "succession" : undefined;
 }
 
 function contentsOf(path: string, { hasBegun, directoryId }: MemberRecord): Folder["contents"] {

@@ -13,9 +13,9 @@
 export const CLUSTER_VERSION_FIRST = 1;
 
 /** The highest version that this build can apply. */
-export const CLUSTER_VERSION_MAX = 11;
+export const CLUSTER_VERSION_MAX = 12;
 
-/** A cluster without a standby or a witness rises only to this version, so that its members can still go back to an earlier release. */
+/** A cluster without a standby, a witness or a recovery rises only to this version, so that its members can still go back to an earlier release. */
 export const CLUSTER_VERSION_USUAL = 9;
 
 /** A member works only beside builds that can apply at least this version. Stored data may have any version. */
@@ -58,6 +58,8 @@ export const SINCE = {
   standbys: 10,
   /** The witness and its objects in the membership. */
   witness: 11,
+  /** The entry of a recovery in place, which raises the version itself. */
+  recovery: 12,
 } as const;
 
 /**

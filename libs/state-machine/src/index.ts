@@ -40,3 +40,4 @@ export { StateLoader, type LoadedPosition } from "./restoring/state-loader";
 export { LoadedState, type SharedRow } from "./restoring/loaded-state";
 export { hashOfVersion } from "./restoring/loading-hash";
 export * from "./types";
+export { isClientWrite } from "./client-write";

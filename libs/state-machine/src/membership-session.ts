@@ -38,6 +38,12 @@ export class MembershipSession {
     return { ok: true, response: { kind: "membership", response: { membership: result.membership } } };
   }
 
+  /** A client has written for the first time since a recovery. */
+  markUsed(): void {
+    this.#membership = { ...this.#membership, isUnused: undefined };
+    this.#asked = this.#changed = this.#changedInEntry = true;
+  }
+
   /** The membership after the entry if the entry changed it, for the effect hash. */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;

@@ -20,10 +20,11 @@ import {
 import type { Alarms } from "./alarms";
 import { ANSWER_LIMITS } from "./answer-limits";
 import type { Auth } from "./auth-row";
+import { isClientWrite } from "./client-write";
 import { SINCE } from "./cluster-version";
 import { refusalOfCommand, type CallerAccess } from "./command-access";
 import { revisionAfterFailover } from "./failover-revision";
-import { lastRevisionRefusal } from "./last-revision";
+import { LAST_REVISION, lastRevisionRefusal } from "./last-revision";
 import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
 import type { MembershipSession } from "./membership-session";
 import type { MembershipRequest } from "./membership/membership";
@@ -83,6 +84,7 @@ function run(store: CommandStore, command: Command): CommandOutcome {
   store.session.begin();
   const outcome = runBegun(store, command);
   store.session.end();
+  if (membership.isUnused === true && outcome.ok && isClientWrite(command)) store.membership.markUsed();
   return outcome;
 }
 
@@ -182,11 +184,19 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.room) } };
 }
 
-function runMembership({ membership, session }: CommandStore, request: MembershipRequest): CommandOutcome {
+function runMembership(
+  { membership, session, alarms }: CommandStore,
+  request: MembershipRequest,
+): CommandOutcome {
   const outcome = membership.run(request);
   const { change } = request;
   if (outcome.ok && change.kind === "failover")
     session.jumpTo(revisionAfterFailover(session.revision, change.at));
+  if (outcome.ok && change.kind === "recover") {
+    session.jumpTo(Math.min(Math.max(change.revision, session.revision + 1), LAST_REVISION) as Revision);
+    // An alarm about a lost member would stop writes for ever. Those that still hold are raised again.
+    for (const alarm of alarms.active) alarms.change({ action: "deactivate", ...alarm });
+  }
   return outcome;
 }
 

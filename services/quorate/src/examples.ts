@@ -82,12 +82,13 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "backup verify": ["quorate backup verify --from ./backups"],
   recover: [
     "quorate recover --dry-run",
+    "quorate recover --keep --data-dir /var/lib/quorate/member",
     "quorate recover --data-dir /var/lib/quorate/member --from ./backups",
     "quorate recover --data-dir /var/lib/quorate/member --from ./backups --name m1 --yes",
   ],
   restore: [
     "quorate restore --from ./backups",
-    "quorate restore --from ./backups --same-members --name m1 --initial-cluster-token prod-2",
+    "quorate restore --from ./backups --same-members --name m1",
     "quorate restore --from ./backups --layout dev --data-dir ./restored",
     "quorate restore --from ./backups --to-time 2026-01-31T12:00:00Z --data-dir /var/lib/quorate/member",
   ],

@@ -43,7 +43,8 @@ describe("the formats of this build", () => {
       recovery: 1,
       timeline: 1,
       witness: 1,
-      clusterVersion: 11,
+      succession: 1,
+      clusterVersion: 12,
     });
   });
 });

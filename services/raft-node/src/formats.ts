@@ -1,4 +1,10 @@
-import { RECOVERY_FORMAT, ADMISSION_FORMAT, FOUNDING_FORMAT, RECORD_FORMAT } from "@quorate/member-folder";
+import {
+  RECOVERY_FORMAT,
+  ADMISSION_FORMAT,
+  FOUNDING_FORMAT,
+  RECORD_FORMAT,
+  SUCCESSION_FORMAT,
+} from "@quorate/member-folder";
 import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
@@ -54,6 +60,8 @@ export const FORMATS = {
   prepared: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
   recovery: RECOVERY_FORMAT,
+  /** The file `succession.json`, an order of `quorate recover` that is not carried out yet. Earlier builds ignore it. */
+  succession: SUCCESSION_FORMAT,
   /** An object of the witness, outside the data directory. One of another format counts as missing. */
   witness: WITNESS_FORMAT,
   /** The rules for applying entries. Replicated: see `cluster-version.ts` of the state machine. */

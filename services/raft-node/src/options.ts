@@ -312,7 +312,7 @@ const NODE_OPTIONS = {
   forceNewCluster: {
     schema: onOrOff(),
     description:
-      "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --cluster, and a new --cluster-id if that is given",
+      "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --cluster-id if that is given. Prefer quorate recover",
     default: false,
   },
   clientUrls: {

@@ -1,5 +1,5 @@
 import { hexId, type ActorRef } from "@quorate/base";
-import { precedesFailover } from "@quorate/lifecycle";
+import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lifecycle";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
@@ -109,6 +109,8 @@ export interface RaftNodeDependencies
   readonly historyAges?: readonly RevisionAge[];
   /** Default: none is kept, as in earlier builds. */
   readonly timeline?: Timeline;
+  /** Raft stands still until {@link RaftNode.release}: this member neither votes nor leads, and stores nothing. Default: no. */
+  readonly isHeld?: boolean;
   /** The state differs from that of the other members: this member must fence itself. Called again until it does. */
   readonly damaged: (why: string) => void;
 }
@@ -125,6 +127,7 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
+const SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
 /** A transfer continues after a pause for nearly as long as its sender keeps the view. */
 const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 25_000 };
 
@@ -170,13 +173,14 @@ export class RaftNode {
   /** For leases, the quota and other work that is less urgent than Raft. */
   readonly #slowTicker: Ticker;
   readonly #parts: NodeParts;
-  /** The cluster version of the applied state. */
-  #clusterVersion: number;
   #serving = false;
   /** False for a member without data until it has the members from the log or a snapshot. Its empty state is not the cluster's. */
   #hasCluster = false;
   #isLeaving = false;
   #statusOpen = false;
+  #ticksWithoutSource = 0;
+  #isHeld: boolean;
+  #membership: Membership;
 
   /** The log writer and the applier report here. */
   readonly reports: ActorRef<LogWriterReport | ApplierReport> = {
@@ -205,7 +209,13 @@ export class RaftNode {
         tell: (isFull) => this.#consensus.leaderNotices.tellLeases(isFull),
       });
     this.#lessor = new LeaseKeeper(
-      { clusterId, memberId, electionTimeoutMs, checkpointEveryMs: options.leaseCheckpointMs },
+      {
+        clusterId,
+        memberId,
+        electionTimeoutMs,
+        checkpointEveryMs: options.leaseCheckpointMs,
+        lossIndex: options.lineage && lossIndexOf(options.lineage),
+      },
       { raft, applier, clock, tracer, position, limit, isAuthEnabled: () => view().condition.isAuthEnabled },
     );
     this.#quota = new SpaceAlarm({ ...options.quota, memberId }, { raft, condition });
@@ -236,7 +246,8 @@ export class RaftNode {
     this.#corruption.opened(position);
     this.#applyFailures = new ApplyFailures({ memberId }, { raft, view, clock, logger });
     const retire = (why: string): void => scheduler.post(() => removed(why));
-    this.#clusterVersion = membership.clusterVersion;
+    this.#membership = membership;
+    this.#isHeld = dependencies.isHeld === true;
     this.#removalHandshake = new RemovalHandshake(
       { memberId },
       { ask: (member) => peers.askRemoved(member), retire },
@@ -278,15 +289,19 @@ export class RaftNode {
         raft,
         view,
         isServing: () => this.isServing,
-        lacks: (entry) => this.#consensus.loop.lacks(entry as EntryId),
+        lacks: (entry) => this.lacks(entry),
         isHeld: () => this.#applyFailures.heldIndex > 0,
         agrees: (member) => this.#corruption.agrees(member),
         clusterVersionMaxOf: (member) => peers.clusterVersionMaxOf(member),
       },
     );
     this.#sites = new SiteOrders(
-      { clusterId, mark: options.lineage?.mark },
-      { ...dependencies, raft, view, isWorking: () => this.isServing && this.#applyFailures.heldIndex === 0 },
+      { ancestors: [], ...options.lineage, clusterId },
+      {
+        ...{ ...dependencies, raft, view },
+        isWorking: () => (this.isServing || this.#awaitsRecovery) && this.#applyFailures.heldIndex === 0,
+        writtenAt: () => dependencies.timeline?.newestWrite.latest,
+      },
     );
     this.#witness = new NodeWitness(
       {
@@ -335,7 +350,7 @@ export class RaftNode {
     this.#parts = new NodeParts(this.#listParts(raft, view));
 
     const configuration = initialConfiguration(dependencies);
-    this.#hasCluster = configuration.incoming.length > 0 && !this.#precedesFailover(membership);
+    this.#hasCluster = configuration.incoming.length > 0 && !this.#precedesRecovery(membership);
     this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
     if (membership.founded) this.#showMembership(membership);
   }
@@ -344,7 +359,7 @@ export class RaftNode {
     this.#parts.start();
     const { stateIsWhole, repairUntil } = this.#consensus.view().raft;
     const { start, position, logger, damaged } = this.dependencies;
-    if (repairUntil !== undefined && !this.#precedesFailover(this.dependencies.membership)) {
+    if (repairUntil !== undefined && !this.#precedesRecovery(this.dependencies.membership)) {
       logger.error(
         "repair mode: the log lost entries that were acknowledged. Until a leader has sent them again, this member serves " +
           "nothing, does not campaign, and votes only for members that hold these entries",
@@ -363,6 +378,24 @@ export class RaftNode {
         logBegins: start.compacted.index + 1,
       },
     );
+  }
+
+  /** Lets a member that has started as held take part in Raft. */
+  release(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    this.#consensus.peers.start();
+    this.#consensus.startTicking();
+  }
+
+  /** As of the applied state. */
+  get membership(): Membership {
+    return this.#membership;
+  }
+
+  /** Whether this member's log certainly lacks an entry. */
+  lacks(entry: LogEnd): boolean {
+    return this.#consensus.loop.lacks(entry as EntryId);
   }
 
   /** See {@link Consensus.handOver}. */
@@ -475,7 +508,7 @@ export class RaftNode {
       quotaBytes: Number.isFinite(quotaBytes) ? quotaBytes : 0,
       alarms: this.#applyFailures.alarms(condition.alarms),
       unsafeOptions: this.options.unsafeOptions,
-      clusterVersion: this.#clusterVersion,
+      clusterVersion: this.#membership.clusterVersion,
       clusterVersionMax: this.options.clusterVersionMax,
       integrity: {
         stateScrubs: this.#scrubs.state,
@@ -509,8 +542,23 @@ export class RaftNode {
     const toLoop = (report: NodeReport & RaftMessage): void => consensus.tell(report);
     const parts = [
       { stop: () => this.#applier.stop() },
-      { start: () => consensus.connect(), stop: () => consensus.stop() },
-      { serve: () => this.#server.open(), stopServing: () => this.#server.close() },
+      {
+        start: () => {
+          if (!this.#isHeld) consensus.peers.start();
+          consensus.leaderNotices.start();
+        },
+        stop: () => consensus.stop(),
+      },
+      {
+        serve: () => this.#server.open(),
+        stopServing: () => this.#server.close(),
+        // If the source of a recovery stays away, the operator must be able to log in here and fail over again. Watches still wait.
+        tick: () => {
+          this.#ticksWithoutSource =
+            this.#awaitsRecovery && !view().raft.leader ? this.#ticksWithoutSource + 1 : 0;
+          if (this.#ticksWithoutSource === SOURCE_WAIT_TICKS && !this.#isLeaving) this.#server.open();
+        },
+      },
       {
         serve: () => this.#feed.open(),
         stopServing: () => this.#feed.close(),
@@ -576,7 +624,6 @@ export class RaftNode {
       {
         start: () => this.#sites.open(),
         stop: () => this.#sites.close(),
-        tick: () => this.#sites.tick(),
         membershipApplied: (membership) => this.#sites.membershipApplied(membership),
         reports: { applied: ({ position }) => this.#sites.applied(position) },
       },
@@ -615,7 +662,7 @@ export class RaftNode {
         },
       },
       {
-        start: () => consensus.startTicking(),
+        start: () => void (this.#isHeld || consensus.startTicking()),
         reports: {
           persisted: toLoop,
           fetched: toLoop,
@@ -686,11 +733,11 @@ export class RaftNode {
         this.dependencies.timeline?.membershipApplied(membership);
         const isRemoved = membership.removed.includes(this.options.raft.memberId);
         this.#removalHandshake.configurationApplied(membership.configuration, isRemoved);
-        if (this.#hasCluster || this.#precedesFailover(membership)) return;
+        if (this.#hasCluster || this.#precedesRecovery(membership)) return;
         this.#hasCluster = true;
         this.#serve();
-        // The source of a failover is the only voter now, and need not wait for an election timeout.
-        if (this.#precedesFailover(this.dependencies.membership))
+        // The source of a recovery is the only voter now, and need not wait for an election timeout.
+        if (!this.#isHeld && this.#precedesRecovery(this.dependencies.membership))
           this.#consensus.tell({ kind: "campaign", term: this.raftStatus.term });
       },
     });
@@ -737,7 +784,7 @@ export class RaftNode {
         leaderChosen: (member) => this.#healer.leaderChosen(member),
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
-        clusterVersion: () => this.#clusterVersion,
+        clusterVersion: () => this.#membership.clusterVersion,
         answerPart: (request, send) => this.#largeAnswers.ask(request, send),
         partsTransport: feedTransport,
       },
@@ -745,9 +792,15 @@ export class RaftNode {
   }
 
   /** Such a state still has the old revisions. A watcher that began on it would pass the jump, and never learn of the lost writes. */
-  #precedesFailover(membership: Membership): boolean {
+  #precedesRecovery(membership: Membership): boolean {
     const { clusterId } = this.dependencies.start.identity;
-    return precedesFailover({ ancestors: [], ...this.options.lineage, clusterId }, membership);
+    return precedesRecovery({ ancestors: [], ...this.options.lineage, clusterId }, membership);
+  }
+
+  /** It has followed a recovery, and lacks the source's entry. If the source is lost, these data must be able to fail over again. */
+  get #awaitsRecovery(): boolean {
+    const { repairUntil, stateIsWhole } = this.raftStatus;
+    return stateIsWhole && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);
   }
 
   /** Answers clients, unless this member stops or its log is incomplete. Status requests are answered in repair mode too. */
@@ -763,8 +816,9 @@ export class RaftNode {
   #showMembership(membership: Membership): void {
     this.#consensus.showMembership(membership);
     const { clusterVersion: version } = membership;
-    if (version !== this.#clusterVersion) this.dependencies.logger.info("cluster version", { version });
-    this.#clusterVersion = version;
+    if (version !== this.#membership.clusterVersion)
+      this.dependencies.logger.info("cluster version", { version });
+    this.#membership = membership;
     this.#parts.membershipApplied(membership);
   }
 }

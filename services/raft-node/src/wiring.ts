@@ -4,15 +4,17 @@ import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/b
 import {
   keptRevisionsText,
   remedyText,
-  precedesFailover,
+  lineageOf,
+  orderedAt,
+  precedesRecovery,
+  recoveryCommand,
   type OtherCluster,
   type Verdict,
-  type FailoverOrder,
 } from "@quorate/lifecycle";
 import { changeRecord, readRecord, setAsideIn, LOG_DIRECTORY, drawClusterId } from "@quorate/member-folder";
-import { hasVote } from "@quorate/quorum";
+import { hasVote, isStandby } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
-import { CLUSTER_VERSION_MAX, SINCE } from "@quorate/state-machine";
+import { allCanApply, CLUSTER_VERSION_MAX, SINCE } from "@quorate/state-machine";
 import {
   type HealthCheck,
   instantCheck,
@@ -56,6 +58,8 @@ import { nodeReadiness, type Readiness } from "./startup/readiness";
 import { markStop, takeSilentMs } from "./startup/stop-mark";
 import { KeptDirectories } from "./lifecycle/kept-writes";
 import { RivalClusterMonitor, type RivalClusterMonitorDependencies } from "./lifecycle/rival-cluster-monitor";
+import { askForStatus } from "./lifecycle/member-reports";
+import { answerSurvey, type RunningSurvey } from "./lifecycle/survey-file";
 import { agesOf } from "./timeline/revision-spans";
 import { Timeline } from "./timeline/timeline";
 import { TimelineFile } from "./timeline/timeline-file";
@@ -116,6 +120,8 @@ export interface NodeEnvironment
 const TICKS_PER_ELECTION = 10;
 /** The answer to the operator may pass through this process and its broker, which the restart ends. */
 const FAILOVER_ANSWER_MS = 300;
+/** A recovery that is older than this has not just found the former cluster without a leader. */
+const FRESH_ORDER_MS = 60_000;
 /** So health knows of a broken link between two followers after ten seconds at most. */
 const ROUND_TRIPS = { everyMs: 4000, answerMs: 2000 };
 /** A member that lags by no more than this catches up before a rolling restart stops the next one. */
@@ -135,15 +141,19 @@ const READY = { lagEntriesMax: 1000, answerMs: 1000 };
  * @throws {MemberClaimedError} another process is this member.
  * @throws {StartRefusedError} the other voters have begun another cluster.
  */
-export async function startNode(options: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {
+export async function startNode(decided: NodeOptions, environment: NodeEnvironment): Promise<RunningNode> {
   const { logger } = environment;
+  let options = decided;
   makeRoomAtStart(options, { logger });
   await using stack = new AsyncDisposableStack();
   // The threads and connections exist before the node. They have nothing to report until it is created.
-  const later: { node?: RaftNode } = {};
+  const later: { node?: RaftNode; timeline?: Timeline } = {};
   const meters = new ThreadMeters();
 
-  if (options.forceNewCluster) await forceNewCluster(options, selfOf(options), { logger });
+  if (options.forceNewCluster) {
+    await forceNewCluster(options, selfOf(options), { logger });
+    options = { ...options, lineage: lineageOf(readRecord(options.dataDir), options.clusterId) };
+  }
   const data = await openData(options, stack, {
     ...environment,
     threadFolder: join(__dirname, "threads"),
@@ -167,16 +177,32 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
         ...connections,
         clock: systemClock,
         status: () => status() ?? foundStatus(options, data),
+        writes: () => {
+          const membership = later.node?.membership ?? data.membership;
+          return {
+            after: later.timeline?.newestWrite.earliest ?? 0,
+            isUnused: membership.isUnused === true || precedesRecovery(lineage, membership),
+            lacks: (entry) => later.node?.lacks(entry) ?? true,
+          };
+        },
+        standbySite: (): string | undefined =>
+          node.membership.members.find(
+            (one) => isStandby(one) && !roundTrips.unreached.includes(hexId(one.id)),
+          )?.site,
+        answerSurvey: (): Promise<void> =>
+          answerSurvey(options.dataDir, () => surveyOf(node, timeline, connections)),
+        release: () => later.node?.release(),
         mayBeReplaced: (): boolean =>
-          later.node === undefined
-            ? data.membership.clusterVersion >= SINCE.standbys
-            : later.node.hasSites &&
-              (roundTrips.unreached.length > 0 || later.node.raftStatus.peers.some(({ active }) => !active)),
+          node.hasSites &&
+          (roundTrips.unreached.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
       },
     ),
   );
-  // A state from before a failover lists the lost voters, and asking them would only prolong the outage.
-  if (!isNew && !precedesFailover(lineage, data.membership)) await life.checkVoters();
+  // A state from before a recovery lists the lost voters, and asking them would only prolong the outage.
+  const isFirstStart = precedesRecovery(lineage, data.membership);
+  if (!isNew && !isFirstStart) await life.checkVoters();
+  const isFresh = isFirstStart && Date.now() - orderedAt(lineage) < FRESH_ORDER_MS;
+  if (!isNew && !isFresh && data.repairUntil === undefined) await life.awaitClaim();
   await data.begin();
 
   const roundTrips = stack.use(
@@ -192,6 +218,10 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     counts: () => node.counts,
     standbys: () => node.standbys,
     witness: () => node.witness.facts,
+    recovery: () => ({
+      command: life.quorumLoss && recoveryCommand(life.quorumLoss),
+      split: life.otherCluster?.split,
+    }),
     roundTrips,
     waits,
     disk,
@@ -215,12 +245,14 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     waits,
     metrics: () => metrics.text(),
     surroundings: () => life.surroundings,
-    failover: { drawId: () => drawClusterId(true), begin: (order) => orderFailover(order, environment) },
+    isHeld: life.isHeld,
+    failover: failoverAt(environment),
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
       process: processFacts(connections.transport),
       credentials: credentialExpiries(),
       otherCluster: life.otherCluster,
+      dataDir: environment.host.givenDir,
       peerUrls: options.peerUrls,
       vacated: life.surroundings.vacated?.map(({ url }) => url),
       lastEntry: node.raftStatus.last,
@@ -234,7 +266,7 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
     historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
   });
-  later.node = node;
+  Object.assign(later, { node, timeline });
   node.start();
   void life.run();
   if (lineage.ancestors[0] !== undefined && !isNew) timeline.recovered(lineage.ancestors[0]);
@@ -262,12 +294,32 @@ export async function startNode(options: NodeOptions, environment: NodeEnvironme
   });
 }
 
-async function orderFailover(
-  order: Omit<FailoverOrder, "orderedAt">,
-  { host, restart }: NodeEnvironment,
-): Promise<void> {
-  await host.write({ ...host.record(), failoverOrder: { ...order, orderedAt: Date.now() } });
-  systemClock.setTimer(FAILOVER_ANSWER_MS, restart);
+function failoverAt({ host, restart }: NodeEnvironment): NonNullable<RaftNodeDependencies["failover"]> {
+  return {
+    drawId: () => drawClusterId(true),
+    record: () => host.record(),
+    note: (proposals) => host.write({ ...host.record(), proposals }),
+    begin: async (succession) => {
+      await host.write({ ...host.record(), succession });
+      systemClock.setTimer(FAILOVER_ANSWER_MS, restart);
+    },
+  };
+}
+
+async function surveyOf(
+  node: RaftNode,
+  timeline: Timeline,
+  connections: Connections,
+): Promise<RunningSurvey> {
+  const { memberId, clusterId, members } = node.status();
+  const others = await Promise.all(
+    members.flatMap(({ id }) => (id === memberId ? [] : askForStatus(id, connections))),
+  );
+  return {
+    statuses: [node.status(), ...others.flatMap((status) => (status?.clusterId === clusterId ? status : []))],
+    canFollow: allCanApply(node.membership, SINCE.recovery),
+    writtenAt: timeline.newestWrite.latest,
+  };
 }
 
 /** Returns the status of a member that doesn't run yet. */
@@ -391,7 +443,15 @@ function createNode(
   connections: Connections &
     Pick<
       RaftNodeDependencies,
-      "metrics" | "machine" | "surroundings" | "waits" | "liveBytes" | "historyAges" | "timeline" | "failover"
+      | "metrics"
+      | "machine"
+      | "surroundings"
+      | "waits"
+      | "liveBytes"
+      | "historyAges"
+      | "timeline"
+      | "failover"
+      | "isHeld"
     >,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {

@@ -29,9 +29,9 @@ export class LessorBench {
   readonly lessor: LeaseKeeper;
   #index = 10;
 
-  constructor() {
+  constructor(lossIndex = 0) {
     this.lessor = new LeaseKeeper(
-      { clusterId: 1n, memberId: SELF, electionTimeoutMs: 1000 },
+      { clusterId: 1n, memberId: SELF, electionTimeoutMs: 1000, lossIndex },
       {
         raft: {
           tell: (message) => {

@@ -10,7 +10,7 @@ import { HEALTH_PORTS, Unit, type Machine, type Service } from "./unit";
 /** A cluster on its machines. The subclasses hold what the manual says differently for members and for separate services. */
 export abstract class Installation implements OperatedCluster {
   /** The cluster's name on NATS. */
-  cluster = "prod";
+  readonly cluster = "prod";
   votingSite: Machine["site"] = "west";
   operator: Operator;
   readonly units: readonly Unit[];
@@ -34,7 +34,12 @@ export abstract class Installation implements OperatedCluster {
   }
 
   /** Makes the survivor of a quorum loss the cluster, and starts the other machines. @returns The last revision that is said to be kept. */
-  abstract recover(survivor: Machine): Promise<number>;
+  async recover(survivor: Machine): Promise<number> {
+    const output = await this.commandOn(survivor, "recover", "--yes", `--data-dir=${survivor.disk}`);
+    await this.operator.untilListed(survivor.name);
+    this.boot(this.machines);
+    return keptRevisionIn(output);
+  }
 
   /** Starts a cluster from a backup, on machines that are down and empty. */
   abstract restore(backup: string): Promise<void>;

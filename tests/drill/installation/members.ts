@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { Installation, keptRevisionIn, namesOf } from "./installation";
+import { Installation, namesOf } from "./installation";
 import { MEMORY_LIMIT, NODE_FLAGS } from "./profile";
 import type { Machine, Service } from "./unit";
 
@@ -10,15 +10,7 @@ const peerUrlOf = ({ ip }: Machine): string => `https://${ip}:2380`;
 export class Members extends Installation {
   protected readonly secretKinds = ["client"] as const;
 
-  /** docs/tasks/recovery.md */
-  async recover(survivor: Machine): Promise<number> {
-    const output = await this.commandOn(survivor, "recover", "--yes", `--data-dir=${survivor.disk}`);
-    await this.operator.untilListed(survivor.name);
-    this.boot(this.machines);
-    return keptRevisionIn(output);
-  }
-
-  /** Of the manual's two ways, this one keeps the name by which applications know the cluster. */
+  /** "Restore a cluster" in docs/tasks/backup-and-restore.md */
   async restore(backup: string): Promise<void> {
     this.votingSite = "west";
     for (const unit of this.unitsOn(this.voters, "member"))

@@ -11,31 +11,10 @@ import { HEALTH_PORTS, type Machine, type Service } from "./unit";
 /** A raft-node, a gateway, a fan-out and one of the user's own brokers on each machine, as in docs/tasks/services-apart.md. */
 export class Services extends Installation {
   protected readonly secretKinds = ["client", "node", "gateway", "fanout", "backup"] as const;
-  /** Counts the clusters that have run on these machines. Each needs a new name. */
-  #generation = 1;
-  #mustJoin = false;
-
-  /** "Without quorate recover" in docs/tasks/recovery.md */
-  async recover(survivor: Machine): Promise<number> {
-    const { header } = await this.operator.client(survivor.name).status();
-    await this.shutDown([survivor]);
-    await this.#rename();
-    this.unitsOn([survivor], "raft-node")[0]!.start("--force-new-cluster");
-    this.boot([survivor]);
-    this.#mustJoin = true;
-    this.boot(this.machines);
-    return Number(header!.revision);
-  }
 
   /** "Restore a cluster" in docs/tasks/backup-and-restore.md */
   async restore(backup: string): Promise<void> {
-    const source = [
-      `--from=${this.profile.path("backups")}`,
-      `--cluster-of=${this.cluster}`,
-      `--backup=${backup}`,
-    ];
-    await this.#rename();
-    this.#mustJoin = false;
+    const source = [`--from=${this.profile.path("backups")}`, `--backup=${backup}`];
     for (const machine of this.machines)
       await this.commandOn(
         machine,
@@ -43,6 +22,7 @@ export class Services extends Installation {
         ...[`--name=${machine.name}`, `--cluster=${this.cluster}`, ...this.#identityFlags(machine)],
       );
     this.boot(this.machines);
+    await this.operator.untilWhole(this.names);
   }
 
   protected services(): readonly Service[] {
@@ -81,17 +61,11 @@ export class Services extends Installation {
 
   #identityFlags(machine: Machine): string[] {
     const dataDir = `--data-dir=${machine.disk}`;
-    if (!this.#needsIds)
-      return [dataDir, this.#mustJoin ? "--join" : `--initial-cluster=${this.names.join()}`];
+    if (!this.#needsIds) return [dataDir, `--initial-cluster=${this.names.join()}`];
     return [
       ...[dataDir, `--member-id=${idOf(machine)}`, "--cluster-id=c1", "--initial-cluster-state=new"],
       `--initial-cluster=${this.machines.map((one) => `${one.name}=${idOf(one)}`).join()}`,
     ];
-  }
-
-  async #rename(): Promise<void> {
-    this.cluster = `prod-${(this.#generation += 1)}`;
-    await this.profile.allowSecrets(this.cluster, this.secretKinds, [this.secretGeneration]);
   }
 
   /** Adds addresses, mTLS and users to the configuration that Quorate ships. @returns The path of the file. */

@@ -13,7 +13,7 @@ import {
 } from "./flags";
 import { checkLosses } from "./loss-check";
 import type { Machine } from "./machine";
-import { recover } from "./recover";
+import { keepSide, recover } from "./recover";
 import { Staging } from "./staging";
 import type { World } from "./world";
 
@@ -79,6 +79,7 @@ export class Accidents {
   end(): void {
     const { world } = this;
     world.network.repair();
+    world.interruptsUntil = 0;
     world.objects.faults.clear();
     for (const machine of this.#unmounted.keys()) this.#mount(machine);
     for (const clone of [...this.#clones, ...(this.#staging?.machines ?? [])]) world.lose(clone);
@@ -202,9 +203,11 @@ export class Accidents {
       if (node?.leader?.command({ kind: "remove", id: node.id }) === true) this.all.lose(machine);
     },
     recover: (machine: Machine) => {
-      if (this.world.isApart) this.all.force(machine);
-      else recover(machine, randomChance(this.world.prng, 0.3));
+      const { world } = this;
+      recover(machine, randomChance(world.prng, 0.3));
+      if (randomChance(world.prng, 0.3)) world.interruptsUntil = world.now + 10_000;
     },
+    keep: (machine: Machine) => void keepSide(machine),
     force: (machine: Machine) => {
       if (!hasCopy(machine)) return;
       const { flags } = machine;
@@ -222,10 +225,10 @@ export class Accidents {
     },
     // The former members serve again before the recovered one is started.
     recoverAndStartOthers: (machine: Machine) => {
-      if (this.world.isApart) return;
       this.all.killAll();
       this.all.recover(machine);
-      for (const other of this.world.machines) if (other.disk.order === undefined) other.start();
+      for (const other of this.world.machines)
+        if ((other.disk.order ?? other.disk.succession) === undefined) other.start();
     },
     backUp: () => {
       const leader = this.machines.findLast(({ node }) => node?.leads)?.node;
@@ -275,7 +278,7 @@ export class Accidents {
   #unsound(disk: Disk): Disk {
     for (const origin of this.world.origins) origin.isSound = false;
     this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
-    return copyOf({ ...disk, order: undefined });
+    return copyOf({ ...disk, order: undefined, succession: undefined });
   }
 
   #join(contact: Machine, address?: string): void {
@@ -310,7 +313,10 @@ export class Accidents {
       this.#swap(
         machine,
         world.isApart
-          ? { record: { hasBegun: true, lineage: { clusterId, mark, ancestors: [] } }, data }
+          ? {
+              record: { hasBegun: true, lineage: { clusterId, mark, ancestors: [], restoredIndex: 1 } },
+              data,
+            }
           : {
               ...emptyDisk(),
               setAside: settingAside(machine.disk),

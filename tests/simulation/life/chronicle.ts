@@ -1,6 +1,7 @@
 import { randomChance, seededPrng } from "@quorate/base";
 import type { Flags, ClusterIdentity } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
+import { SINCE } from "@quorate/state-machine";
 import { firstEntry, type Data, type Holder, type Origin } from "./data";
 import { WitnessObjects } from "./witness-objects";
 
@@ -24,6 +25,8 @@ export class Chronicle {
   now = 0;
   /** When a process or a leader last did something that lasts. */
   changedAt = 0;
+  /** Until then, members that start again because of a recovery may be killed between two steps. */
+  interruptsUntil = 0;
   /** A founder whose disk goes back to before its first start begins the same cluster again. */
   hasCopiedEmptyDisk = false;
   /** The newest one. All clusters of a seed share their store of backups. */
@@ -31,9 +34,12 @@ export class Chronicle {
   /** What gateways see of a term is higher by this. It falls when all disks go back in time, and the terms themselves stay unique. */
   termsAhead = 1000;
   readonly origins: Origin[] = [];
-  /** The recovered clusters, each with the writes that it began with, and a write that all later ones exceed. */
-  readonly recoveries: { readonly origin: Origin; readonly writes: bigint; readonly lastWrite: bigint }[] =
-    [];
+  /** The recovered clusters, each with the writes that it began with. */
+  readonly recoveries: { readonly origin: Origin; readonly writes: bigint }[] = [];
+  /** The operator has given up the writes of these clusters until these times. */
+  readonly confirmed: { readonly origin: Origin; readonly until: number }[] = [];
+  /** Members of an earlier build can't follow a recovery in place. */
+  readonly clusterVersionMax: number;
   readonly #foundings = new Map<string, Pick<Data, "origin" | "log">>();
   #ids = 100n;
   #terms = 1;
@@ -48,6 +54,7 @@ export class Chronicle {
     this.prng = seededPrng(seed);
     this.isApart = randomChance(this.prng, 0.25);
     this.givesIds = this.isApart && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
+    this.clusterVersionMax = seed % 7 === 0 ? SINCE.witness : SINCE.recovery;
     this.hasSites = topology === "sites" || topology === "both";
     this.hasWitness = topology === "witness" || topology === "both";
     this.objects = new WitnessObjects(this.prng);
@@ -81,6 +88,10 @@ export class Chronicle {
       voters: new Set(),
     });
     return this.origins.at(-1)!;
+  }
+
+  confirmLoss(origins: readonly Origin[], until = this.now): void {
+    for (const origin of origins) this.confirmed.push({ origin, until });
   }
 
   originsOf({ clusterId, mark }: ClusterIdentity): Origin[] {

@@ -1,7 +1,7 @@
 import { hexId, utf8 } from "@quorate/base";
 import { problemsOf, reserveOf, type MemberOverview, type Problem } from "@quorate/inspection";
 import { etcdserverpb } from "@quorate/protocol";
-import { roleIn } from "@quorate/quorum";
+import { isStandby, roleIn } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
 import type { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
@@ -14,7 +14,7 @@ const HEALTH_PROBE = etcdserverpb.RangeRequest.encode({ key: utf8("health") }).f
 export function doctor(asked: Node): Problem[] {
   const { members, configuration } = asked.membership;
   const acknowledging = asked.leader?.acknowledging();
-  const overviews = members.map(({ id, name, peerUrls, clientUrls }): MemberOverview => {
+  const overviews = members.map(({ id, name, peerUrls, clientUrls, site, standing }): MemberOverview => {
     const node = [asked, ...asked.peers()].find((one) => one.id === id);
     const machine = { settings: {}, otherCluster: node?.machine.otherCluster, witness: node?.witness?.facts };
     const state = { version: "1", lagEntries: 0, usedBytes: 0, quotaBytes: 0, machine };
@@ -26,6 +26,7 @@ export function doctor(asked: Node): Problem[] {
         clientUrls,
         isUnstarted: name === "",
       },
+      ...{ site, isStandby: isStandby({ standing }) },
       role: id === asked.leader?.id ? "leader" : configuration.learners.includes(id) ? "learner" : "follower",
       absence:
         node && acknowledging?.includes(node) === false

@@ -6,6 +6,7 @@ import {
   type LogEnd,
   type MemberRecord,
   type Lineage,
+  type Succession,
 } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
@@ -17,6 +18,8 @@ export interface Entry {
   readonly revision: number;
   /** Each put of a seed is one bit. */
   readonly writes: bigint;
+  /** When the last of them was written. */
+  readonly wroteAt?: number;
 }
 
 /** The log and the state of a raft-node. */
@@ -44,8 +47,10 @@ export interface Origin {
   forcedFrom?: Origin | undefined;
   /** Set once a member has run in it. */
   identity?: ClusterIdentity;
-  /** Set if a failover has made it. */
-  failover?: Lineage;
+  /** Set if a recovery in place has made it. */
+  inPlace?: Lineage;
+  /** Clients don't write to it before this time. */
+  usedFrom?: number;
   acknowledged: bigint;
   /** The members that have voted or acknowledged an entry. */
   readonly voters: Set<MemberId>;
@@ -63,6 +68,8 @@ export interface Disk {
   setAside?: readonly Disk[];
   /** What `quorate recover` has staged. */
   order?: Disk | undefined;
+  /** What it has ordered in place. */
+  succession?: Succession | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */
   etcd?:
     { readonly member: NonNullable<Folder["etcd"]>; readonly mark: number; readonly data: Data } | undefined;

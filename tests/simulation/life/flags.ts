@@ -1,3 +1,4 @@
+import { randomChance } from "@quorate/base";
 import type { Flags, Lineage } from "@quorate/lifecycle";
 import type { Node, Place } from "./node";
 
@@ -12,7 +13,7 @@ export function onSharedBrokers(cluster: string): Partial<Flags> {
 
 /** Returns the flags of a raft-node that is given its ids. */
 export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineage?: Lineage): Partial<Flags> {
-  // A failover keeps the name, and draws an odd id.
+  // A recovery keeps the name, and draws an odd id.
   const firstId = lineage?.ancestors.find((one) => one.clusterId % 2n === 0n)?.clusterId ?? clusterId;
   const cluster = firstId === FLAGS_CLUSTER_ID ? CLUSTER : `c${firstId}`;
   return {
@@ -22,9 +23,9 @@ export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineag
   };
 }
 
-/** Returns the flags that make a machine the only member of a new cluster. A raft-node needs a new id and a new name for that. */
+/** Returns the flags that make a machine the only member of a new cluster. A raft-node with ids in its flags needs a new id for that. */
 export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Flags> {
-  if (world.isApart && !world.givesIds)
+  if (world.isApart && !world.givesIds && randomChance(world.prng, 0.5))
     return { ...onSharedBrokers(`c${world.nextId()}`), forceNewCluster: true };
   const own =
     givenIds && ({ ...nodeFlags(givenIds.memberId, 2n * world.nextId()), whenEmpty: "lost" } as const);

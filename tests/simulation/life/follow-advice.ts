@@ -1,5 +1,5 @@
 import { hexId, parseHexId, randomPick } from "@quorate/base";
-import type { Remedy } from "@quorate/lifecycle";
+import { remedyFor, type Remedy } from "@quorate/lifecycle";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
@@ -9,8 +9,9 @@ import { emptyDisk } from "./data";
 import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
 import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
-import { recover } from "./recover";
+import { keepSide, recover } from "./recover";
 import { checkReadiness } from "./rules";
+import { failOver } from "./sites";
 import { check } from "./violation";
 import type { World } from "./world";
 
@@ -54,7 +55,7 @@ export async function followAdvice(world: World): Promise<void> {
     let done: Done | undefined;
     // Doctor names two clusters first, because all work on the one that doesn't stay is in vain.
     const choices = advice.filter(
-      ({ remedy }) => typeof remedy !== "string" && remedy.kind === "choose-cluster",
+      ({ remedy }) => typeof remedy !== "string" && ["choose-cluster", "keep-side"].includes(remedy.kind),
     );
     for (const one of [...choices, ...advice.slice(first), ...advice.slice(0, first)]) {
       if ((done = follow(one, world)) === undefined) continue;
@@ -96,8 +97,8 @@ function adviceAt(machine: Machine): Advice[] {
     ? doctor(node).map(({ action }) => action)
     : [ending === "removed" ? ending : (ending?.remedy ?? ending?.text ?? wait?.remedy)];
   // A member without a leader says so in its log, also before it knows the members.
-  if (node && !node.leader) remedies.push({ kind: "restore-majority" });
-  if (machine.otherCluster) remedies.push({ kind: "choose-cluster" });
+  if (node && !node.leader && !node.isHeld) remedies.push({ kind: "restore-majority" });
+  if (machine.otherCluster) remedies.push(remedyFor(machine.otherCluster));
   return remedies.flatMap((remedy) => (remedy === undefined ? [] : [{ machine, remedy }]));
 }
 
@@ -109,7 +110,11 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
       // The attempt to follow other advice may have stopped this member.
       return machine.node && removeLost(machine.node, remedy.members);
     case "restore-majority":
-      return restoreMajority(machine, world);
+      return restoreMajority(machine, remedy.standbySite, world);
+    case "keep-side":
+      return keepSide(machine) === undefined
+        ? { member: `the side of ${machine.name}`, commands: 1 }
+        : undefined;
     case "replace-member":
       return startWith(machine, { autoHeal: true });
     case "add-member":
@@ -124,6 +129,7 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
     // Data of the cluster live, so it must not begin empty.
     case "start-founders":
       return joinAt(machine, world.leaders[0]);
+    case "await-cancel":
     case "separate-copy":
     case "read-kept-writes":
       return undefined;
@@ -150,7 +156,7 @@ function removeLost(asked: Node, names: readonly string[]): Done | undefined {
     : undefined;
 }
 
-function restoreMajority(machine: Machine, world: World): Done | undefined {
+function restoreMajority(machine: Machine, standbySite: string | undefined, world: World): Done | undefined {
   // If no copy of its own cluster lives, the other members are whichever run.
   const origin = world.machines
     .filter(hasCopy)
@@ -170,9 +176,10 @@ function restoreMajority(machine: Machine, world: World): Done | undefined {
   for (const other of world.hasSites ? left : [])
     if (other.node?.data.origin?.isSound === false && isLearner(other.node.membership, other.node.id))
       other.end();
+  const source = standbySite === undefined ? undefined : failOver(world, standbySite, machine.node);
+  if (source !== undefined) return { member: source.name, commands: 1 };
   const first = randomPick(world.prng, left);
-  const sound = [first, ...left].find(({ disk }) => disk.fence === undefined);
-  if (world.isApart) return sound && startWith(sound, forcingFlags(sound));
+  if (recover(first) === "split brain") return undefined;
   const chosen = [first, ...left].find((other) => recover(other) === undefined);
   check(chosen !== undefined, () => `recover is advised, and refuses: ${recover(first)}`);
   for (const other of world.machines) other.start();
@@ -201,7 +208,7 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   const [, cluster] = /of the cluster (\w+), not of \w+ \(--cluster\)/.exec(text) ?? [];
   if (cluster !== undefined)
     return startWith(machine, { ...onSharedBrokers(cluster), forceNewCluster: false });
-  if (text.includes("--force-new-cluster needs a new --cluster"))
+  if (text.includes("--force-new-cluster needs a new --cluster-id"))
     return startWith(machine, { forceNewCluster: false });
   if (/Give --join the peer URL|--join needs the --cluster/.test(text)) return joinAt(machine, leader);
   if (text.includes("or use `member add` and a new data directory")) {

@@ -75,12 +75,23 @@ class GatewayApart {
     this.memory.tick(
       this.#nodes().filter(({ lineage }) => clusterIdentity && isSameCluster(lineage, clusterIdentity)),
     );
-    for (const taker of takers) if (taker.replaces.includes(this.#served!)) this.#served = taker;
+    for (const taker of takers)
+      if (this.#served !== undefined && this.#mayLeaveFor(taker, this.#served)) this.#served = taker;
     for (const taker of takers)
       check(
         (this.#served ??= taker) === taker,
         () => `a gateway goes from ${this.#served!.name} to ${taker.name}`,
       );
+  }
+
+  /** It follows a recovery, goes back from a cancelled one, and follows what an operator has made in place of a cluster that is gone. */
+  #mayLeaveFor(taker: Origin, served: Origin): boolean {
+    const isRival =
+      served.inPlace !== undefined &&
+      served.replaces.some((one) => one === taker || taker.replaces.includes(one));
+    const isMeant =
+      !taker.name.startsWith("founded") && this.#nodes().every(({ data }) => data.origin !== served);
+    return taker.replaces.includes(served) || isRival || isMeant;
   }
 
   #nodes(): Node[] {

@@ -55,9 +55,10 @@ export function checkChoice(
   const lines = lossLines(chosen, survey);
   const otherChoices = lines.findIndex((line) => line.startsWith("With --use"));
   const told = otherChoices < 0 ? lines : lines.slice(0, otherChoices);
-  for (const { name, kind, disk } of holders.values()) {
+  for (const [{ lineage }, { name, kind, disk }] of holders) {
     const origin = disk.data!.origin!;
-    const isSuccessor = origin.replaces[0] === data.origin;
+    const isCancelled = chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId);
+    const isSuccessor = origin.replaces[0] === data.origin && isCancelled !== true;
     check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
     const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
     if (lacking === 0n) continue;

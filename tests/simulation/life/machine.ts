@@ -1,3 +1,4 @@
+import { randomChance, randomInteger } from "@quorate/base";
 import {
   founderAnswer,
   isCautious,
@@ -7,6 +8,7 @@ import {
   watchedUrls,
   type Answers,
   type AskedFounder,
+  type Claim,
   type CopyStatus,
   type Flags,
   type OtherCluster,
@@ -45,6 +47,9 @@ export class Machine {
   ending: Refusal | "removed" | undefined;
   otherCluster: OtherCluster | undefined;
   rival: OtherCluster | undefined;
+  claim: Claim | undefined;
+  /** The peer URLs at which it tells its claim. */
+  claimTo: readonly string[] = [];
   #idle: (failure?: unknown) => void = () => undefined;
   #metSince: number | undefined;
 
@@ -82,7 +87,14 @@ export class Machine {
   end(why?: Machine["ending"]): void {
     if (why !== undefined) this.world.note(`${this.name} ends: ${why === "removed" ? why : why.text}`);
     if (this.node !== undefined) this.node.leader = undefined;
-    this.host = this.node = this.wait = this.otherCluster = this.rival = this.#metSince = undefined;
+    this.host =
+      this.node =
+      this.wait =
+      this.otherCluster =
+      this.rival =
+      this.claim =
+      this.#metSince =
+        undefined;
     this.ending = why;
     this.world.network.changed();
   }
@@ -113,7 +125,13 @@ export class Machine {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
       world.network.changed();
     }
-    const isCalm = node.leader && !this.otherCluster && this.#metSince === undefined && !disk.order;
+    const hasOrder = (disk.order ?? disk.succession) !== undefined;
+    const isCalm =
+      node.leader &&
+      !this.otherCluster &&
+      this.#metSince === undefined &&
+      !hasOrder &&
+      this.callers().length === 0;
     if (isCalm && world.now % LED_REVIEW_MS !== 0) return;
     const voters = members.filter(
       ({ id }) => id !== node.id && node.membership.configuration.incoming.includes(id),
@@ -124,15 +142,22 @@ export class Machine {
       meetsOtherBrokers,
       rival,
       calls = [],
+      claim,
+      claimTo = [],
     } = review({
       ...{
         flags: this.flags,
         record: disk.record,
-        hasOrder: disk.order !== undefined,
+        hasOrder,
         members,
         memberId: node.id,
       },
       ...{ cluster: this.host!.network!.cluster, lineage: node.lineage, own: copyStatusOf(node) },
+      writes: {
+        after: appliedOf(node.data).wroteAt ?? 0,
+        isUnused: node.isUnused,
+        lacks: (entry) => node.lacks(entry),
+      },
       metMs: world.now - (this.#metSince ?? world.now),
       heard: {
         notices: this.linkedNodes().map(({ notice }) => notice),
@@ -142,6 +167,7 @@ export class Machine {
             ...this.flags.givenPeers,
           ]),
           callers: this.callers(),
+          claims: this.claims(),
         }),
         ...(!node.leader && { founders: this.askFounders(voters) }),
       },
@@ -149,11 +175,17 @@ export class Machine {
     this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? world.now) : undefined;
     this.otherCluster = otherCluster;
     this.rival = rival;
+    this.claim = claim;
+    this.claimTo = claimTo;
     for (const url of calls) this.host!.called.add(url);
     if (calls.length > 0 || step?.kind === "change") world.network.changed();
     if (step?.kind === "refuse") return this.end(step);
     if (step?.changes !== undefined) disk.record = { ...disk.record, ...step.changes };
-    if (step?.kind === "restart") this.restart();
+    if (step?.kind !== "restart") return;
+    this.restart();
+    // A regretted or repeated order must find its members at any step.
+    if (world.now < world.interruptsUntil && randomChance(world.prng, 0.3))
+      this.host!.changesLeft = randomInteger(world.prng, 1, 6);
   }
 
   linkedNodes(): readonly Node[] {
@@ -178,6 +210,16 @@ export class Machine {
       .callersOf(this)
       .map(({ host }) => ({ cluster: host!.network!.cluster, brokerCluster: host!.network!.brokerCluster }))
       .filter(({ brokerCluster }) => brokerCluster !== network?.brokerCluster);
+  }
+
+  claims(): Claim[] {
+    const { machines, network } = this.world;
+    if (this.host!.network === undefined) return [];
+    return machines.flatMap((other) =>
+      other.claim !== undefined && other.claimTo.includes(this.url) && network.reach(other, this.url) === this
+        ? other.claim
+        : [],
+    );
   }
 
   askFounders(founders: readonly Pick<AskedFounder, "id" | "name">[]): AskedFounder[] {
@@ -228,7 +270,12 @@ export class Machine {
     data.starts += 1;
     disk.data = data;
     disk.record = { ...disk.record, hasBegun: true, ...(how === "force" && { lineage }) };
-    const running = { identity: { ...identity, hasRun: true }, peerUrls: [this.url], rejoin: undefined };
+    const running = {
+      identity: { ...identity, hasRun: true },
+      peerUrls: [this.url],
+      rejoin: undefined,
+      cancelled: undefined,
+    };
     if (!world.givesIds) disk.record = { ...disk.record, ...running };
     this.wait = undefined;
     // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
@@ -243,7 +290,8 @@ export class Machine {
       ancestors: [],
       peers: [],
     };
-    this.node = new Node(this, data, lineage);
+    // A gateway may follow a forced cluster, because an operator has made it.
+    this.node = new Node(this, data, how === "force" ? { ...lineage, restoredIndex: 0 } : lineage);
     world.network.changed();
   }
 

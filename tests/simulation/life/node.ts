@@ -1,10 +1,15 @@
 import { randomChance } from "@quorate/base";
 import {
   isSameCluster,
-  awaitedFailover,
+  awaitedRecovery,
+  lineageOf,
+  precedesRecovery,
+  splitOf,
+  type Claim,
   type Application,
   type Flags,
   type Lineage,
+  type LogEnd,
   type Notice,
   type OtherCluster,
   type Retirement,
@@ -34,6 +39,7 @@ export interface Place extends Endpoint {
   readonly node: Node | undefined;
   readonly otherCluster: OtherCluster | undefined;
   readonly rival: OtherCluster | undefined;
+  readonly claim: Claim | undefined;
   readonly world: Chronicle & { readonly network: Network<Place>; readonly machines: readonly Place[] };
   disk: Disk;
   linkedNodes(): readonly Node[];
@@ -56,6 +62,8 @@ export class Node {
   leader: Node | undefined;
   /** Its disk hangs: it answers, but stores nothing. */
   isStalled = false;
+  /** Its Raft stands still, in a split brain. */
+  readonly isHeld: boolean;
   readonly witness: MemberWitness | undefined;
   readonly #health = new HealthRecord(2000);
   /** The latest start of each peer. */
@@ -69,13 +77,27 @@ export class Node {
   constructor(
     readonly machine: Place,
     readonly data: Data,
-    readonly lineage: Lineage,
+    private readonly startedAs: Lineage,
   ) {
+    this.isHeld = splitOf(machine.disk.record, data.clusterId)?.isHeld === true;
     this.witness = machine.world.hasWitness ? new MemberWitness(this) : undefined;
   }
 
   get id(): MemberId {
     return this.data.memberId;
+  }
+
+  get lineage(): Lineage {
+    const { outlived } = lineageOf(this.machine.disk.record, this.data.clusterId);
+    return outlived === this.startedAs.outlived ? this.startedAs : { ...this.startedAs, outlived };
+  }
+
+  get isUnused(): boolean {
+    return this.membership.isUnused === true || precedesRecovery(this.lineage, this.membership);
+  }
+
+  lacks(entry: LogEnd): boolean {
+    return lacksEntry(this.data, entry);
   }
 
   get leads(): boolean {
@@ -86,15 +108,16 @@ export class Node {
     return appliedOf(this.data).membership;
   }
 
-  /** It has followed a failover, and lacks its entry. Raft is in repair mode then. */
-  get awaitsFailover(): boolean {
-    return awaitedFailover(this.lineage, endOf(this.data)) !== undefined;
+  /** It has followed a recovery, and lacks its entry. Raft is in repair mode then. */
+  get awaitsRecovery(): boolean {
+    return awaitedRecovery(this.lineage, endOf(this.data)) !== undefined;
   }
 
   get notice(): Notice {
     const { id: sender, lineage, machine, data, leader } = this;
-    const { name, rival, flags, disk } = machine;
-    const surroundings = { peerUrls: flags.peerUrls, vacated: disk.record.vacated, rival };
+    const { name, rival, claim, flags, disk } = machine;
+    const isUnused = this.isUnused && disk.record.isUsed !== true;
+    const surroundings = { peerUrls: flags.peerUrls, vacated: disk.record.vacated, rival, claim, isUnused };
     return { sender, name, term: data.term, leader: leader?.id, lineage, ...surroundings };
   }
 
@@ -112,7 +135,8 @@ export class Node {
 
   /** Hears the peers, which may know a later start of this member, or its removal. */
   greet(): void {
-    const peers = this.peers();
+    if (this.isHeld) return;
+    const peers = this.#raftPeers();
     // A removed member goes on voting while the others haven't applied its removal.
     let isRemoved = peers.length === 0 && this.membership.removed.includes(this.id);
     for (const peer of peers) {
@@ -128,13 +152,16 @@ export class Node {
   campaign(): void {
     const { data } = this;
     const { incoming, outgoing } = this.membership.configuration;
-    if (this.isStalled || this.awaitsFailover || ![...incoming, ...outgoing].includes(this.id)) return;
-    const voters = this.peers().filter((peer) => !peer.leader && !peer.isStalled && !peer.#isAheadOf(data));
+    if (this.isStalled || this.isHeld || this.awaitsRecovery || ![...incoming, ...outgoing].includes(this.id))
+      return;
+    const voters = this.#raftPeers().filter(
+      (peer) => !peer.leader && !peer.isStalled && !peer.#isAheadOf(data),
+    );
     const agreeing = voters.filter((peer) => !peer.#isContradictedBy(data.log));
     if (agreeing.length < voters.length) this.#contradictedTicks += 1;
     const granting = [this, ...(this.#contradictedTicks > CONTRADICTED_TICKS ? voters : agreeing)];
     if (this.witness !== undefined) {
-      this.#lacksCommitted ||= this.peers().some((peer) => peer.#isContradictedBy(data.log));
+      this.#lacksCommitted ||= this.#raftPeers().some((peer) => peer.#isContradictedBy(data.log));
       if (!this.#lacksCommitted) this.witness.claimAsCandidate(granting);
     }
     if (!this.#isQuorum(granting)) return;
@@ -187,10 +214,14 @@ export class Node {
       this.propose({ kind: "raise-version", version: SINCE.standbys });
     else this.#keepWitness();
     // Clients repeat what a leader without a majority doesn't answer.
-    for (let puts = this.#lonelyTicks > 0 ? 3 : Number(randomChance(world.prng, 0.25)); puts > 0; puts -= 1) {
+    let puts = this.#lonelyTicks > 0 ? 3 : Number(randomChance(world.prng, 0.25));
+    for (; puts > 0 && world.now >= (data.origin!.usedFrom ?? 0); puts -= 1) {
       const last = lastOf(data);
+      const membership = last.membership.isUnused
+        ? { ...last.membership, isUnused: undefined }
+        : last.membership;
       const put = { term: data.term, revision: last.revision + 1, writes: last.writes | world.nextWrite() };
-      data.log = [...data.log, { ...last, ...put }];
+      data.log = [...data.log, { ...last, ...put, membership, wroteAt: world.now }];
     }
     if (!this.#isQuorum([this, ...heard.filter((peer) => peer.#follow(this))])) return;
     check(
@@ -285,8 +316,12 @@ export class Node {
     return commit > 0 && log[commit - 1]?.term !== appliedOf(this.data).term;
   }
 
+  #raftPeers(): Node[] {
+    return this.peers().filter(({ isHeld }) => !isHeld);
+  }
+
   #followers(): Node[] {
-    return this.peers().filter(({ id }) => this.#member(id) !== undefined);
+    return this.#raftPeers().filter(({ id }) => this.#member(id) !== undefined);
   }
 
   #member(id: MemberId) {
@@ -311,7 +346,8 @@ export class Node {
       url,
       placement: { site, isStandby },
     } = this.machine;
-    return { kind: "publish", id: this.id, name, clientUrls: [url], clusterVersionMax: 9, site, isStandby };
+    const { clusterVersionMax } = this.machine.world;
+    return { kind: "publish", id: this.id, name, clientUrls: [url], clusterVersionMax, site, isStandby };
   }
 
   #survey(heard: readonly Node[]): void {
@@ -341,10 +377,10 @@ export class Node {
 
   #situation(): Situation {
     const { machine, membership, lineage, data } = this;
-    const admitsNoOthers = !machine.flags.autoHeal && lineage.ancestors.length === 0;
+    const admitsNoOthers = !machine.flags.autoHeal && lineage.ancestors.every(({ isFailover }) => isFailover);
     return {
       ...{ membership, isDisputed: false, now: machine.world.now, limits: { ...LIMITS, admitsNoOthers } },
-      copy: { lineage, last: endOf(data), lacks: (entry) => lacks(logOf(data), entry as EntryId) },
+      copy: { lineage, last: endOf(data), lacks: (entry) => this.lacks(entry) },
       healthOf: (member) => this.#health.healthOf(member),
     };
   }
@@ -372,6 +408,10 @@ export class Node {
     machine.disk.record = { ...machine.disk.record, retirement: { ...found, clusterId: data.clusterId } };
     machine.restart();
   }
+}
+
+export function lacksEntry(data: Data, entry: LogEnd): boolean {
+  return lacks(logOf(data), entry as EntryId);
 }
 
 function logOf({ log, compacted: index = 0 }: Data): Parameters<typeof lacks>[0] {

@@ -4,14 +4,20 @@ import {
   compareLogEnds,
   fullestFirst,
   isCautious,
+  KEEP_GRACE_MS,
   lineageOf,
   livingReason,
+  splitOf,
+  successionOf,
   urlsAfterRecovery,
+  withLossConfirmed,
+  type Ancestor,
   type FoundData,
   type Survey,
 } from "@quorate/lifecycle";
 import { objectsOf, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
+import { allCanApply, SINCE } from "@quorate/state-machine";
 import { foundIn, hasCopy, setAsideAt, settingAside } from "./copies";
 import { appliedOf, endOf, firstEntry, lastOf, type Holder } from "./data";
 import { checkChoice, checkWitnessLines } from "./loss-check";
@@ -24,26 +30,97 @@ type Holders = ReadonlyMap<FoundData, Holder>;
  *
  * @returns Why nothing was done.
  */
-export function recover(machine: Machine, insists = false): string | undefined {
+export function recover(machine: Machine, insists = false, rival?: Ancestor): string | undefined {
   const { disk, world } = machine;
-  if (disk.order !== undefined) return undefined;
+  if ((disk.order ?? disk.succession) !== undefined) return undefined;
+  if (rival === undefined && splitAt(machine) !== undefined) return "split brain";
   if (disk.etcd !== undefined) return "the folder has the data of etcd";
   const backup = world.backup?.disk.record.identity?.cluster === clusterOf(machine) ? [world.backup!] : [];
-  const local = [...(hasCopy(machine) ? [machine] : []), ...backup, ...setAsideAt(machine)];
+  const local = [
+    ...(hasCopy(machine) ? [machine] : []),
+    ...(rival ? [] : [...backup, ...setAsideAt(machine)]),
+  ];
   if (local.length === 0) return "there is no copy";
   const { survey, holders } = surveyFrom(machine, local);
-  const reason = livingReason(survey);
+  const reason = rival && survey.led === undefined ? undefined : livingReason(survey);
   if (reason !== undefined) return reason;
   const chosen = insists
     ? randomPick(world.prng, survey.copies.slice(0, local.length))
     : fullestFirst(survey.copies)[0]!;
   const holder = holders.get(chosen)!;
-  if (holder instanceof Machine && holder !== machine) return recover(holder);
+  if (holder instanceof Machine && holder !== machine) return recover(holder, false, rival);
   checkChoice(chosen, survey, holders, !insists);
   checkWitnessLines(chosen, holder, survey, world.objects);
-  stage(machine, chosen, survey, holders);
+  const canFollow = allCanApply(lastOf(holder.disk.data!).membership, SINCE.recovery);
+  const isInPlace =
+    holder === machine && disk.fence === undefined && (canFollow || world.isApart || rival !== undefined);
+  if (isInPlace) orderInPlace(machine, chosen, survey, holders, rival);
+  else if (rival !== undefined) return "--keep needs whole data";
+  else stage(machine, chosen, survey, holders);
   if (!isCautious(disk.record)) world.objects.delete(machine, survey.witnessObjects ?? []);
   return undefined;
+}
+
+/** `quorate recover --keep`. @returns Why nothing was done. */
+export function keepSide(machine: Machine): string | undefined {
+  const { disk, world, name } = machine;
+  const split = splitAt(machine);
+  if (split === undefined) return "no split brain";
+  const rival = { clusterId: split.rival.clusterId, replacedAt: split.rival.orderedAt };
+  if (split.isHeld) return recover(machine, false, rival);
+  world.note(`${name} keeps its side`);
+  giveUp(machine, rival);
+  const lineage = withLossConfirmed(lineageOf(disk.record, split.clusterId), rival, world.now);
+  disk.succession ??= { lineage, isSource: false };
+  return undefined;
+}
+
+function splitAt({ disk: { record, data } }: Machine): ReturnType<typeof splitOf> {
+  return data && record.retirement?.clusterId !== data.clusterId
+    ? splitOf(record, data.clusterId)
+    : undefined;
+}
+
+function giveUp({ world }: Machine, { clusterId }: Ancestor): void {
+  world.confirmLoss(
+    world.origins.filter(({ identity }) => identity?.clusterId === clusterId),
+    world.now + KEEP_GRACE_MS + 1000,
+  );
+}
+
+function orderInPlace(
+  machine: Machine,
+  chosen: FoundData,
+  { members }: Survey,
+  holders: Holders,
+  rival: Ancestor | undefined,
+): void {
+  const { world, disk, name, url } = machine;
+  const inUse = [...holders].filter(([, { kind }]) => kind !== "set-aside");
+  const { revision } = appliedOf(disk.data!);
+  const succession = successionOf({
+    ...{
+      clusterId: 2n * world.nextId() + 1n,
+      source: chosen.lineage,
+      at: world.now,
+      revision: revision + 1,
+      isFailover: false,
+    },
+    fork: { ...chosen.last, revision },
+    others: inUse.map(([{ lineage }]) => ({ ...lineage, ancestors: [] })),
+    ...urlsAfterRecovery(
+      disk.record,
+      [url],
+      members.flatMap(({ peerUrls }) => peerUrls),
+    ),
+  });
+  world.confirmLoss(inUse.map(([, holder]) => holder.disk.data!.origin!));
+  if (rival !== undefined) giveUp(machine, rival);
+  world.note(`${name} is recovered in place`);
+  disk.succession = {
+    ...succession,
+    lineage: rival ? withLossConfirmed(succession.lineage, rival, world.now) : succession.lineage,
+  };
 }
 
 function clusterOf({ disk, flags }: Machine): string {
@@ -94,7 +171,10 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
   const { world, disk, name, url } = machine;
   const { record } = disk;
   const data = holders.get(chosen)!.disk.data!;
-  const memberId = (record.identity?.memberId ?? world.nextId()) as MemberId;
+  const memberId = (disk.data?.memberId ??
+    machine.flags.givenIds?.memberId ??
+    record.identity?.memberId ??
+    world.nextId()) as MemberId;
   const clusterId = 2n * world.nextId() + 1n;
   const own = record.identity ? [lineageOf(record, record.identity.clusterId)] : [];
   const inUse = [...holders].filter(([, { kind }]) => kind !== "set-aside");
@@ -111,7 +191,8 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
     firstEntry(clusterId, [{ id: memberId, name, peerUrls: [url], clientUrls: [] }], lastOf(data)),
   ];
   const ids = { memberId, clusterId };
-  world.recoveries.push({ origin, writes: lastOf(data).writes, lastWrite: world.nextWrite() });
+  world.recoveries.push({ origin, writes: lastOf(data).writes });
+  world.confirmLoss(origin.replaces);
   world.note(`${name} is recovered from ${chosen.name} as ${origin.name}`);
   disk.order = {
     data: { ...ids, origin, term: 1, commit: 1, starts: 0, log },
@@ -119,7 +200,12 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
     record: {
       hasBegun: true,
       identity: { ...ids, name, cluster: clusterOf(machine), origin: "founder", hasRun: true, peers: [] },
-      lineage: { clusterId, ancestors: ancestorsOf(chosen.lineage, fork, others, world.now) },
+      admission: record.admission?.memberId === memberId ? record.admission : undefined,
+      lineage: {
+        clusterId,
+        ancestors: ancestorsOf(chosen.lineage, fork, others, world.now),
+        restoredIndex: fork.index,
+      },
       formerPeers: urlsAfterRecovery(record, [url], listed).formerPeers,
     },
   };

@@ -1,12 +1,6 @@
-import {
-  isSameCluster,
-  hasFailedOverFrom,
-  isCautious,
-  type Lineage,
-  type MemberRecord,
-} from "@quorate/lifecycle";
+import { isSameCluster, isCautious, supersedes, type Lineage, type MemberRecord } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { appliedOf, includes, lastOf } from "./data";
+import { appliedOf, includes, lastOf, type Origin } from "./data";
 import type { Node, Place } from "./node";
 import { check } from "./violation";
 
@@ -58,14 +52,15 @@ export function checkFirstStart(machine: Place, memberId: MemberId, lineage: Lin
 /**
  * No acknowledged write vanishes in silence, and data give way only to the cluster that the operator has made of them.
  *
- * @param admitting The leader that would admit the member again. `undefined`: it gives way to a recovered cluster.
+ * @param admitting The leader that would admit the member again.
+ * @param givesWay That leader is of another cluster.
  */
-export function checkSetAside({ disk, name, world }: Place, admitting: Node | undefined): void {
+export function checkSetAside({ disk, name, world }: Place, admitting: Node, givesWay: boolean): void {
   const { data, fence, record } = disk;
   if (data?.origin === undefined || fence !== undefined) return;
   const { origin } = data;
   const kept = record.retirement?.kept;
-  if (admitting !== undefined) {
+  if (!givesWay) {
     const isHeld = includes(lastOf(admitting.data).writes, appliedOf(data).writes);
     // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index it has.
     const isUnknowable = !origin.isSound && data.commit < (admitting.data.compacted ?? 0);
@@ -75,27 +70,46 @@ export function checkSetAside({ disk, name, world }: Place, admitting: Node | un
     );
     return;
   }
-  const successors = world.recoveries.filter((recovery) => recovery.origin.replaces.includes(origin));
-  check(successors.length > 0, () => `${name} gives way, but nobody has recovered ${origin.name}`);
-  const own = lastOf(data).writes & origin.acknowledged;
+  // A recovery commits entries of which no client has heard. They are lost again if it is cancelled.
+  const begunWith = world.recoveries.find((one) => one.origin === origin)?.writes ?? 0n;
+  const unheard = origin.replaces.reduce((writes, former) => writes & ~former.acknowledged, begunWith);
+  const own = lastOf(data).writes & origin.acknowledged & ~(record.cancelled === undefined ? 0n : unheard);
+  const held = [
+    lastOf(admitting.data),
+    ...world.recoveries.filter((one) => one.origin.replaces.includes(origin)),
+  ];
   check(
-    kept !== undefined || !origin.isSound || successors.some(({ writes }) => includes(writes, own)),
+    origin.inPlace !== undefined || held.length > 1,
+    () => `${name} gives way, but nobody has recovered ${origin.name}`,
+  );
+  const isSound = origin.isSound && admitting.data.origin!.isSound;
+  check(
+    kept !== undefined || !isSound || held.some(({ writes }) => includes(writes, own)),
     () => `${name} sets aside writes that the recovered cluster lacks, and doesn't say so`,
   );
 }
 
-/** The operator has given up the writes before a recovery. A member that holds later ones leaves the choice to a person. */
-export function checkGivingWay({ disk: { data, fence }, name, world }: Place): void {
+/**
+ * No acknowledged write leaves a cluster unless a person has confirmed that loss. The writes that a recovered cluster began with belong to
+ * the cluster that acknowledged them.
+ */
+export function checkGivingWay(
+  { disk: { data, fence }, name, world }: Place,
+  { succession }: MemberRecord,
+): void {
   const origin = data?.origin;
   if (origin?.isSound !== true || fence !== undefined) return;
-  const last = world.recoveries.findLast((recovery) => recovery.origin.replaces.includes(origin));
-  // Only the first successor of a cluster knows where and when it has left it.
-  const isOnlyOne = world.recoveries.filter((one) => one.origin.replaces.includes(origin)).length === 1;
+  const until = Math.max(-1, ...world.confirmed.flatMap((one) => (one.origin === origin ? one.until : [])));
+  const begunWith = (one: Origin | undefined): bigint =>
+    world.recoveries.find((recovery) => recovery.origin === one)?.writes ?? 0n;
+  const elsewhere = begunWith(origin) | begunWith(succession && world.originsOf(succession.lineage)[0]);
+  const late = data!.log.find(({ writes, wroteAt = 0 }, at) => {
+    const write = writes & ~(data!.log[at - 1]?.writes ?? writes) & origin.acknowledged & ~elsewhere;
+    return write !== 0n && wroteAt > until;
+  });
   check(
-    !isOnlyOne ||
-      last!.origin.failover !== undefined ||
-      (appliedOf(data!).writes & origin.acknowledged) < last!.lastWrite,
-    () => `${name} gives way with writes that were acknowledged after the recovery`,
+    late === undefined,
+    () => `${name} gives way with a write of ${late!.wroteAt} ms, whose loss nobody has confirmed`,
   );
 }
 
@@ -137,20 +151,27 @@ export class MeetingCheck {
 
 const GIVE_WAY_MS = 6000;
 
-/** A member stops soon after it can hear that a site has failed over from its cluster. */
+/** A member stops serving soon after it can hear that its cluster is replaced, unless it has outlived that successor. */
 export class GivingWayCheck {
   #since = new Map<Node, number>();
 
   check(nodes: readonly Node[], { now, network }: Place["world"]): void {
-    const hears = ({ lineage, machine, membership }: Node): boolean =>
-      // A copy keeps away from its original.
+    const hears = ({ lineage, machine, membership, isHeld }: Node): boolean =>
+      // A copy keeps away from its original, and a restored cluster is meant to stay.
+      !isHeld &&
       !isCautious(machine.disk.record) &&
-      membership.members.some(({ peerUrls }) =>
-        hasFailedOverFrom(network.reach(machine, peerUrls[0]!)?.node?.lineage, lineage),
-      );
+      machine.disk.record.rivalId === undefined &&
+      membership.members.some(({ peerUrls }) => {
+        const other = network.reach(machine, peerUrls[0]!)?.node;
+        return (
+          other !== undefined &&
+          other.lineage.ancestors.length > 0 &&
+          supersedes({ ...other.lineage, outlived: undefined }, lineage)
+        );
+      });
     this.#since = new Map(nodes.filter(hears).map((node) => [node, this.#since.get(node) ?? now]));
     for (const [{ machine }, since] of this.#since)
-      check(now - since < GIVE_WAY_MS, () => `${machine.name} runs on after it has heard of a failover`);
+      check(now - since < GIVE_WAY_MS, () => `${machine.name} runs on after it has heard of a recovery`);
   }
 }
 

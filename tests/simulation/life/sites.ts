@@ -1,22 +1,19 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import {
-  judgeFailover,
-  judgeSwitch,
-  type SiteSurvey,
-} from "../../../services/raft-node/src/sites/site-rules";
-import { appliedOf, endOf } from "./data";
+import { successionOf } from "@quorate/lifecycle";
+import { isVoter } from "@quorate/quorum";
+import { judgeFailover } from "../../../services/raft-node/src/sites/failover-rules";
+import { judgeSwitch, type SiteSurvey } from "../../../services/raft-node/src/sites/site-rules";
+import { appliedOf, endOf, includes, lastOf } from "./data";
 import { addedFlags, contactFlags } from "./flags";
 import type { Machine } from "./machine";
 import type { Node } from "./node";
+import { check } from "./violation";
 import type { World } from "./world";
 
 const SITES = ["a", "b", "a", "b", "c"];
 
 /** What an operator does with sites, and what happens to them. It mixes with the other accidents. */
 export class SiteOperator {
-  /** The newest comes first. */
-  readonly #orders: { readonly clusterId: bigint; readonly agreeing: readonly Node[] }[] = [];
-
   constructor(
     private readonly world: World,
     private readonly tick: () => Promise<void>,
@@ -66,7 +63,16 @@ export class SiteOperator {
     if (action === "kill") for (const other of others) other.end();
     if (action === "cut") world.network.separate(here, others);
     await this.#pass(randomPick(prng, [1, 5]));
-    this.#failOver(site, randomPick(prng, here).node);
+    failOver(world, site, randomPick(prng, here).node, true);
+    if (randomChance(prng, 0.7)) return;
+    // The operator repeats the command, at whatever step the first one is. Its source may be lost meanwhile.
+    await this.#pass(randomInteger(prng, 0, 4));
+    const source = machines.find(
+      ({ disk }) => disk.record.succession?.isSource ?? disk.record.lineage?.ancestors.length,
+    );
+    if (randomChance(prng, 0.5)) source?.end();
+    await this.#pass(randomInteger(prng, 0, 4));
+    failOver(world, site, randomPick(prng, here).node, true);
   }
 
   #switch(site: string, leader: Node | undefined): void {
@@ -74,42 +80,70 @@ export class SiteOperator {
     if (plan !== undefined && "change" in plan) leader!.propose(plan.change);
   }
 
-  /** Here an order counts as abandoned at once, so second failovers are frequent. */
-  #failOver(site: string, asked: Node | undefined): void {
-    const { world } = this;
-    if (asked === undefined || asked.awaitsFailover) return;
-    const plan = judgeFailover({ site, dryRun: false }, surveyAt(asked));
-    if ("refusal" in plan) return world.note(plan.refusal);
-    const chosen = [asked, ...asked.peers()].find(({ id }) => id === plan.sourceId)!;
-    const source = world.machines.find(({ node }) => node === chosen)!;
-    world.note(`${source.name} gets the order to fail over`);
-    const [clusterId, agreeing] = [2n * world.nextId() + 1n, [asked, ...asked.peers()]];
-    const abandoned = this.#orders
-      .filter((order) => order.agreeing.some((node) => agreeing.includes(node)))
-      .map((order) => order.clusterId);
-    this.#orders.unshift({ clusterId, agreeing });
-    const held = { ...endOf(source.disk.data!), revision: appliedOf(source.disk.data!).revision };
-    source.disk.record = {
-      ...source.disk.record,
-      failoverOrder: { clusterId, held, abandoned, orderedAt: world.now },
-    };
-    source.restart();
-    if (randomChance(world.prng, 0.3)) source.host!.changesLeft = randomInteger(world.prng, 1, 6);
-  }
-
   async #pass(seconds: number): Promise<void> {
     for (let left = seconds; left > 0; left -= 1) await this.tick();
   }
 }
 
-function surveyAt(asked: Node): SiteSurvey {
-  const reports = [asked, ...asked.peers()].map(({ id, data, leader, isStalled, awaitsFailover }) => ({
-    id,
-    last: endOf(data),
-    applied: data.commit,
-    revision: appliedOf(data).revision,
-    isSound: data.commit > 0 && !isStalled && !awaitsFailover,
-    hasLeader: leader !== undefined,
+/** `quorate site failover`, as `SiteOrders` carries it out. @returns The source, unless the command refuses. */
+export function failOver(
+  world: World,
+  site: string,
+  asked: Node | undefined,
+  mayBeKilled = false,
+): Machine | undefined {
+  if (asked === undefined || asked.isHeld) return undefined;
+  const survey = surveyAt(asked);
+  const plan = judgeFailover({ site, dryRun: false }, survey, world.now);
+  if ("refusal" in plan) return void world.note(plan.refusal);
+  const answering = [asked, ...asked.peers()];
+  const { data, lineage } = answering.find(({ id }) => id === plan.sourceId)!;
+  check(
+    plan.sites === undefined ||
+      !data.origin!.isSound ||
+      answering.every(
+        ({ id, isStalled, data: other }) =>
+          isStalled ||
+          !isVoter(asked.membership.configuration, id) ||
+          includes(lastOf(data).writes, lastOf(other).writes & data.origin!.acknowledged),
+      ),
+    () => "a failover drops acknowledged writes of a voter that answers",
+  );
+  const source = world.machines.find(({ disk }) => disk.data === data)!;
+  world.note(`${source.name} gets the order to fail over`);
+  const clusterId = 2n * world.nextId() + 1n;
+  const others = [...new Set(survey.reports.flatMap(({ abandoned = [] }) => abandoned))].map((id) => ({
+    clusterId: id,
+    ancestors: [],
   }));
+  for (const { disk } of answering.map(({ machine }) => machine))
+    disk.record = { ...disk.record, proposals: [clusterId, ...(disk.record.proposals ?? [])].slice(0, 2) };
+  const { revision } = appliedOf(data);
+  const succession = successionOf({
+    ...{ clusterId, source: lineage, fork: { ...endOf(data), revision }, others, at: world.now },
+    ...{ sites: plan.sites, revision: plan.sites && revision + 1, isFailover: true },
+  });
+  world.confirmLoss([data.origin!, ...others.flatMap((other) => world.originsOf(other))]);
+  source.disk.record = { ...source.disk.record, succession };
+  source.restart();
+  if (!mayBeKilled || randomChance(world.prng, 0.7)) return source;
+  source.host!.changesLeft = randomInteger(world.prng, 1, 6);
+  world.interruptsUntil = world.now + 10_000;
+  return source;
+}
+
+function surveyAt(asked: Node): SiteSurvey {
+  const reports = [asked, ...asked.peers()].map(
+    ({ id, data, leader, isStalled, awaitsRecovery, machine }) => ({
+      id,
+      last: endOf(data),
+      applied: data.commit,
+      revision: appliedOf(data).revision,
+      isSound: data.commit > 0 && !isStalled,
+      isAwaiting: awaitsRecovery,
+      hasLeader: leader !== undefined,
+      abandoned: machine.disk.record.proposals,
+    }),
+  );
   return { membership: asked.membership, reports };
 }

@@ -24,7 +24,12 @@ export class Staging {
     const givenPeers = originals.map(({ url }) => `${url}.staging`);
     this.machines = originals.map(({ flags, disk }, at) => {
       const copy = world.addMachine({ ...flags, givenPeers, forceNewCluster: false }, givenPeers[at]);
-      copy.disk = { ...copyOf(disk), data: { ...disk.data!, origin }, order: undefined };
+      copy.disk = {
+        ...copyOf(disk),
+        data: { ...disk.data!, origin },
+        order: undefined,
+        succession: undefined,
+      };
       world.network.isolate(copy);
       copy.start();
       return copy;

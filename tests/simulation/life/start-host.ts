@@ -2,6 +2,8 @@ import {
   isSameCluster,
   NO_RECORD,
   afterSuccession,
+  compareLogEnds,
+  obstacleTo,
   type Answers,
   type Drawn,
   type Flags,
@@ -24,7 +26,7 @@ import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/ru
 import { settingAside } from "./copies";
 import { appliedOf, endOf, lastOf } from "./data";
 import { CLUSTER } from "./flags";
-import type { Node, Place } from "./node";
+import { lacksEntry, type Node, type Place } from "./node";
 import { checkRecordFiles } from "./record-files";
 import { checkFirstStart, checkFounding, checkGivingWay, checkSetAside } from "./rules";
 import { continueData } from "./succession";
@@ -35,6 +37,7 @@ export interface HostMachine extends Place {
   wait: Wait | undefined;
   greetings(urls: readonly string[]): Answers["greetings"];
   callers(): Answers["callers"];
+  claims(): Answers["claims"];
   askFounders(founders: Flags["founders"]): Answers["founders"];
 }
 
@@ -84,7 +87,7 @@ export class StartHost implements LifecycleHost {
     check((this.#steps += 1) < STEPS_MAX, () => `${path} decides without end`);
     const unfinished = disk.order
       ? "recovery"
-      : disk.record.succession
+      : (disk.record.succession ?? disk.succession)
         ? "succession"
         : disk === this.#disk
           ? undefined
@@ -130,8 +133,9 @@ export class StartHost implements LifecycleHost {
   async write(record: MemberRecord): Promise<void> {
     const { disk, world } = this.machine;
     await checkRecordFiles(record, world.isApart);
-    if (record.retirement?.cause === "replaced" && disk.record.retirement === undefined)
-      checkGivingWay(this.machine);
+    const isRetiring = record.retirement?.cause === "replaced" && disk.record.retirement === undefined;
+    const isFollowing = record.succession?.isSource === false && disk.record.succession === undefined;
+    if (isRetiring || isFollowing) checkGivingWay(this.machine, record);
     if (record.agreement !== disk.record.agreement)
       checkFounding(this.machine, record, [...this.met], this.connectedAt);
     disk.record = record;
@@ -140,17 +144,23 @@ export class StartHost implements LifecycleHost {
 
   async setAside(part: "state" | "data" | "member"): Promise<undefined> {
     const { machine } = this;
-    const { identity, rejoin, rivalId } = machine.disk.record;
+    const { identity, rejoin, rivalId, cancelled } = machine.disk.record;
     if (part === "state") machine.disk.fence = undefined;
     else {
-      checkSetAside(machine, part === "data" ? this.#asked : undefined);
+      checkSetAside(machine, this.#asked!, part === "member");
       // `member.json` and `recovered.json` lie beside the data. A raft-node has neither.
       const { isApart } = machine.world;
       const record = isApart
         ? NO_RECORD
-        : { ...NO_RECORD, rejoin, rivalId, identity: part === "data" ? identity : undefined };
+        : { ...NO_RECORD, rejoin, rivalId, cancelled, identity: part === "data" ? identity : undefined };
       const setAside = settingAside(machine.disk);
-      Object.assign(machine.disk, { record, setAside, data: undefined, fence: undefined });
+      Object.assign(machine.disk, {
+        record,
+        setAside,
+        data: undefined,
+        fence: undefined,
+        succession: undefined,
+      });
       machine.disk.hasSetAside = isApart || part === "data";
     }
     if (part === "member") this.#disconnect();
@@ -190,14 +200,31 @@ export class StartHost implements LifecycleHost {
     });
   }
 
+  /** Takes the steps of `carryOutSuccession`, and may be killed after each. */
   async #finishSuccession(): Promise<void> {
     const { disk } = this.machine;
-    const succession = disk.record.succession!;
+    const isOrder = disk.record.succession === undefined;
+    const succession = disk.record.succession ?? disk.succession!;
     this.#disconnect();
-    continueData(this.machine, succession);
-    await this.#changed("continues its log");
-    await this.write(afterSuccession(disk.record, succession.lineage));
-    await this.write({ ...disk.record, succession: undefined });
+    const obstacle = obstacleTo(succession, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
+    if (obstacle === undefined) {
+      continueData(this.machine, succession);
+      await this.#changed("continues its log");
+      await this.write(afterSuccession(disk.record, succession));
+    }
+    if (isOrder) disk.succession = undefined;
+    else disk.record = { ...disk.record, succession: undefined };
+    await this.#changed(obstacle === undefined ? "ends its succession" : `drops its order: ${obstacle}`);
+  }
+
+  #logEnd(): Answers["log"] {
+    const { disk, world } = this.machine;
+    const data = disk.data!;
+    return {
+      ...{ memberId: data.memberId, clusterId: data.clusterId, last: endOf(data), readAt: world.now },
+      cluster: disk.record.identity?.cluster ?? CLUSTER,
+      isRemoved: lastOf(data).membership.removed.includes(data.memberId),
+    };
   }
 
   /** Like the real one, it removes the record before the restored directory takes its place. */
@@ -229,7 +256,7 @@ export class StartHost implements LifecycleHost {
         this.isListening ||= question.purpose === "join";
         return { greetings: machine.greetings(question.urls) };
       case "callers":
-        return { callers: machine.callers() };
+        return { callers: machine.callers(), claims: machine.claims() };
       case "founders":
         this.founderId = question.self;
         return {
@@ -270,18 +297,9 @@ export class StartHost implements LifecycleHost {
         return about === "trial" ? { trial: verdict } : { verdict: { ...verdict, askedId: application.id } };
       }
       case "copy":
-        return { copy: this.#measure(question.fromIndex) };
+        return { copy: this.#measure(question) };
       case "log":
-        return {
-          log: {
-            memberId: machine.disk.data!.memberId,
-            cluster: machine.disk.record.identity?.cluster ?? CLUSTER,
-            clusterId: machine.disk.data!.clusterId,
-            last: endOf(machine.disk.data!),
-            readAt: machine.world.now,
-            isRemoved: lastOf(machine.disk.data!).membership.removed.includes(machine.disk.data!.memberId),
-          },
-        };
+        return { log: this.#logEnd() };
       case "voters": {
         const { members, configuration } = appliedOf(machine.disk.data!).membership;
         const voters = members.filter(({ id }) => configuration.incoming.includes(id));
@@ -292,11 +310,19 @@ export class StartHost implements LifecycleHost {
     }
   }
 
-  #measure(fromIndex: number | undefined): Answers["copy"] {
+  #measure({ fromIndex, fork }: Extract<Question, { about: "copy" }>): Answers["copy"] {
     const { data, fence } = this.machine.disk;
     if (data === undefined || fence !== undefined) return "unreadable";
     const isInLog = fromIndex !== undefined && fromIndex > (data.compacted ?? 0);
+    const { membership, wroteAt } = lastOf(data);
+    const hasWritten = data.log.some(
+      ({ term, writes }, at) =>
+        writes !== (data.log[at - 1]?.writes ?? writes) &&
+        (!fork || compareLogEnds({ term, index: at + 1 }, fork) > 0),
+    );
     return {
+      ...{ fork, lacksFork: fork && lacksEntry(data, fork), wroteAt: hasWritten ? wroteAt : undefined },
+      isUnused: membership.isUnused === true || membership.clusterId !== data.clusterId,
       last: endOf(data),
       committed: { term: appliedOf(data).term, index: data.commit },
       revision: lastOf(data).revision,

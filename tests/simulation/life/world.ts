@@ -86,7 +86,7 @@ export class World extends Chronicle {
     const { nodes } = this;
     this.#meetings.check(nodes, this);
     this.#reach.check(nodes, this);
-    if (this.hasSites) this.#givingWay.check(nodes, this);
+    this.#givingWay.check(nodes, this);
     this.gateways.tick();
   }
 }

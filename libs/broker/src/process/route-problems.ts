@@ -1,6 +1,9 @@
 /** What a broker says when the other side of a route speaks HTTP. Routes have no login, so that is what "authentication" means there. */
 const SPEAKS_HTTP = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
 const OTHER_CLUSTER = /cluster name "(.*)" does not match "(.*)"/;
+const ABOUT_CLIENT = / - [cw]id:\d+ - /;
+/** A member of another cluster says something by the name under which it calls. */
+const KNOCK = /cluster name .*"claim~/;
 /** Follows the line that names both clusters. */
 const CONFLICT = /cluster name from remote server conflicts|Cluster Name Conflict/;
 /** The broker of an earlier build has a pool of routes. It gets one route instead. */
@@ -31,8 +34,11 @@ export class RouteProblems {
   /** @returns What to log for a line of the broker, or `undefined` if the line is about something else. */
   judge(line: string, now: number): RouteProblem | undefined {
     if (this.#calledAt.size >= PROBLEMS_MAX) this.#calledAt.clear();
+    // A client chooses parts of the lines about it, and must not speak for a peer.
+    if (ABOUT_CLIENT.test(line)) return undefined;
     for (const name of OTHER_CLUSTER.exec(line)?.slice(1) ?? []) this.#calledAt.set(name, now);
-    if (CONFLICT.test(line) || REFUSED_POOL.test(line)) return { level: "debug", text: line };
+    if (CONFLICT.test(line) || KNOCK.test(line) || REFUSED_POOL.test(line))
+      return { level: "debug", text: line };
     const problem = problemIn(line);
     if (problem === undefined) return undefined;
     if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < REPEAT_MS)
@@ -50,7 +56,7 @@ function problemIn(line: string): RouteProblem | undefined {
   if (names !== undefined)
     return {
       level: "warn",
-      text: `a peer is kept out, because the clusters differ: ${names}. --force-new-cluster adds the new id to a name, as does quorate recover`,
+      text: `a peer is kept out, because the clusters differ: ${names}. The id after a ~ is that of a recovered, restored or forced cluster`,
     };
   return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT, "") } : undefined;
 }

@@ -66,6 +66,8 @@ export function hindranceOnDisk(
 function namesInUse(dataDir: string): string[] {
   const stays = (name: string): boolean =>
     [UNFINISHED, "lost+found", "ballast"].includes(name) ||
+    // `quorate recover` prepares there what takes the place of these data.
+    name.startsWith("recovery.") ||
     name.startsWith(PREFIX) ||
     name.startsWith(STATE_PREFIX);
   return readdirSync(dataDir).filter((name) => !stays(name));

@@ -18,27 +18,29 @@ import * as z from "zod";
 import { isSeparated } from "../ids/cluster-id";
 import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
 import { readMember } from "./member-file";
-import { ADMISSION, AGREEMENT } from "./record-schema";
+import { ADMISSION, AGREEMENT, SUCCESSOR } from "./record-schema";
 import { readRecoveryFile, RECOVERY_FORMAT } from "./recovery-file";
 
 export const FOUNDING_FORMAT = 1;
 export const ADMISSION_FORMAT = 1;
 export const FOUNDING_FILE = "founding.json";
 const ADMISSION_FILE = "admission.json";
-const SUCCESSION_FILE = "recovered.json";
+const RECOVERED_FILE = "recovered.json";
 
 const FOUNDING_JSON = {
   format: FOUNDING_FORMAT,
   schema: AGREEMENT.partial().extend({ directoryId: z.string(), hasBegun: z.boolean() }),
 };
 const ADMISSION_JSON = { format: ADMISSION_FORMAT, schema: ADMISSION };
-const SUCCESSION_JSON = {
+const RECOVERED_JSON = {
   format: RECOVERY_FORMAT,
   schema: z.object({
     /** The clusters that this member's cluster replaces, the newest first. */
     formerIds: z.array(HEX_ID),
     rejoin: z.array(z.string()).optional(),
     rival: HEX_ID.optional(),
+    /** Earlier builds ignore it. Like `rejoin`, it must stay when the data are set aside. */
+    cancelled: SUCCESSOR.optional(),
   }),
 };
 
@@ -76,11 +78,14 @@ export function withNodeFiles(dataDir: string, found: MemberRecord | undefined):
 }
 
 /** Writes `recovered.json`, or removes it if the record has nothing for it. @param folder `--data-dir`. */
-export function exportSuccession(folder: string, { lineage, rejoin, rivalId }: MemberRecord): void {
+export function exportSuccession(
+  folder: string,
+  { lineage, rejoin, rivalId, cancelled }: MemberRecord,
+): void {
   const formerIds = (lineage?.ancestors ?? []).map(({ clusterId }) => hexId(clusterId));
-  const path = join(folder, SUCCESSION_FILE);
+  const path = join(folder, RECOVERED_FILE);
   if (formerIds.length === 0 && rejoin === undefined && rivalId === undefined) rmSync(path, { force: true });
-  else writeJsonFile(path, SUCCESSION_JSON, { formerIds, rejoin, rival: rivalId });
+  else writeJsonFile(path, RECOVERED_JSON, { formerIds, rejoin, rival: rivalId, cancelled });
 }
 
 /**
@@ -94,7 +99,8 @@ export function withMemberFiles(folder: string, dataDir: string, record: MemberR
     formerIds = [],
     rejoin,
     rival,
-  } = readRecoveryFile(join(folder, SUCCESSION_FILE), SUCCESSION_JSON) ?? {};
+    cancelled,
+  } = readRecoveryFile(join(folder, RECOVERED_FILE), RECOVERED_JSON) ?? {};
   const isCurrent = [identity?.clusterId, identity?.forced?.clusterId].includes(
     record.lineage?.clusterId ?? 0n,
   );
@@ -104,6 +110,7 @@ export function withMemberFiles(folder: string, dataDir: string, record: MemberR
     identity,
     lineage,
     rejoin,
+    cancelled,
     rivalId: rival === undefined ? undefined : parseHexId(rival),
   };
 }

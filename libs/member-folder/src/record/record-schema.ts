@@ -5,10 +5,21 @@ const COUNT = z.number().optional();
 const URLS = z.array(z.string());
 const CLUSTER_IDENTITY = z.object({ clusterId: ID, mark: COUNT });
 const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
-const ANCESTORS = z.array(
-  CLUSTER_IDENTITY.extend({ fork: FORK.optional(), replacedAt: COUNT, isFailover: z.boolean().optional() }),
-);
-const LINEAGE = CLUSTER_IDENTITY.extend({ ancestors: ANCESTORS });
+const FLAG = z.boolean().optional();
+const ANCESTOR = CLUSTER_IDENTITY.extend({
+  ...{ fork: FORK.optional(), replacedAt: COUNT },
+  ...{ isFailover: FLAG, isInPlace: FLAG, nextRevision: COUNT },
+});
+export const SUCCESSOR = z.object({ clusterId: ID, orderedAt: z.number() });
+const LINEAGE = CLUSTER_IDENTITY.extend({
+  ancestors: z.array(ANCESTOR),
+  outlived: z.array(SUCCESSOR).optional(),
+  restoredIndex: COUNT,
+});
+export const SUCCESSION = z.object({
+  ...{ lineage: LINEAGE, isSource: z.boolean(), mayBeUnlisted: FLAG },
+  ...{ sites: z.array(z.string()).optional(), peerUrls: URLS.optional(), formerPeers: URLS.optional() },
+});
 export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
 /** The fields of an agreement, as founders store it and tell it to each other. */
 export const AGREEMENT = z.object({
@@ -43,11 +54,18 @@ export const RECORD = z.object({
   formerPeers: URLS.optional(),
   marksRestores: z.boolean().optional(),
   restoredAt: COUNT,
-  failoverOrder: z
-    .object({ clusterId: ID, orderedAt: z.number(), held: FORK, abandoned: z.array(ID).optional() })
-    .optional(),
+  predecessorPeers: z.array(z.string()).optional(),
+  cancelled: SUCCESSOR.optional(),
+  failoverOrder: SUCCESSOR.extend({ held: FORK, abandoned: z.array(ID).optional() }).optional(),
+  proposals: z.array(ID).optional(),
   successor: LINEAGE.optional(),
-  succession: z.object({ lineage: LINEAGE, isSource: z.boolean() }).optional(),
+  succession: SUCCESSION.optional(),
+  mayBeUnlisted: FLAG,
+  outlivedBy: URLS.optional(),
+  isUsed: FLAG,
+  split: z
+    .object({ clusterId: ID, rival: SUCCESSOR.extend({ nextRevision: COUNT }), isHeld: z.boolean() })
+    .optional(),
   vacated: z.array(z.object({ memberId: ID, url: z.string() })).optional(),
   forcedFrom: z
     .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URLS })) })

@@ -1,9 +1,9 @@
 import { EMPTY_BYTES, hexId, type Clock, type Timer, onBeat } from "@quorate/base";
 import {
-  ancestorIn,
+  hasOutlived,
   isSameCluster,
   remedyText,
-  hasFailedOverFrom,
+  supersedes,
   type ClusterIdentity,
   type Lineage,
 } from "@quorate/lifecycle";
@@ -37,6 +37,7 @@ interface Heard {
   readonly name: string;
   readonly lineage: Lineage;
   readonly hasLeader: boolean;
+  readonly isUnused: boolean;
   readonly round: number;
 }
 
@@ -52,6 +53,10 @@ export class ClusterBinding implements ClusterScope {
   /** By cluster and member. */
   readonly #heard = new Map<string, Heard>();
   #round = 0;
+  /** That of its cluster, which may be silent by now. */
+  #lineage: Lineage | undefined;
+  /** The clusters that have run while its own had a leader. So they were not made to take its place. */
+  readonly #bystanders = new Set<string>();
   #hasEarlierBuild = false;
   #hasHadLeader = false;
   #isReplaced = false;
@@ -120,10 +125,10 @@ export class ClusterBinding implements ClusterScope {
   #hear(payload: Uint8Array): void {
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
-    const { sender, member, leader, lineage } = notice;
+    const { sender, member, leader, lineage, isUnused = false } = notice;
     if (lineage === undefined) return void (this.#hasEarlierBuild = true);
     const name = member?.name ?? hexId(sender);
-    const heard = { sender, name, lineage, hasLeader: leader !== undefined, round: this.#round };
+    const heard = { sender, name, lineage, hasLeader: leader !== undefined, isUnused, round: this.#round };
     this.#heard.set(`${identityText(lineage)}/${sender}`, heard);
   }
 
@@ -135,15 +140,35 @@ export class ClusterBinding implements ClusterScope {
     if (clusterIdentity === undefined)
       return this.#report(this.#preferred(all), "This process serves neither until one is left.");
     const own = all.filter(({ lineage }) => isSameCluster(lineage, clusterIdentity));
-    // The members from before a failover stop by themselves.
+    const ownLineage = (this.#lineage = toldBy(own) ??
+      this.#lineage ?? { ...clusterIdentity, ancestors: [] });
+    // The members of a superseded cluster stop by themselves.
     const others = all.filter(
       (heard) =>
-        heard.hasLeader && !own.includes(heard) && !hasFailedOverFrom(own[0]?.lineage, heard.lineage),
+        heard.hasLeader &&
+        !own.includes(heard) &&
+        (own.length === 0 || !supersedes(ownLineage, heard.lineage)),
     );
     this.#hasHadLeader ||= own.some(({ hasLeader }) => hasLeader);
-    const successor = onlyClusterOf(others.filter(({ lineage }) => ancestorIn(lineage, clusterIdentity)));
-    // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one that has served.
-    const mayLeave = own.length === 0 && (!this.#hasHadLeader || this.options.followsUnrelated === true);
+    // A cluster that has outlived this one takes its place only if this one is unused. Otherwise it is about to be held.
+    const isUsed = own.some(({ isUnused }) => !isUnused);
+    const successor = onlyClusterOf(
+      current(others).filter(
+        ({ lineage }) => supersedes(lineage, ownLineage) && !(isUsed && hasOutlived(lineage, ownLineage)),
+      ),
+    );
+    for (const other of all)
+      if (!own.includes(other) && own.some(({ hasLeader, round }) => hasLeader && round >= other.round))
+        this.#bystanders.add(identityText(other.lineage));
+    // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one that has served, unless an
+    // operator has just made it by a restore or by force.
+    const isMeant = ({ lineage }: Heard): boolean =>
+      lineage.restoredIndex !== undefined &&
+      !this.#bystanders.has(identityText(lineage)) &&
+      !supersedes(ownLineage, lineage);
+    const mayLeave =
+      own.length === 0 &&
+      (!this.#hasHadLeader || this.options.followsUnrelated === true || others.every(isMeant));
     const next = successor ?? (mayLeave && this.#round >= SILENT_ROUNDS ? onlyClusterOf(others) : undefined);
     const { replaced } = this.dependencies;
     if (this.#isReplaced) return;
@@ -171,11 +196,11 @@ export class ClusterBinding implements ClusterScope {
 
   /** The members among which the cluster is chosen. One without a leader will do, because it still serves status and stale reads. */
   #preferred(all: readonly Heard[]): readonly Heard[] {
-    const current = all.filter((one) => !all.some(({ lineage }) => ancestorIn(lineage, one.lineage)));
+    const live = current(all);
     const { homeMember, homeName } = this.options;
-    const byId = current.filter(({ sender }) => sender === homeMember);
-    const atHome = byId.length > 0 ? byId : current.filter(({ name }) => name === homeName);
-    const candidates = atHome.length > 0 ? atHome : current;
+    const byId = live.filter(({ sender }) => sender === homeMember);
+    const atHome = byId.length > 0 ? byId : live.filter(({ name }) => name === homeName);
+    const candidates = atHome.length > 0 ? atHome : live;
     const withLeader = candidates.filter(({ hasLeader }) => hasLeader);
     return withLeader.length > 0 ? withLeader : candidates;
   }
@@ -197,6 +222,19 @@ export class ClusterBinding implements ClusterScope {
         remedy,
       });
   }
+}
+
+/** Returns the members whose cluster no other one supersedes. */
+function current(members: readonly Heard[]): Heard[] {
+  const lineageOf = ({ lineage }: Heard): Lineage =>
+    toldBy(members.filter((one) => isSameCluster(one.lineage, lineage)))!;
+  const lineages = members.map(lineageOf);
+  return members.filter((_, at) => !lineages.some((other) => supersedes(other, lineages[at]!)));
+}
+
+/** Returns the lineage of these members of one cluster. Not all of them may know yet that it has outlived a successor. */
+function toldBy(members: readonly Heard[]): Lineage | undefined {
+  return (members.find(({ lineage }) => lineage.outlived !== undefined) ?? members[0])?.lineage;
 }
 
 /** Returns the cluster of these members, if they all have the same. */

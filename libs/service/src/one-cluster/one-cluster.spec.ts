@@ -41,12 +41,19 @@ class Place {
   }
 
   /** Starts a member that answers requests for leader notices. Without a lineage it runs an earlier build. */
-  member(id: bigint, lineage: Lineage | undefined, hasLeader = true): void {
+  member(id: bigint, lineage: Lineage | undefined, hasLeader = true, isUnused = false): Disposable {
     const transport = this.connect(`m${id}`, { clusterIdentity: lineage }, true);
-    const notice = { sender: id, term: 1, leader: hasLeader ? id : undefined, lineage } as LeaderNotice;
-    transport.subscribe(SUBJECTS.leader, ({ payload, reply }) => {
+    const notice = {
+      sender: id,
+      term: 1,
+      leader: hasLeader ? id : undefined,
+      lineage,
+      isUnused,
+    } as LeaderNotice;
+    const subscription = transport.subscribe(SUBJECTS.leader, ({ payload, reply }) => {
       if (payload.length === 0) transport.publish(reply ?? SUBJECTS.leader, encodeLeaderNotice(notice));
     });
+    return { [Symbol.dispose]: () => subscription.unsubscribe() };
   }
 
   bind(options: ClusterBindingOptions = {}): ClusterBinding {
@@ -214,5 +221,44 @@ describe("ClusterBinding", () => {
     place.network.crash("m1");
     place.time.advance(60_000);
     expect(place.replacements).toEqual(replacements);
+  });
+});
+
+describe("a service after a recovery", () => {
+  const successor: Lineage = { clusterId: 0xc3n, ancestors: [{ ...REAL, replacedAt: 5 }] };
+  const restored: Lineage = { ...EMPTY, restoredIndex: 9 };
+
+  it.each([
+    [true, [`${identityText(REAL)}: true`]],
+    [false, []],
+  ])("goes back to a predecessor that has served on only if its cluster is unused: %p", (isUnused, moves) => {
+    const place = new Place();
+    place.member(1n, successor, true, isUnused);
+    place.bind();
+    place.member(2n, { ...REAL, outlived: [{ clusterId: 0xc3n, orderedAt: 5 }] });
+    place.time.advance(20_000);
+    expect(place.replacements).toEqual(moves);
+  });
+
+  it.each([
+    ["follows a restored cluster that starts after its own has stopped", REAL, false, 1],
+    ["doesn't follow a restored cluster that has run beside its own", REAL, true, 0],
+    [
+      "doesn't follow a restored cluster that its own has replaced",
+      { ...successor, ancestors: [EMPTY] },
+      false,
+      0,
+    ],
+  ])("%s", (_, own, isBeside, moves) => {
+    const place = new Place();
+    {
+      using _member = place.member(1n, own);
+      place.bind();
+      if (isBeside) place.member(2n, restored);
+      place.time.advance(5000);
+    }
+    if (!isBeside) place.member(2n, restored);
+    place.time.advance(20_000);
+    expect(place.replacements).toHaveLength(moves);
   });
 });

@@ -281,4 +281,42 @@ describe("a membership with standbys", () => {
       configuration: { incoming: [idOf(source)], outgoing: [] },
     });
   });
+
+  const recover = (id: number, ...votingSites: string[]): MembershipChange => ({
+    ...{ kind: "recover", clusterId: 0xdn, revision: 1000 },
+    ...{ member: memberOf(id), sites: votingSites },
+  });
+
+  it.each([
+    ["without standbys", three, recover(2), "2", undefined],
+    ["at a voter", sites, recover(1), "1 2joining 3joining 4standby 5standby 6", undefined],
+    ["at a standby", sites, recover(4), "1standby 2standby 3standby 4 5joining 6", undefined],
+    [
+      "again before its interim voter has left",
+      apply(sites, recover(1, "b")),
+      recover(4),
+      "1standby 2standby 3standby 4 5joining 6",
+      undefined,
+    ],
+    ["from another site's data", sites, recover(1, "b"), "1 2standby 3standby 4joining 5joining 6", 1n],
+  ])("is recovered %s, and removes nobody", (_, before, change, expected, interimVoter) => {
+    const after = decodeMembership(encodeMembership(apply(before, change)));
+    expect([standings(after), after.interimVoter]).toEqual([expected, interimVoter]);
+    expect(after).toMatchObject({ clusterId: 0xdn, clusterVersion: 12, isUnused: true, removed: [] });
+    expect(after.configuration.incoming).toHaveLength(1);
+  });
+
+  it("takes the vote of an interim voter, and leaves it to a member that is still to follow", () => {
+    const after = apply(
+      sites,
+      recover(1, "b"),
+      { kind: "promote", id: idOf(4) },
+      { kind: "switch", voters: [idOf(4)] },
+      { kind: "leave-joint" },
+    );
+    expect([standings(after), after.interimVoter]).toEqual([
+      "1standby 2standby 3standby 4 5joining 6",
+      undefined,
+    ]);
+  });
 });

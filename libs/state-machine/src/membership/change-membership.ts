@@ -21,7 +21,6 @@ import {
   type MembershipChange,
   type MembershipError,
   type MembershipRequest,
-  type SiteChange,
 } from "./membership";
 
 /** The number of change ids that are remembered. Changes are rare, and a repetition comes within seconds. */
@@ -58,6 +57,7 @@ export function changeMembership(
 function changed(membership: Membership, change: MembershipChange): MembershipResult {
   if (change.kind === "found") return found(membership, change.clusterId, change.members);
   if (change.kind === "refound") return refound(membership, change.clusterId, change.member);
+  if (change.kind === "recover") return { ok: true, membership: recovered(membership, change) };
   if (!membership.founded) return failed("membership-unsettled");
   switch (change.kind) {
     case "add":
@@ -80,8 +80,15 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
       );
     case "switch":
       return switchVoters(membership, change.voters);
-    case "failover":
-      return failOver(membership, change);
+    case "failover": {
+      const source = find(membership, change.id);
+      if (source === undefined) return failed("member-not-found");
+      const votes = ({ site }: ClusterMember): boolean => site === source.site;
+      return {
+        ok: true,
+        membership: { ...withOnlyVoter(membership, source, votes), clusterId: change.clusterId },
+      };
+    }
     case "witness":
       return setWitness(membership, change);
     case "update": {
@@ -140,6 +147,7 @@ function refound(membership: Membership, clusterId: bigint, member: ClusterMembe
     membership: {
       ...replacing,
       ...(mayBeCopy && replacing.witness && { witness: { formerObjects: [] } }),
+      ...(membership.clusterVersion >= SINCE.recovery && { isUnused: undefined, interimVoter: undefined }),
       founded: true,
       clusterId,
       members: [asVoter(survivor)],
@@ -202,9 +210,20 @@ function displace(
 }
 
 /** The former voters are marked as standbys now, so that "leave-joint" keeps them, whichever leader adds it. */
-function switchVoters(membership: Membership, voters: readonly MemberId[]): MembershipResult {
+function switchVoters(
+  { interimVoter, ...membership }: Membership,
+  voters: readonly MemberId[],
+): MembershipResult {
+  // When only the interim voter leaves, members that are still to follow the failover keep their right to a vote.
+  const endsInterim = membership.configuration.incoming.every(
+    (id) => voters.includes(id) === (id !== interimVoter),
+  );
+  const isLeaving = (member: ClusterMember): boolean =>
+    interimVoter !== undefined && endsInterim
+      ? member.id === interimVoter
+      : votesWithItsSite(membership, member);
   const members = membership.members.map((member): ClusterMember =>
-    votesWithItsSite(membership, member) ? { ...asVoter(member), standing: "standby" } : member,
+    isLeaving(member) ? { ...asVoter(member), standing: "standby" } : member,
   );
   return reconfigured({ ...membership, members }, { kind: "switch", voters });
 }
@@ -241,32 +260,56 @@ function withFormerObject(membership: Membership): Membership {
 }
 
 /**
- * One member becomes the only voter, so that the failover is decided on one disk. Healing gives the others of its site their votes as they
- * follow. The voters of other sites stay listed as standbys, which is the place that they get if they return.
+ * A cluster with standbys keeps its list of members, which says who votes. Any other one lists only the source, so that the operator can add
+ * new members at once. Its former members aren't removed, because they may ask for their places again with their ids and data.
  */
-function failOver(
+function recovered(
+  former: Membership,
+  { clusterId, member, sites }: Extract<MembershipChange, { kind: "recover" }>,
+): Membership {
+  const listed = find(former, member.id) ?? member;
+  const source = member.peerUrls.length > 0 ? { ...listed, peerUrls: member.peerUrls } : listed;
+  const others =
+    sites.length + standbysOf(former).length > 0 ? former.members.filter((one) => one !== listed) : [];
+  const standbys = standbysOf(former);
+  const voting: readonly (string | undefined)[] = sites.length > 0 ? sites : [source.site];
+  const keepsVoters = sites.length === 0 && !standbys.includes(listed);
+  const votes = (one: ClusterMember): boolean =>
+    keepsVoters ? !standbys.includes(one) && one.id !== former.interimVoter : voting.includes(one.site);
+  const membership = withOnlyVoter({ ...former, members: [source, ...others] }, source, votes);
+  // Data at another address may be a copy for staging, whose original still needs its objects.
+  const mayBeCopy = !listed.peerUrls.some((url) => source.peerUrls.includes(url));
+  return {
+    ...membership,
+    ...(mayBeCopy && membership.witness && { witness: { formerObjects: [] } }),
+    ...{ founded: true, clusterId, isUnused: true, interimVoter: votes(source) ? undefined : source.id },
+    clusterVersion: Math.max(former.clusterVersion, SINCE.recovery),
+    removed: membership.removed.filter((id) => id !== source.id),
+  };
+}
+
+/**
+ * One member becomes the only voter, so that the recovery is decided on one disk. Healing gives the others their votes as they follow. Former
+ * voters that shall not vote stay listed as standbys, which is the place that they get if they return.
+ */
+function withOnlyVoter(
   membership: Membership,
-  { clusterId, id }: Extract<SiteChange, { kind: "failover" }>,
-): MembershipResult {
-  const source = find(membership, id);
-  if (source === undefined) return failed("member-not-found");
+  source: ClusterMember,
+  votes: (member: ClusterMember) => boolean,
+): Membership {
   const leaving = membership.members.filter((member) => isLeftOver(member, source, membership));
-  const learners = membership.members
+  const learners = byId(membership.members)
     .filter((member) => member !== source && !leaving.includes(member))
     .map((member): ClusterMember =>
       votesWithItsSite(membership, member) || member.replaces !== undefined
-        ? { ...asVoter(member), standing: member.site === source.site ? "joining" : "standby" }
+        ? { ...asVoter(member), standing: votes(member) ? "joining" : "standby" }
         : member,
     );
   return {
-    ok: true,
-    membership: {
-      ...withoutWitness(membership),
-      clusterId,
-      members: byId([asVoter(source), ...learners]),
-      removed: idsInOrder([...membership.removed, ...leaving.map((member) => member.id)]),
-      configuration: { incoming: [id], outgoing: [], learners: learners.map((member) => member.id) },
-    },
+    ...withoutWitness(membership),
+    members: byId([asVoter(source), ...learners]),
+    removed: idsInOrder([...membership.removed, ...leaving.map((member) => member.id)]),
+    configuration: { incoming: [source.id], outgoing: [], learners: learners.map((member) => member.id) },
   };
 }
 

@@ -37,6 +37,8 @@ interface Row {
   readonly changes: readonly string[];
   readonly departures?: readonly (Omit<Departure, "id"> & { readonly id: string })[];
   readonly witness?: WitnessSetting & Pick<Configuration, "incomingObject" | "outgoingObject">;
+  readonly isUnused?: true | undefined;
+  readonly interimVoter?: string | undefined;
 }
 
 /**
@@ -86,6 +88,8 @@ export function encodeMembership(membership: Membership): Uint8Array {
       departures: departures.map(({ id, name, why, at }) => ({ id: hexId(id), name, why, at })),
     }),
     ...(witness && { witness: { ...settingOf(witness), ...objectsOf(configuration) } }),
+    isUnused: membership.isUnused,
+    interimVoter: membership.interimVoter === undefined ? undefined : hexId(membership.interimVoter),
   };
   return utf8(JSON.stringify(row));
 }
@@ -112,6 +116,8 @@ export function decodeMembership(bytes: Uint8Array): Membership {
     changes: row.changes.map(parseHexId),
     ...(row.departures && { departures: row.departures.map((one) => ({ ...one, id: memberId(one.id) })) }),
     ...(row.witness && { witness: settingOf(row.witness) }),
+    ...(row.isUnused && { isUnused: true }),
+    ...(row.interimVoter !== undefined && { interimVoter: memberId(row.interimVoter) }),
   };
 }
 

@@ -51,6 +51,10 @@ export interface Membership {
   readonly departures?: readonly Departure[];
   /** Missing until a witness is set, and after a restore. See `SINCE.witness`. */
   readonly witness?: WitnessSetting;
+  /** Set from a recovery until a client's first write. Until then the recovery can be cancelled without a loss. */
+  readonly isUnused?: true | undefined;
+  /** The source of a failover, if it is at a site that shall not vote. It becomes a standby once the others vote. */
+  readonly interimVoter?: MemberId | undefined;
 }
 
 /** What the membership holds about the witness, beside the objects in its configuration. */
@@ -115,6 +119,17 @@ export type MembershipChange =
    * `--force-new-cluster` writes it into the log of the survivor, where it counts as committed.
    */
   | { readonly kind: "refound"; readonly clusterId: bigint; readonly member: ClusterMember }
+  /**
+   * The cluster goes on as `clusterId` at `revision`, with `member` as its only voter at first. Like "refound", it is written into that
+   * member's log, and never proposed. The members at `sites` get their votes as they follow. Without sites, the former voters do.
+   */
+  | {
+      readonly kind: "recover";
+      readonly clusterId: bigint;
+      readonly member: ClusterMember;
+      readonly revision: number;
+      readonly sites: readonly string[];
+    }
   | HealingChange
   | SiteChange
   /**
@@ -146,7 +161,7 @@ export type SiteChange =
   /** These members become the only voters, and the other voters become standbys. Finished when "leave-joint" is applied. */
   | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
   /**
-   * The cluster goes on as `clusterId` at the site of member `id`. Like "refound", it is written into that member's log, and never proposed.
+   * The form of "recover" that builds before `SINCE.recovery` know. The cluster goes on at the site of member `id`.
    * `at` is the time in milliseconds since 1970, from which the new revision follows.
    */
   | { readonly kind: "failover"; readonly clusterId: bigint; readonly id: MemberId; readonly at: number };
@@ -186,4 +201,12 @@ export function votesWithItsSite(membership: Membership, member: ClusterMember):
 
 export function standbysOf({ members }: Membership): ClusterMember[] {
   return members.filter(isStandby);
+}
+
+/** Whether every member has last run a build that can apply `version`. One that has never started has no build yet. */
+export function allCanApply({ clusterVersion, members }: Membership, version: number): boolean {
+  return (
+    clusterVersion >= version ||
+    members.every(({ name, clusterVersionMax = 0 }) => name === "" || clusterVersionMax >= version)
+  );
 }

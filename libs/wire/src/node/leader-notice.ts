@@ -1,4 +1,4 @@
-import type { Ancestor, Lineage, Surroundings } from "@quorate/lifecycle";
+import { CLAIM_KINDS, type Ancestor, type Claim, type Lineage, type Surroundings } from "@quorate/lifecycle";
 import { counterOf, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { knownMember, termOf } from "../raft-numbers";
@@ -21,7 +21,7 @@ export interface LeaderNotice extends Surroundings {
 }
 
 export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member, room, lineage, rival } = notice;
+  const { sender, term, leader, member, room, lineage, rival, claim } = notice;
   return wire.LeaderNotice.encode({
     sender: wireId(sender),
     term,
@@ -32,13 +32,20 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireIdentity),
     vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
     rival: rival === undefined ? null : { ...rival, isUnrelated: rival.isUnrelated === true },
+    claim: claim === undefined ? null : { ...claim, from: wireId(claim.from), about: wireId(claim.about) },
+    isUnused: notice.isUnused || null,
+    outlived:
+      lineage?.outlived?.map(({ clusterId, orderedAt }) =>
+        wireIdentity({ clusterId, replacedAt: orderedAt }),
+      ) ?? [],
+    restoredIndex: lineage?.restoredIndex ?? null,
   }).finish();
 }
 
 /** @throws {DecodeError} */
 export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
-  const [clusterIdentity, ...ancestors] = message.lineage.map(identityOf);
+  const claim = message.claim && claimOf(message.claim);
   return {
     sender: unsignedId(message.sender) as MemberId,
     term: termOf(message.term),
@@ -46,7 +53,7 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
     member: message.member ? memberOf(message.member) : undefined,
     ...(message.room && { room: roomOf(message.room) }),
     ...(message.isFullOfLeases && { isFullOfLeases: true }),
-    ...(clusterIdentity && { lineage: { ...clusterIdentity, ancestors } }),
+    ...(message.lineage.length > 0 && { lineage: lineageIn(message) }),
     ...(message.vacated.length > 0 && {
       vacated: message.vacated.map(({ memberId, url }) => ({
         memberId: unsignedId(memberId ?? 0),
@@ -54,7 +61,34 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
       })),
     }),
     ...(message.rival && { rival: rivalOf(message.rival) }),
+    ...(claim && { claim }),
+    ...(message.isUnused && { isUnused: true }),
   };
+}
+
+function lineageIn({ lineage, outlived, restoredIndex }: quorate.internal.v1.LeaderNotice): Lineage {
+  const [own, ...ancestors] = lineage.map(identityOf);
+  const successors = outlived
+    .map(identityOf)
+    .map(({ clusterId, replacedAt = 0 }) => ({ clusterId, orderedAt: replacedAt }));
+  return {
+    ...own!,
+    ancestors,
+    ...(successors.length > 0 && { outlived: successors }),
+    ...(restoredIndex != null && { restoredIndex: counterOf(restoredIndex, "restored_index") }),
+  };
+}
+
+/** @returns `undefined` for a kind of a newer build. */
+function claimOf({
+  kind: told,
+  from,
+  about,
+  orderedAt,
+}: quorate.internal.v1.Claim.$Properties): Claim | undefined {
+  const kind = CLAIM_KINDS.find((known) => known === told);
+  const ids = { from: unsignedId(from ?? 0), about: unsignedId(about ?? 0) };
+  return kind && { kind, ...ids, orderedAt: counterOf(orderedAt ?? 0, "ordered_at") };
 }
 
 function wireIdentity({
@@ -63,6 +97,8 @@ function wireIdentity({
   fork,
   replacedAt,
   isFailover,
+  isInPlace,
+  nextRevision,
 }: Ancestor): quorate.internal.v1.ClusterIdentity.$Properties {
   const end = fork && {
     forkTerm: fork.term,
@@ -75,12 +111,15 @@ function wireIdentity({
     ...end,
     replacedAt: replacedAt ?? null,
     isFailover: isFailover ?? null,
+    isInPlace: isInPlace ?? null,
+    nextRevision: nextRevision ?? null,
   };
 }
 
 function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Properties): Ancestor {
   const { clusterId, mark, forkTerm, forkIndex, forkRevision } = clusterIdentity;
   const replacedAt = counterOf(clusterIdentity.replacedAt ?? 0, "replaced_at");
+  const nextRevision = counterOf(clusterIdentity.nextRevision ?? 0, "next_revision");
   const fork = {
     term: termOf(forkTerm),
     index: counterOf(forkIndex, "index"),
@@ -92,6 +131,8 @@ function identityOf(clusterIdentity: quorate.internal.v1.ClusterIdentity.$Proper
     ...(fork.term > 0 && { fork }),
     ...(replacedAt > 0 && { replacedAt }),
     ...(clusterIdentity.isFailover === true && { isFailover: true }),
+    ...(clusterIdentity.isInPlace === true && { isInPlace: true }),
+    ...(nextRevision > 0 && { nextRevision }),
   };
 }
 

@@ -172,6 +172,17 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       return {
         refound: { clusterId: wireId(change.clusterId), member: wireClusterMember(change.member, "voter") },
       };
+    case "recover": {
+      const { clusterId, member, revision, sites } = change;
+      return {
+        recover: {
+          clusterId: wireId(clusterId),
+          member: wireClusterMember(member, "voter"),
+          revision,
+          sites: [...sites],
+        },
+      };
+    }
     case "raise-version":
       return { raiseVersion: change.version };
     case "leave-joint":
@@ -236,6 +247,13 @@ function changeOf(entry: WireEntry): MembershipChange {
   if (refound) {
     const clusterId = unsignedId(refound.clusterId ?? 0);
     return { kind: "refound", clusterId, member: clusterMemberOf(refound.member) };
+  }
+  if (entry.recover) {
+    const { clusterId, member, revision, sites } = entry.recover;
+    return {
+      ...{ kind: "recover", clusterId: unsignedId(clusterId ?? 0), member: clusterMemberOf(member) },
+      ...{ revision: counterOf(revision, "revision"), sites: sites ?? [] },
+    };
   }
   if (entry.raiseVersion != null) return { kind: "raise-version", version: entry.raiseVersion };
   throw new DecodeError("MembershipEntry", "its change is not known", { unknownKind: true });

@@ -1,10 +1,11 @@
 import { unescape } from "node:querystring";
 import { hexId, parseHexId } from "@quorate/base";
-import type { Ancestor, BrokerName } from "@quorate/lifecycle";
+import { CLAIM_KINDS, type Ancestor, type BrokerName, type Claim } from "@quorate/lifecycle";
 import { isSeparated } from "@quorate/member-folder";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
 const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
+const CLAIM = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
 const LAST_ETCD_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
 /** What follows the member's name in that of its broker. */
@@ -18,6 +19,18 @@ export function brokerClusterOf(cluster: string, clusterId: bigint): string {
 /** Returns the name under which a copy of a cluster makes itself known to its original. Earlier builds ignore it. */
 export function copyNameOf(brokerCluster: string): string {
   return `${brokerCluster}~copy`;
+}
+
+/** Returns the name under which a member calls another cluster to tell it a claim. Earlier builds ignore it. */
+export function claimNameOf({ kind, from, about, orderedAt }: Claim): string {
+  return ["claim", kind, hexId(from), hexId(about), orderedAt].join("~");
+}
+
+/** The reverse of {@link claimNameOf}. */
+export function claimIn(name: string): Claim | undefined {
+  const [, told, from, about, at] = CLAIM.exec(name) ?? [];
+  const kind = CLAIM_KINDS.find((known) => known === told);
+  return kind && { kind, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(at) };
 }
 
 /** The reverse of `brokerClusterOf`. @returns `undefined` if no member names its broker like this. */
@@ -53,14 +66,18 @@ export function titleIn(serverName: string): BrokerTitle {
 
 /**
  * The first part has the ids of the ancestors, and earlier builds read it too. The second part, in version 1, has their marks and forks,
- * with 0 for what is unknown. The time of the recovery, and a 1 for a failover, come last, where earlier builds ignore them.
+ * with 0 for what is unknown. The time of the recovery, a 1 for a failover, a 1 for a recovery in place, and the next revision come last, where
+ * earlier builds ignore them.
  */
 function ancestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
-  const details = ancestors.map(({ mark = 0, fork, replacedAt, isFailover }) =>
-    [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0]
-      .concat(replacedAt ?? [], isFailover === true ? 1 : [])
-      .join("-"),
+  const details = ancestors.map(
+    ({ mark = 0, fork, replacedAt, isFailover = false, isInPlace = false, nextRevision = 0 }) =>
+      [mark, fork?.term ?? 0, fork?.index ?? 0, fork?.revision ?? 0]
+        .concat(
+          replacedAt === undefined ? [] : [replacedAt, Number(isFailover), Number(isInPlace), nextRevision],
+        )
+        .join("-"),
   );
   return `.after-${ancestors.map(({ clusterId }) => hexId(clusterId)).join("_")}.forks1-${details.join("_")}.`;
 }
@@ -69,7 +86,7 @@ function ancestorsTag(ancestors: readonly Ancestor[]): string {
 function ancestorsIn(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
   return (ids?.split("_") ?? []).map((id, at) => {
-    const [mark = 0, term = 0, index = 0, revision = 0, replacedAt, failover] =
+    const [mark = 0, term = 0, index = 0, revision = 0, replacedAt, failover, inPlace, nextRevision = 0] =
       details.split("_")[at]?.split("-").map(Number) ?? [];
     return {
       clusterId: parseHexId(id),
@@ -77,6 +94,8 @@ function ancestorsIn(serverName: string): Ancestor[] {
       fork: term > 0 ? { term, index, revision } : undefined,
       replacedAt,
       ...(failover === 1 && { isFailover: true }),
+      ...(inPlace === 1 && { isInPlace: true }),
+      ...(nextRevision > 0 && { nextRevision }),
     };
   });
 }

@@ -6,6 +6,7 @@ import {
   lineageMarkOf,
   NO_RECORD,
   type Answers,
+  type Claim,
   type Drawn,
   type Flags,
   type Folder,
@@ -19,6 +20,7 @@ import {
 import {
   changeRecord,
   hasBegun,
+  hasSuccessionOrder,
   readNodeFolder,
   formerNodeDirectories,
   freeFormerName,
@@ -48,7 +50,7 @@ import { isUsableUrl } from "../broker/peer-keeper";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import { replaceNodeDirectory } from "../folder/replace-node-directory";
-import { brokerNameOf, copyNameOf } from "../joining/broker-names";
+import { brokerNameOf, claimIn, claimNameOf, copyNameOf } from "../joining/broker-names";
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
@@ -143,7 +145,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   override async ask(question: Question): Promise<Partial<Answers>> {
     if (question.about === "members")
       return { members: (await (await this.#view()).confirmed()) ?? "unconfirmed" };
-    if (question.about === "callers") return { callers: this.callers() };
+    if (question.about === "callers") return { callers: this.callers(), claims: this.#claims() };
     if (question.about === "notices") await this.#tellOfRetiredData();
     if (question.about !== "greetings") {
       const answers = await super.ask(question);
@@ -159,8 +161,12 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return { greetings: await this.#greetings.of(urls, purpose, waitsFor) };
   }
 
-  hasOrder(): Promise<boolean> {
-    return hasOrderSoon(this.#root);
+  override get givenDir(): string {
+    return this.#root;
+  }
+
+  override async hasOrder(): Promise<boolean> {
+    return (await super.hasOrder()) || (await hasOrderSoon(this.#root));
   }
 
   callers(): Answers["callers"] {
@@ -170,9 +176,13 @@ export class MemberHost extends NodeHost implements WatchedHost {
       .filter((one) => one.brokerCluster !== this.network?.brokerCluster);
   }
 
-  async hearBrokers(peerUrls: readonly string[]): Promise<Pick<Answers, "greetings" | "callers">> {
+  async hearBrokers(peerUrls: readonly string[]): Promise<Pick<Answers, "greetings" | "callers" | "claims">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
-    return { greetings: await this.#greetings.of(urls, "check"), callers: this.callers() };
+    return {
+      greetings: await this.#greetings.of(urls, "check"),
+      callers: this.callers(),
+      claims: this.#claims(),
+    };
   }
 
   call(peerUrls: readonly string[]): void {
@@ -181,6 +191,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
 
   announceCopy(peerUrl: string): void {
     this.#greetings.knock(peerUrl, copyNameOf(this.network!.brokerCluster));
+  }
+
+  tell(peerUrl: string, claim: Claim): void {
+    if (this.broker !== undefined) this.#greetings.knock(peerUrl, claimNameOf(claim));
   }
 
   isCalledByCopy(): boolean {
@@ -192,6 +206,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     if (work === "set-aside") return await super.finish(work);
     if (work === "succession") {
       await this.#disconnect();
+      this.#copy = undefined;
       return await this.finishSuccession(this.#foundNodeDir);
     }
     if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
@@ -321,7 +336,14 @@ export class MemberHost extends NodeHost implements WatchedHost {
 
   /** In the middle of a succession the files have two cluster ids, and settling would take that for a replaced directory. */
   #firstWork(): UnfinishedWork {
-    return readRecord(this.#foundNodeDir).succession === undefined ? "settling" : "succession";
+    const nodeDir = this.#foundNodeDir;
+    return readRecord(nodeDir).succession !== undefined || hasSuccessionOrder(nodeDir)
+      ? "succession"
+      : "settling";
+  }
+
+  #claims(): Claim[] {
+    return (this.broker?.keptOut() ?? []).flatMap((name) => claimIn(name) ?? []);
   }
 
   get #subjects(): Subjects {

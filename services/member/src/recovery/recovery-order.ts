@@ -1,11 +1,23 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+/**
+ * A recovery from a copy that can't go on in place: a backup, quarantined data, or a log that has lost its end. The new data are restored
+ * beside those in use, and then swapped for them. A cluster with members of an earlier build takes this way too, because they could not
+ * apply the entry of a recovery in place.
+ */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
-import { access } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
-import { ancestorsOf, ANY_MARK, lineageOf, type Fork, type Lineage } from "@quorate/lifecycle";
 import {
+  ancestorsOf,
+  ANY_MARK,
+  lineageOf,
+  type Fork,
+  type Lineage,
+  type MemberRecord,
+} from "@quorate/lifecycle";
+import {
+  existsSoon,
   isLogInUse,
   openMemberCopy,
   restoreMembers,
@@ -16,13 +28,16 @@ import type { Logger } from "@quorate/service";
 import { StorageLockedError, HEX_ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import {
+  dataPlaceAt,
+  isPlacingData,
+  placeStagedData,
+  setDataAside,
+  STAGED_DATA,
   readRecord,
   moveInto,
-  ownDirectoryIn,
   MEMBER_FILE,
   readRecoveryFile,
-  readMemberRecord,
-  writeMemberRecord,
+  type DataPlace,
 } from "@quorate/member-folder";
 import { tryLock } from "../folder/file-lock";
 
@@ -67,10 +82,7 @@ export function hasOrder(folder: string): boolean {
 
 /** Like `hasOrder`, but a hanging disk doesn't block the thread. */
 export function hasOrderSoon(folder: string): Promise<boolean> {
-  return access(join(folder, ORDER_FILE)).then(
-    () => true,
-    () => false,
-  );
+  return existsSoon(join(folder, ORDER_FILE));
 }
 
 export function readOrder(folder: string): RecoveryOrder | undefined {
@@ -105,6 +117,9 @@ export async function stage(
   const { name, peerUrls, cluster, formerIds, formerPeers } = order;
   const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
   const directory = join(folder, STAGED);
+  const record = dataPlaceAt(folder).read();
+  // It overrides the `--member-id` of a raft-node that has healed.
+  const healed = record.admission?.memberId === memberId && { admission: record.admission };
   rmSync(directory, { recursive: true, force: true });
   try {
     await restoreMembers({
@@ -114,7 +129,7 @@ export async function stage(
         bumpRevision: Math.max(1, order.revision - state.revision),
       },
       places: [{ memberId, directory }],
-      record: { lineage: recoveredLineage(folder, order, source), formerPeers },
+      record: { lineage: recoveredLineage(record, order, source), formerPeers, ...healed },
       ...state,
     });
   } catch (error) {
@@ -124,8 +139,7 @@ export async function stage(
   writeOrder(folder, { ...order, isStaged: true });
 }
 
-function recoveredLineage(folder: string, order: RecoveryOrder, source: Source): Lineage {
-  const record = readMemberRecord(folder);
+function recoveredLineage(record: MemberRecord, order: RecoveryOrder, source: Source): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
   const own = record.identity && lineageOf(record, record.identity.clusterId);
   // A backup of an earlier build has no mark.
@@ -138,6 +152,7 @@ function recoveredLineage(folder: string, order: RecoveryOrder, source: Source):
   return {
     clusterId: parseHexId(order.clusterId),
     ancestors: ancestorsOf(lineage, fork, own ? [own, ...named] : named, Date.now()),
+    restoredIndex: fork.index,
   };
 }
 
@@ -169,14 +184,15 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
   if (lock === undefined) return "busy";
   const order = readOrder(folder);
   if (order === undefined) return "done";
-  const dataDir = ownDirectoryIn(folder);
-  const nodeDir = join(dataDir, "member");
+  const place = dataPlaceAt(folder);
+  const { nodeDir } = place;
   if (await isLogInUse(nodeDir)) return "running";
   if (!order.isStaged) {
     await stageOwnData(folder, nodeDir, order);
     if (await isLogInUse(nodeDir)) return "running";
   }
-  if (existsSync(join(folder, STAGED))) swap(folder, dataDir, order.aside);
+  if (place.isApart) swapInside(folder);
+  else if (existsSync(join(folder, STAGED))) swap(place, order.aside);
   const { name, cluster } = order;
   const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
   const identity = {
@@ -193,7 +209,7 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
     clusterId,
     ancestors: order.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK })),
   };
-  await writeMemberRecord(folder, { lineage, ...readRecord(nodeDir), identity });
+  await place.write({ lineage, ...readRecord(nodeDir), identity });
   removeOrder(folder);
   return "done";
 }
@@ -225,8 +241,17 @@ export async function stageFrom(
   );
 }
 
-function swap(folder: string, dataDir: string, aside: string): void {
-  const [nodeDir, former] = [join(dataDir, "member"), join(folder, aside)];
+/** The directory of a raft-node may be the root of a volume, which no rename can replace. */
+function swapInside(folder: string): void {
+  if (existsSync(join(folder, STAGED))) {
+    setDataAside(folder);
+    renameSync(join(folder, STAGED), join(folder, STAGED_DATA));
+  }
+  if (existsSync(join(folder, STAGED_DATA)) || isPlacingData(folder)) placeStagedData(folder);
+}
+
+function swap({ folder, nodeDir }: DataPlace, aside: string): void {
+  const [dataDir, former] = [dirname(nodeDir), join(folder, aside)];
   if (existsSync(nodeDir)) {
     mkdirSync(former, { recursive: true, mode: 0o700 });
     if (existsSync(join(dataDir, MEMBER_FILE)))

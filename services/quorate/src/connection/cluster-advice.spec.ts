@@ -31,7 +31,7 @@ describe("hints in the status of a cluster", () => {
     expect(advice).toMatchObject([
       {
         text: expect.stringContaining("this member has no leader, because a majority") as string,
-        remedy: expect.stringContaining("Ask the other members first") as string,
+        remedy: expect.stringContaining("run `quorate recover` on the machine of a member") as string,
       },
     ]);
   });

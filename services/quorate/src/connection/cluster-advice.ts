@@ -28,7 +28,8 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
   if (overview !== undefined && situationOf(overview).hasLeader)
     return cutOffProblem(overview.members.filter(({ role }) => role === "leader"));
   const { text, remedy } =
-    (overview && (majorityProblem(overview) ?? lostClaimProblem(overview))) ?? noLeaderProblem();
+    (overview && (majorityProblem(overview) ?? lostClaimProblem(overview))) ??
+    noLeaderProblem(overview?.members);
   return { text, remedy: `${remedy} ${WITHOUT_LEADER}` };
 }
 

@@ -192,12 +192,6 @@ export class Consensus implements ActorRef<RaftMessage> {
     return this.loop.view();
   }
 
-  /** Listens to the other members. */
-  connect(): void {
-    this.peers.start();
-    this.leaderNotices.start();
-  }
-
   /** Stops the links, the ticks and the loop. */
   stop(): void {
     this.leaderNotices.stop();

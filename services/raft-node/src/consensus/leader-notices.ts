@@ -22,7 +22,7 @@ export interface LeaderNoticesOptions {
 export interface LeaderNoticesDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
-  readonly surroundings?: (() => Surroundings) | undefined;
+  readonly surroundings?: (() => Surroundings & { readonly lineage?: Lineage }) | undefined;
 }
 
 /**
@@ -100,12 +100,12 @@ export class LeaderNotices {
   #publish(subject: string): void {
     const { term, leader } = this.#leadership;
     const notice = encodeLeaderNotice({
+      lineage: this.options.lineage,
       ...this.dependencies.surroundings?.(),
       sender: this.options.self.id,
       term,
       leader,
       member: this.options.self,
-      lineage: this.options.lineage,
       room: leader === this.options.self.id ? this.#room?.() : undefined,
       isFullOfLeases: this.#isFullOfLeases,
     });

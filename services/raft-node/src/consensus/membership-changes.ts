@@ -92,12 +92,13 @@ export class MembershipChanges {
     if (order.kind === "site" || order.kind === "witness")
       return requester.answer(refusal("malformed", view));
     const { change } = order.request;
-    // Only the leader itself proposes these. "refound" and "failover" are written into the log of a stopped member.
+    // Only the leader itself proposes these. "refound", "recover" and "failover" are written into the log of a stopped member.
     if (
       change.kind === "found" ||
       change.kind === "leave-joint" ||
       change.kind === "raise-version" ||
       change.kind === "refound" ||
+      change.kind === "recover" ||
       change.kind === "failover"
     )
       return requester.answer(refusal("malformed", view));

@@ -110,11 +110,11 @@ export async function collectNotices({ transport, subjects, clock }: PeerAccess)
   const hear = ({ payload }: { readonly payload: Uint8Array }): void => {
     const notice = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
-    const { sender, term, leader, lineage, member, vacated, rival } = notice;
+    const { sender, term, leader, lineage, member, vacated, rival, claim, isUnused } = notice;
     // Two clusters can have a member with the same id.
     const key = [sender, lineage?.clusterId, lineage?.mark].join();
     const { name = hexId(sender), peerUrls } = member ?? {};
-    notices.set(key, { sender, term, leader, lineage, name, peerUrls, vacated, rival });
+    notices.set(key, { sender, term, leader, lineage, name, peerUrls, vacated, rival, claim, isUnused });
   };
   // Where no member runs, as before a founding, the broker says so at once.
   await new Promise<void>((resolve) => {

@@ -193,6 +193,7 @@ export function nextStep(situation: Situation): Step | Wait | undefined {
     ...members
       .filter(({ id }) => configuration.incoming.includes(id))
       .map((one) => judgeVoter(one, situation)),
+    judgeInterimVoter(situation),
   ].filter((outcome) => outcome !== undefined);
   const step = outcomes.find(({ kind }) => kind === "step");
   return step === undefined ? outcomes[0] : (obstacle(situation) ?? step);
@@ -399,6 +400,17 @@ function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait
     return wait(`the members make sure that ${label(voter)} is gone`);
   const text = `${label(learner)} becomes a voter in place of ${label(voter)}`;
   return { kind: "step", change: { kind: "replace", id: voter.id, by: learner }, text };
+}
+
+/** The source of a failover at another site gives up its vote once all members that answer have theirs. */
+function judgeInterimVoter(situation: Situation): Step | undefined {
+  const { members, configuration, interimVoter } = situation.membership;
+  const source = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
+  const voters = configuration.incoming.filter((id) => id !== interimVoter);
+  const isWaiting = members.some((one) => isJoining(one) && answers(one.id, situation));
+  if (source === undefined || isWaiting || withoutMajority(voters, situation) !== undefined) return undefined;
+  const text = `${label(source)} has passed its data on to the voting site, and becomes a standby`;
+  return { kind: "step", change: { kind: "switch", voters }, text };
 }
 
 function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | undefined {

@@ -210,8 +210,13 @@ export class Healer {
   }
 
   #hasWork({ peers, configuration }: RaftStatus): boolean {
-    const { members } = this.#membership;
-    if (this.#isAsked() || members.some(isJoining)) return true;
+    const { members, interimVoter } = this.#membership;
+    if (
+      this.#isAsked() ||
+      members.some(isJoining) ||
+      configuration.incoming.some((id) => id === interimVoter)
+    )
+      return true;
     const hasSpare = members.some(({ standing }) => standing === "spare");
     if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_MS) return true;
     const isVoterQuiet = peers.some(

@@ -23,6 +23,19 @@ describe("LeaseKeeper", () => {
     expect(ttlOf(seen)).toBe(10);
   });
 
+  it.each([
+    [3, 10],
+    [4, 0],
+  ])("renews the lease of entry 4 after a loss of writes beyond entry %i for %i s", (lossIndex, ttl) => {
+    const bench = new Bench(lossIndex).lead();
+    const seen = bench.ask(keepAlive);
+    bench.confirm();
+    expect(ttlOf(seen)).toBe(ttl);
+    // Its keys stay until the deadline.
+    bench.tick();
+    expect(bench.proposals).toHaveLength(0);
+  });
+
   it("refuses a query whose user nobody has checked, if authentication is on at its read index", () => {
     const bench = new Bench().lead();
     const seen = bench.ask({ ...keepAlive, isUnchecked: true }, keepAlive);

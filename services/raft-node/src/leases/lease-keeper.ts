@@ -69,6 +69,8 @@ export interface LeaseKeeperOptions {
   readonly electionTimeoutMs: number;
   /** How often the remaining TTL of a long lease is written to the log, in milliseconds. Default: once a minute. */
   readonly checkpointEveryMs?: number | undefined;
+  /** See `lossIndexOf`. Default: no write was lost. */
+  readonly lossIndex?: number | undefined;
 }
 
 export interface LeaseKeeperDependencies {
@@ -263,7 +265,10 @@ export class LeaseKeeper {
 
   #keepAlive(waiter: LeaseWaiter, id: LeaseId): void {
     const lease = this.#lessor.find(id);
-    if (lease === undefined) return this.#settleRenewal(waiter, id, 0);
+    // After a loss of writes, the keys of an older lease may be back although its holder has deleted them. So the holder is told that the
+    // lease has ended. The keys stay until the deadline, because a holder at the lost site may rely on them.
+    if (lease === undefined || lease.sequence <= (this.options.lossIndex || -1))
+      return this.#settleRenewal(waiter, id, 0);
     if (this.#expiring.has(id) || lease.deadline <= waiter.batch.arrivedAt) {
       // The keys of the lease still exist. It counts as expired only after they are deleted.
       waitersOf(this.#late, id).push(waiter);

@@ -1,44 +1,89 @@
+import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
-import type { MeasuredCopy, Voter, Answers } from "@quorate/lifecycle";
-import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
+import type { MeasuredCopy, Voter, Answers, Question } from "@quorate/lifecycle";
+import { ANCHOR_FILE, SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
 import { changeMembership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { endOf } from "../log/log-end";
-import { openMemberCopy } from "../startup/restore/member-copy";
+import { openMemberCopy, type CopyContents, type MemberCopy } from "../startup/restore/member-copy";
 import { lookAtState, storedIdentityOf } from "../startup/stored-identity";
+import { newestWrite } from "../timeline/revision-spans";
 import { readTimeline } from "../timeline/timeline-file";
 import type { TimelineContents } from "../timeline/timeline-store";
+
+export const LOG_START = { term: 0, index: 0 };
 
 /** Measures the data of a member that doesn't run, without changing them. */
 export async function measureCopy(
   path: string,
-  fromIndex: number | undefined,
+  { fromIndex, fork }: Pick<Extract<Question, { about: "copy" }>, "fromIndex" | "fork">,
 ): Promise<MeasuredCopy | "unreadable"> {
   try {
-    await using copy = await openMemberCopy(path, join(path, SCRATCH), fromIndex);
-    const committed = { term: copy.committed.term, index: copy.committed.index };
-    const { last, position, fromRevision, identity, isLearner } = copy;
-    const ledAt = lastLeadership(readTimeline({ ...identity, dataDir: path }, position.revision));
-    return { last, committed, revision: position.revision, fromRevision, ledAt, isLearner };
+    await using copy = await openMemberCopy(path, join(path, SCRATCH), {
+      fromIndex,
+      fork: fork ?? LOG_START,
+    });
+    const timeline = readTimeline({ ...copy.identity, dataDir: path }, copy.position.revision);
+    return measuredOf(copy, fork, timeline, await anchoredAt(path));
   } catch {
     return "unreadable";
   }
 }
 
+/** @param copy Read with `fork`, or else with {@link LOG_START}. */
+export function measuredOf(
+  copy: CopyContents,
+  fork: MeasuredCopy["fork"],
+  timeline: TimelineContents,
+  anchorChangedAt: number,
+  now = Date.now(),
+): MeasuredCopy {
+  const committed = { term: copy.committed.term, index: copy.committed.index };
+  const { last, position, fromRevision, identity, isLearner, membership } = copy;
+  const { lacksFork, writes } = copy.sinceFork!;
+  const { latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
+  // The timeline is saved only after some seconds. The anchor follows each write within a tenth of one, but also changes at each start.
+  const isTimed = isCovered && writes !== "without-revision";
+  const wroteAt = isTimed ? latest : Math.max(latest, anchorChangedAt);
+  return {
+    ...{ last, committed, revision: position.revision, fromRevision, isLearner, fork, lacksFork },
+    // A state that names another cluster has nothing of its own cluster yet.
+    isUnused: membership.isUnused === true || membership.clusterId !== identity.clusterId,
+    ledAt: lastLeadership(timeline, now),
+    wroteAt: writes && wroteAt,
+  };
+}
+
+/** Returns when the leader wrote the newest revision of a stopped member, as far as that member has heard. */
+export function writtenAtIn(path: string, { identity, position }: MemberCopy): number | undefined {
+  const { spans = [] } = readTimeline({ ...identity, dataDir: path }, position.revision);
+  return newestWrite(spans, position.revision).latest;
+}
+
+/** The earliest builds have no anchor. */
+async function anchoredAt(path: string): Promise<number> {
+  return (await stat(join(path, ANCHOR_FILE)).catch(() => undefined))?.mtimeMs ?? 0;
+}
+
 export async function readLogEnd(path: string): Promise<Answers["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
-    const { term, index } = endOf(log.start).at;
-    const isRemoved = await isRemovedByLog(path, log.start);
-    const { memberId, clusterId, clusterName: cluster } = log.start.identity;
-    return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now(), isRemoved };
+    return await logEndOf(path, log.start);
   } catch {
     return "unreadable";
   }
+}
+
+export async function logEndOf(path: string, start: LogStart): Promise<Answers["log"]> {
+  const { term, index } = endOf(start).at;
+  const isRemoved = await isRemovedByLog(path, start).catch(() => undefined);
+  if (isRemoved === undefined) return "unreadable";
+  const { memberId, clusterId, clusterName: cluster } = start.identity;
+  return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now(), isRemoved };
 }
 
 async function isRemovedByLog(
@@ -70,10 +115,9 @@ export async function storedVoters(path: string): Promise<Voter[]> {
 }
 
 /** The times of revisions are saved only after some seconds, but an election is saved at once. */
-function lastLeadership({ events = [], spans = [] }: TimelineContents): number {
+function lastLeadership({ events = [], spans = [] }: TimelineContents, now: number): number {
   const elections = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
   const times = [0, ...elections, ...spans.map(([, , , latest]) => latest)];
   // A time that has not come yet is from a leader whose clock was wrong.
-  const now = Date.now();
   return maxOf(times.filter((time) => time <= now));
 }

@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { pause, systemClock, hexId } from "@quorate/base";
 import {
   founderAnswer,
-  afterSuccession,
   type Answers,
   type Application,
   type Drawn,
@@ -25,6 +24,7 @@ import {
   placeStagedData,
   readNodeFolder,
   STAGED_DATA,
+  SUCCESSION_FILE,
   recoverMember,
   readRecord,
   writeRecord,
@@ -34,20 +34,22 @@ import {
 import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
+import { StorageLockedError } from "@quorate/storage";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
 import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../healing/ask-leader";
 import type { Applicant } from "../healing/heal-messages";
 import { shownPeerUrls, type GivenNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
-import { continueLog } from "../startup/force-new-cluster/force-new-cluster";
 import { claimMember } from "../startup/member-claim";
 import { stageInitialBackup } from "../startup/restore/initial-backup";
+import { carryOutSuccession } from "./carry-out-succession";
 import { Founders } from "./founders";
 import { measureCopy, storedVoters, readLogEnd } from "./measure-copy";
 import { askForReports } from "./member-reports";
 import { nodeFlagsOf } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
+import { existsSoon } from "./survey-file";
 
 export interface NodeHostDependencies {
   readonly logger: Logger;
@@ -55,6 +57,8 @@ export interface NodeHostDependencies {
 }
 
 const RETRY_MS = 200;
+/** `quorate recover` holds the lock of the log for a moment. A process that holds it for longer runs as this member. */
+const LOCKED_MS_MAX = 30_000;
 
 /**
  * Does the work of the steps of `runLifecycle`: reads and changes the raft-node's directory, and asks the other raft-nodes.
@@ -105,11 +109,21 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       identity: { ...identity, hasRun: true },
       peerUrls,
       rejoin: undefined,
+      cancelled: undefined,
     });
   }
 
   flags(): Flags {
     return nodeFlagsOf(this.options);
+  }
+
+  /** `--data-dir`. */
+  get givenDir(): string {
+    return this.options.dataDir;
+  }
+
+  hasOrder(): Promise<boolean> {
+    return existsSoon(join(this.options.dataDir, SUCCESSION_FILE));
   }
 
   folder(): Folder {
@@ -144,7 +158,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         return about === "trial" ? { trial: verdict } : { verdict: { ...verdict, askedId: application.id } };
       }
       case "copy":
-        return { copy: await measureCopy(dataDir, question.fromIndex) };
+        return { copy: await measureCopy(dataDir, question) };
       case "log":
         return { log: await readLogEnd(dataDir) };
       case "voters":
@@ -236,19 +250,29 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return !hasBegun(options.dataDir);
   }
 
-  /** Each step may be repeated, and the record names the succession until all are on disk. */
   protected async finishSuccession(dataDir: string): Promise<void> {
-    const succession = this.record().succession!;
-    const { lineage, isSource } = succession;
-    await continueLog(dataDir, succession);
-    const record = afterSuccession(this.record(), lineage);
-    await this.store(record);
-    await this.store({ ...record, succession: undefined });
+    const records = {
+      nodeDir: dataDir,
+      read: () => this.record(),
+      write: (record: MemberRecord) => this.store(record),
+    };
+    let outcome = await carryOutSuccession(records);
+    for (let ms = 0; outcome === "locked"; ms += RETRY_MS) {
+      if (ms >= LOCKED_MS_MAX)
+        throw new StorageLockedError(
+          `A member runs already in ${dataDir}. Stop it first, or give another --data-dir.`,
+        );
+      await pause(RETRY_MS, systemClock);
+      outcome = await carryOutSuccession(records);
+    }
+    if (outcome === undefined) return;
+    const { succession, obstacle } = outcome;
+    const what = succession.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
     this.#dependencies.logger.warn(
-      `failover: this member ${isSource ? "begins" : "follows"} the new cluster with its data`,
-      {
-        clusterId: hexId(lineage.clusterId),
-      },
+      obstacle === undefined
+        ? `${what}: this member ${succession.isSource ? "begins" : "follows"} the new cluster with its data`
+        : `the ${what} is dropped, and this member goes on as it was: ${obstacle}`,
+      { clusterId: hexId(succession.lineage.clusterId) },
     );
   }
 

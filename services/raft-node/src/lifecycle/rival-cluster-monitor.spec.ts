@@ -14,9 +14,11 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
   const done: string[] = [];
   const greetings = [{ ...SUCCESSOR, url: "http://m2", name: "m2", ancestors: [{ clusterId: 8n }] }];
   const host = {
-    flags: () => ({ brokersOf: () => "c", founders: [] }) as unknown as Flags,
+    flags: () => ({ brokersOf: () => "c", founders: [], hasOwnBroker: true }) as unknown as Flags,
     record: () => ({ hasBegun: true }),
     write: () => Promise.resolve(),
+    givenDir: "dir",
+    hasOrder: () => Promise.resolve(false),
     callers: () => callers,
     hearBrokers: () => Promise.resolve({ greetings, callers }),
   };
@@ -26,6 +28,8 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
       ...{ host, clock, logger: SILENT_LOGGER, subjects: new Subjects(parseClusterName("c")) },
       transport: new MemoryNetwork({}, { clock, scheduler: clock, prng: seededPrng(1) }).connect("m1"),
       status: () => ({ members: [] }) as unknown as NodeStatus,
+      writes: () => ({ after: 0, isUnused: false, lacks: () => false }),
+      ...{ standbySite: () => undefined, release: () => undefined },
       restart: () => void done.push("restarts"),
       refused: () => void done.push("ends"),
     },

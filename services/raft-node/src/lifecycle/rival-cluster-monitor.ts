@@ -2,19 +2,23 @@ import { hexId, pause, type Clock } from "@quorate/base";
 import { unstartedVoterProblem } from "@quorate/inspection";
 import {
   describeCopies,
+  hearsPredecessor,
   isCautious,
   otherClusterText,
   remedyFor,
   remedyText,
   review,
   sortVoters,
+  splitOf,
   watchedUrls,
   type Answers,
+  type Claim,
   type CopyStatus,
   type Lineage,
   type MemberRecord,
   type OtherCluster,
   type Refusal,
+  type Remedy,
   type RunningFacts,
   type Surroundings,
 } from "@quorate/lifecycle";
@@ -28,18 +32,24 @@ import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 /** What a running member needs of its host. */
 export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   record(): MemberRecord;
+  /** `--data-dir`. */
+  readonly givenDir: string;
   /** Whether `quorate recover` has left an order. A hanging disk must not block the thread. */
-  hasOrder?(): Promise<boolean>;
+  hasOrder(): Promise<boolean>;
   /** The brokers of other clusters that have called lately. */
   callers?(): Answers["callers"];
   /** Listens to the brokers at the peer URLs of other members. */
-  hearBrokers?(peerUrls: readonly string[]): Promise<Pick<RunningFacts["heard"], "greetings" | "callers">>;
+  hearBrokers?(
+    peerUrls: readonly string[],
+  ): Promise<Pick<RunningFacts["heard"], "greetings" | "callers" | "claims">>;
   /** Lets the broker call these peer URLs too. */
   call?(peerUrls: readonly string[]): void;
   /** Tells the member at this peer URL that a copy of its cluster runs. */
   announceCopy?(peerUrl: string): void;
   /** Whether a copy has said that lately. */
   isCalledByCopy?(): boolean;
+  /** Tells a claim to the member of another cluster at this peer URL. */
+  tell?(peerUrl: string, claim: Claim): void;
 }
 
 export interface RivalClusterMonitorOptions {
@@ -54,6 +64,13 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly logger: Pick<Logger, "warn" | "error">;
   /** Before the node runs, this is what it has found on its disk. */
   readonly status: () => Pick<NodeStatus, "revision" | "lastIndex" | "appliedIndex" | "leader" | "members">;
+  readonly writes: () => RunningFacts["writes"];
+  /** Returns the site of a standby that answers. */
+  readonly standbySite: () => string | undefined;
+  /** Called at each check, to answer `quorate recover`. */
+  readonly answerSurvey?: () => Promise<void>;
+  /** Raft may run, although the member has started as held. */
+  readonly release: () => void;
   /** Whether members that this one doesn't hear may have failed over. Default: no. */
   readonly mayBeReplaced?: () => boolean;
   /** The process must start again, and decide anew. */
@@ -68,13 +85,20 @@ const LED_CHECKS = 10;
 const FIRST_CHECKS = 3;
 /** Much longer than an election takes. */
 const LEADERLESS_MS = 10_000;
+/** A predecessor with a leader looks around within this time, and makes its claim. */
+const CLAIM_MS = (LED_CHECKS + 3) * CHECK_MS;
 const REPEAT_TEXT_MS = 60_000;
 
 /** Carries out `review` while a member runs, and answers the founders that ask about its data. */
 export class RivalClusterMonitor implements Disposable {
   /** The result of the last look. */
   otherCluster: OtherCluster | undefined;
+  /** What the operator can do. Set while this member has been without a leader for longer than an election takes. */
+  quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;
   readonly #founders: Founders;
+  #claim: Claim | undefined;
+  /** Set while an unused successor waits for a claim before it serves. */
+  #waitsUntil: number | undefined;
   #record: MemberRecord;
   #rival: OtherCluster | undefined;
   #isDisposed = false;
@@ -102,8 +126,27 @@ export class RivalClusterMonitor implements Disposable {
     );
   }
 
-  get surroundings(): Surroundings {
-    return { vacated: this.#record.vacated, rival: this.#rival };
+  get surroundings(): Surroundings & { readonly lineage: Lineage } {
+    const isUnused = this.dependencies.writes().isUnused && this.#record.isUsed !== true;
+    return {
+      vacated: this.#record.vacated,
+      rival: this.#rival,
+      claim: this.#claim,
+      isUnused,
+      lineage: this.#lineage,
+    };
+  }
+
+  /** Whether Raft must stand still. */
+  get isHeld(): boolean {
+    return this.#waitsUntil !== undefined || splitOf(this.#record, this.#lineage.clusterId)?.isHeld === true;
+  }
+
+  /** What the cluster has outlived changes while the member runs. */
+  get #lineage(): Lineage {
+    const { lineage } = this.options;
+    const stored = this.#record.lineage;
+    return stored?.clusterId === lineage.clusterId ? { ...lineage, outlived: stored.outlived } : lineage;
   }
 
   get isCautious(): boolean {
@@ -118,17 +161,30 @@ export class RivalClusterMonitor implements Disposable {
    */
   async checkVoters(): Promise<void> {
     const { host, restart } = this.dependencies;
-    const founders = await this.#founders.ask();
+    const [founders, notices] = await Promise.all([
+      this.#founders.ask(),
+      host.flags().hasOwnBroker ? [] : collectNotices(this.dependencies),
+    ]);
     // A peer whose machine is off makes greetings slow, so they are asked for only if another cluster has called.
     const brokers = host.callers?.().length ? await host.hearBrokers?.(this.#peerUrls()) : undefined;
-    const asksMembers = !host.flags().hasOwnBroker && this.dependencies.mayBeReplaced?.() === true;
-    const notices = asksMembers ? await collectNotices(this.dependencies) : undefined;
-    const { step } = review(this.#facts({ founders, ...brokers, ...(notices && { notices }) }));
+    const { step } = review(this.#facts({ founders, notices, ...brokers }));
     if (step?.kind === "refuse") throw new StartRefusedError(step);
     if (step?.kind !== "restart") return;
     if (step.changes !== undefined) await host.write({ ...host.record(), ...step.changes });
     restart();
     throw new Error("a failover or quorate recover has replaced this member's cluster");
+  }
+
+  /**
+   * Holds an unused successor back while its predecessor runs, which may have served on. A single write of a client that knows the addresses
+   * of both would turn a recovery that cancels itself into a split brain.
+   */
+  async awaitClaim(): Promise<void> {
+    const { host, clock, writes } = this.dependencies;
+    if (!writes().isUnused || this.#record.isUsed === true) return;
+    const brokers = await host.hearBrokers?.(this.#peerUrls());
+    const notices = host.flags().hasOwnBroker ? [] : await collectNotices(this.dependencies);
+    if (hearsPredecessor(this.#facts({ notices, ...brokers }))) this.#waitsUntil = clock.now() + CLAIM_MS;
   }
 
   /** Looks around until it is disposed. */
@@ -148,10 +204,15 @@ export class RivalClusterMonitor implements Disposable {
 
   async #check(checks: number): Promise<void> {
     const { host, clock } = this.dependencies;
-    if ((await host.hasOrder?.()) === true) return await this.#act({ ...this.#facts({}), hasOrder: true });
+    if (await host.hasOrder()) return await this.#act({ ...this.#facts({}), hasOrder: true });
+    await this.dependencies.answerSurvey?.();
     const { hasLeader } = this.#own();
-    if (hasLeader) this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
-    const isMeeting = this.otherCluster !== undefined || this.#metSince !== undefined;
+    if (hasLeader || this.isHeld) {
+      this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
+      this.quorumLoss = undefined;
+    }
+    const isMeeting =
+      this.otherCluster !== undefined || this.#metSince !== undefined || (host.callers?.().length ?? 0) > 0;
     const isCalm =
       hasLeader &&
       !isMeeting &&
@@ -172,7 +233,7 @@ export class RivalClusterMonitor implements Disposable {
 
   async #act(facts: RunningFacts): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
-    const { step, otherCluster, meetsOtherBrokers, rival, calls = [] } = review(facts);
+    const { step, otherCluster, meetsOtherBrokers, rival, calls = [], claim, claimTo = [] } = review(facts);
     const now = clock.now();
     this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? now) : undefined;
     if (step?.kind !== "refuse" && step?.changes !== undefined) {
@@ -184,23 +245,36 @@ export class RivalClusterMonitor implements Disposable {
       this[Symbol.dispose]();
       return step.kind === "restart" ? restart() : refused(step);
     }
+    const before = this.otherCluster;
     this.otherCluster = otherCluster;
     this.#rival = rival;
+    this.#claim = claim;
+    for (const url of claimTo) host.tell?.(url, claim!);
+    const waits =
+      now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && hearsPredecessor(facts);
+    if (!waits) this.#waitsUntil = undefined;
+    if (!this.isHeld) this.dependencies.release();
     if (calls.length > 0) host.call?.(calls);
     if (otherCluster?.twin === "original") host.announceCopy?.(otherCluster.url);
-    if (otherCluster === undefined) this.#otherLogAt = -Infinity;
+    if (otherCluster === undefined || otherCluster.split !== before?.split) this.#otherLogAt = -Infinity;
     if (otherCluster === undefined || now < this.#otherLogAt) return;
     this.#otherLogAt = now + REPEAT_TEXT_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
       other: otherCluster.url,
-      remedy: remedyText(remedyFor(otherCluster)),
+      remedy: remedyText(remedyFor(otherCluster, { name: facts.flags.name, dataDir: host.givenDir })),
     });
   }
 
   #logLeaderless(facts: RunningFacts): void {
-    const { logger, status, clock } = this.dependencies;
+    const { logger, status, clock, host, standbySite } = this.dependencies;
     this.#leaderlessLogAt = clock.now() + REPEAT_TEXT_MS;
     const { empty, silent, copies } = sortVoters(facts);
+    const at = { name: facts.flags.name, dataDir: host.givenDir };
+    this.quorumLoss = {
+      ...{ kind: "restore-majority", at, standbySite: standbySite() },
+      // A member that waits for the source of a recovery still lists the voters of the replaced cluster.
+      silent: facts.writes.isUnused ? undefined : silent,
+    };
     const unstarted = unstartedVoterProblem(
       status()
         .members.filter(hasVote)
@@ -216,7 +290,7 @@ export class RivalClusterMonitor implements Disposable {
         data: describeCopies([{ name: facts.flags.name, copy: facts.own }, ...copies]),
         ...(empty.length > 0 && { emptyDisks: empty.join(", ") }),
         ...(silent.length > 0 && { noAnswer: silent.join(", ") }),
-        remedy: unstarted?.remedy ?? remedyText({ kind: "restore-majority" }),
+        remedy: unstarted?.remedy ?? remedyText(this.quorumLoss),
       },
     );
   }
@@ -225,6 +299,8 @@ export class RivalClusterMonitor implements Disposable {
     const { host, status, clock } = this.dependencies;
     return {
       ...{ ...this.options, heard, flags: host.flags(), record: this.#record, own: this.#own() },
+      lineage: this.#lineage,
+      writes: this.dependencies.writes(),
       members: status().members,
       isCalledByCopy: host.isCalledByCopy?.(),
       metMs: clock.now() - (this.#metSince ?? clock.now()),

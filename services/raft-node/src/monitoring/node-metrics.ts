@@ -1,4 +1,5 @@
 import type { WitnessFacts } from "@quorate/inspection";
+import type { OtherCluster } from "@quorate/lifecycle";
 import type { MetricRegistry, Sample } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { PeerCounts } from "../meters/peer-traffic";
@@ -15,6 +16,8 @@ export interface NodeMetricsDependencies {
   readonly counts: () => NodeCounts;
   readonly standbys: () => SiteOrders["standbys"];
   readonly witness: () => WitnessFacts | undefined;
+  /** `command` ends a quorum loss, if there is one. */
+  readonly recovery: () => { readonly command: string | undefined } & Pick<OtherCluster, "split">;
   readonly roundTrips: RoundTrips;
   readonly waits: WaitHistograms;
 }
@@ -25,7 +28,7 @@ export interface NodeMetricsDependencies {
 export function registerNodeMetrics(
   registry: MetricRegistry,
   { memberId }: { readonly memberId: MemberId },
-  { meters, counts, standbys, witness, roundTrips, waits, disk }: NodeMetricsDependencies,
+  { meters, counts, standbys, witness, recovery, roundTrips, waits, disk }: NodeMetricsDependencies,
 ): void {
   for (const [step, histogram] of Object.entries(waits))
     registry.show(
@@ -190,6 +193,21 @@ export function registerNodeMetrics(
     ofWitness(
       ({ state, failure }) => failure === undefined && ["open", "changing", "claimed"].includes(state),
     ),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_quorum_lost",
+    "1 while this member has been without a leader for more than 10 s. `command` recovers the cluster from this member's place.",
+    (): Sample[] => {
+      const { command } = recovery();
+      return command === undefined ? [] : [{ labels: { command }, value: 1 }];
+    },
+  );
+  registry.observe(
+    "gauge",
+    "quorate_split_brain",
+    "1 while a recovered cluster and the one that it has replaced each have writes that the other lacks.",
+    () => Number(["held", "serving"].includes(recovery().split ?? "")),
   );
   roundTrips.showIn(registry);
 }

@@ -91,6 +91,7 @@ export class NodeServer {
   /** Reads that were requested since the start. */
   reads = 0;
   #subscriptions: Subscription[] = [];
+  #isOpen = false;
 
   constructor(
     private readonly options: NodeServerOptions,
@@ -116,6 +117,8 @@ export class NodeServer {
 
   /** Answers all other requests as well. */
   open(): void {
+    if (this.#isOpen) return;
+    this.#isOpen = true;
     const { memberId } = this.options;
     const { transport, subjects } = this.dependencies;
     this.#subscriptions.push(
@@ -129,6 +132,7 @@ export class NodeServer {
   close(): void {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#subscriptions = [];
+    this.#isOpen = false;
   }
 
   #propose(message: InboundMessage): void {

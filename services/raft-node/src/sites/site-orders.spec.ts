@@ -10,7 +10,7 @@ import { SiteOrders } from "./site-orders";
 const IDS = [1n, 2n, 3n, 4n] as MemberId[];
 const MEMBERSHIP: Membership = {
   ...UNFOUNDED,
-  clusterVersion: 10,
+  clusterVersion: 12,
   members: IDS.map((id, at) => ({
     id,
     name: `m${id}`,
@@ -23,7 +23,7 @@ const MEMBERSHIP: Membership = {
 };
 
 /** Runs the members with these numbers, without a leader. A higher number has a longer log. */
-function running(...numbers: number[]) {
+function running(numbers: number[], membership = MEMBERSHIP) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const sources: number[] = [];
@@ -35,18 +35,23 @@ function running(...numbers: number[]) {
         position: { index, revision: index },
         condition: { alarms: [] },
       } as unknown as NodeView;
+      let proposals: readonly bigint[] = [];
       const orders = new SiteOrders(
-        { clusterId: 1n },
+        { clusterId: 1n, ancestors: [] },
         {
           transport: network.connect(`m${index}`),
           subjects: new Subjects(parseClusterName("c")),
           raft: { tell: () => undefined },
           view: () => view,
           clock: time,
-          membership: MEMBERSHIP,
+          membership,
+          wallClock: () => 100_000,
+          writtenAt: () => 35_000,
           isWorking: () => true,
           failover: {
             drawId: () => BigInt(100 + index),
+            record: () => ({ proposals }),
+            note: (noted) => Promise.resolve(void (proposals = noted)),
             begin: (order) => Promise.resolve(void [sources.push(index), begun.push(order)]),
           },
         },
@@ -64,50 +69,73 @@ function running(...numbers: number[]) {
     const answer = decodeNodeAnswer(await taken) as unknown as { results: [{ bytes: Uint8Array }] };
     return decodeSiteResult(answer.results[0].bytes);
   };
-  return { time, members, sources, begun, failOver };
+  return { members, sources, begun, failOver };
 }
 
 const refusal = (text: string) => ({ refusal: expect.stringContaining(text) });
 
 describe("an order to fail over", () => {
   it("goes once to the fullest member, also if two operators give it", async () => {
-    const { sources, failOver } = running(2, 3);
+    const { sources, failOver } = running([2, 3]);
     const plan = { site: "b", voters: ["m2", "m3"], clusterId: 103n };
     expect(await Promise.all([failOver(2), failOver(3)])).toMatchObject([plan, plan]);
     expect(sources).toEqual([3]);
   });
 
   it("doesn't make a cluster of each of two sites that hear each other", async () => {
-    const { sources, failOver } = running(2, 3, 4);
+    const { sources, failOver } = running([2, 3, 4]);
     await Promise.all([failOver(2, "b"), failOver(4, "c")]);
     expect(sources.length).toBeLessThan(2);
   });
 
-  it("chooses no other source until the order of a silent one has expired, and then replaces its cluster too", async () => {
-    const { time, members, sources, begun, failOver } = running(2, 3);
+  it("can be repeated at once if its source is silent, and then replaces that source's cluster too", async () => {
+    const { members, sources, begun, failOver } = running([2, 3]);
     await failOver(2);
     members.get(3)!.close();
-    expect(await failOver(2)).toEqual(refusal("a failover to m3 may have begun"));
-    time.advance(60_000);
     expect(await failOver(2, "b", true)).toMatchObject({
       notes: expect.arrayContaining([expect.stringContaining("an earlier failover")]),
     });
     await failOver(2);
     expect(sources).toEqual([3, 2]);
     expect(begun).toMatchObject([
-      { clusterId: 103n, abandoned: [] },
-      { clusterId: 102n, abandoned: [103n] },
+      { lineage: { clusterId: 103n, ancestors: [{ clusterId: 1n }] } },
+      { lineage: { clusterId: 102n, ancestors: [{ clusterId: 1n }, { clusterId: 103n }] } },
     ]);
   });
 
+  it("goes on with the newer writes of a member at another site, and gives the votes to the chosen site", async () => {
+    const { sources, begun, failOver } = running([2, 4]);
+    expect(await failOver(2, "b")).toMatchObject({ voters: ["m2"], source: "m4" });
+    expect([sources, begun]).toMatchObject([[4], [{ sites: ["b"] }]]);
+  });
+
+  it("stays at the chosen site, with the entry that they know, if members run an earlier build", async () => {
+    const { sources, begun, failOver } = running([2, 4], { ...MEMBERSHIP, clusterVersion: 10 });
+    expect(await failOver(2, "b")).toMatchObject({
+      notes: expect.arrayContaining([expect.stringContaining("revisions 3 to 4, which m4 has")]),
+    });
+    expect([sources, begun]).toMatchObject([
+      [2],
+      [{ lineage: { ancestors: [{ nextRevision: undefined }] } }],
+    ]);
+  });
+
+  it("tells the age of the source's newest write", async () => {
+    expect(await running([2]).failOver(2, "b", true)).toMatchObject({
+      notes: expect.arrayContaining([
+        expect.stringMatching(/^May be lost: writes after revision 2 .* 65 s old/),
+      ]),
+    });
+  });
+
   it("takes no other source than the one that the operator has confirmed", async () => {
-    const { sources, failOver } = running(2);
+    const { sources, failOver } = running([2]);
     expect(await failOver(2, "b", false, { source: "m3" })).toEqual(refusal("is m2 now, and not m3"));
     expect(sources).toEqual([]);
   });
 
   it("changes nothing during an election, in a dry run, or without a clear site", async () => {
-    const { sources, failOver } = running(1, 2, 4);
+    const { sources, failOver } = running([1, 2, 4]);
     expect(await failOver(2, "b")).toEqual(refusal("a majority of the voters runs"));
     expect(await failOver(2)).toEqual(refusal("Name one of them: b, c"));
     expect(await failOver(2, "x")).toEqual(refusal("The sites are: a, b, c"));

@@ -1,8 +1,20 @@
-import { hexId, messageOf, type ActorRef, type Clock, type Instant } from "@quorate/base";
+import { hexId, messageOf, type ActorRef, type Clock } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
-import { isSameCluster, type ClusterIdentity, type FailoverOrder } from "@quorate/lifecycle";
+import {
+  isSameCluster,
+  successionOf,
+  type Lineage,
+  type MemberRecord,
+  type Succession,
+} from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { SINCE, standbysOf, type AppliedPosition, type Membership } from "@quorate/state-machine";
+import {
+  revisionAfterFailover,
+  SINCE,
+  standbysOf,
+  type AppliedPosition,
+  type Membership,
+} from "@quorate/state-machine";
 import { ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";
 import {
@@ -16,8 +28,8 @@ import * as z from "zod";
 import { askFounding, serveFounding } from "../messages/founding-subject";
 import { answerWith, refusal } from "../messages/node-answers";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
-import { FailoverAgreements } from "./failover-agreements";
-import { judgeFailover, judgeSwitch, type SiteReport } from "./site-rules";
+import { judgeFailover } from "./failover-rules";
+import { judgeSwitch, type SiteReport } from "./site-rules";
 import { StandbyLag } from "./standby-lag";
 
 export interface SiteOrdersDependencies {
@@ -28,13 +40,20 @@ export interface SiteOrdersDependencies {
   readonly clock: Clock;
   /** As of the applied state. */
   readonly membership: Membership;
-  /** It serves, and can apply entries. */
+  /** It has whole data, and can apply entries. */
   readonly isWorking: () => boolean;
+  /** Returns the milliseconds since 1970. */
+  readonly wallClock: () => number;
+  /** See `SiteReport`. */
+  readonly writtenAt: () => number | undefined;
   /** Default: this member can't be the source of one. */
   readonly failover?: {
     drawId(): bigint;
+    record(): Pick<MemberRecord, "proposals" | "split">;
+    /** Stores them in the record. */
+    note(proposals: readonly bigint[]): Promise<void>;
     /** Stores the order, and lets this member start again soon. */
-    begin(order: Omit<FailoverOrder, "orderedAt">): Promise<void>;
+    begin(succession: Succession): Promise<void>;
   };
 }
 
@@ -44,10 +63,14 @@ const MEMBER = ID.transform((id) => id as MemberId);
 const QUESTION = z.object({
   kind: z.literal("site"),
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
-  /** Asks the receiver to agree. */
-  proposed: z.object({ source: MEMBER, clusterId: ID }).optional(),
-  /** All have agreed, and the receiver is the source. */
-  begin: z.object({ abandoned: z.array(ID) }).optional(),
+  /**
+   * Asks the receiver to note a failover before it begins. Its source is silent while it starts again, and may die there. Nobody else then
+   * knows whether the new cluster exists, so the next failover must replace that one too. `seen` has the proposals that the sender
+   * knows of. The receiver refuses if it has noted another one since, so two operators at once don't make two clusters.
+   */
+  proposed: z.object({ source: MEMBER, clusterId: ID, seen: z.array(ID).optional() }).optional(),
+  /** All have noted it, and the receiver is the source. See `FailoverPlan` for `sites`. */
+  begin: z.object({ abandoned: z.array(ID), sites: z.array(z.string()).readonly().optional() }).optional(),
 });
 
 const ANSWER = z.object({
@@ -57,9 +80,11 @@ const ANSWER = z.object({
   revision: z.number(),
   isSound: z.boolean(),
   hasLeader: z.boolean(),
-  leaderlessMs: z.number().optional(),
+  isAwaiting: z.boolean().optional(),
+  writtenAt: z.number().optional(),
+  /** That of the proposal, once it is noted. */
   source: MEMBER.optional(),
-  /** See {@link FailoverAgreements}. */
+  /** An id for the cluster that this member would begin. */
   offer: ID.optional(),
   abandoned: z.array(ID).readonly().optional(),
   /** The new cluster id, from a source that has begun. */
@@ -74,20 +99,21 @@ type Answer = z.infer<typeof ANSWER>;
 const ANSWER_MS = 1000;
 /** The source syncs its order first. */
 const BEGIN_MS = 3000;
+/** A lineage has room for no more. An unnamed cluster keeps its writes until a person decides. */
+const PROPOSALS_MAX = 2;
 /** A switch waits for standbys that lag by more. */
 const LAG_MS_MAX = 1000;
 
-/** Carries out an operator's switch or failover by `site-rules.ts`, answers the other members about them, and knows the lag of the standbys. */
+/** Carries out an operator's switch or failover by their rules, answers the other members about them, and knows the lag of the standbys. */
 export class SiteOrders {
   #lag = new StandbyLag();
   #membership: Membership;
   #subscription: Subscription | undefined;
-  #ledAt: Instant | undefined;
-  readonly #agreements = new FailoverAgreements(() => this.dependencies.failover?.drawId() ?? 0n);
+  #offer: bigint | undefined;
   #beginning: Promise<bigint> | undefined;
 
   constructor(
-    private readonly cluster: ClusterIdentity,
+    private readonly lineage: Lineage,
     private readonly dependencies: SiteOrdersDependencies,
   ) {
     this.#membership = dependencies.membership;
@@ -112,7 +138,7 @@ export class SiteOrders {
     const { view } = this.dependencies;
     const self = view().raft.memberId;
     this.#subscription = serveFounding(this.dependencies, self, ["sites", QUESTION], (question, answer) => {
-      if (this.hasSites && isSameCluster(question.cluster, this.cluster))
+      if (this.hasSites && isSameCluster(question.cluster, this.lineage))
         void this.#answer(question).then(answer);
     });
     this.applied(view().position);
@@ -130,11 +156,6 @@ export class SiteOrders {
 
   applied({ index, revision }: AppliedPosition): void {
     if (this.hasSites) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
-  }
-
-  tick(): void {
-    const { view, clock } = this.dependencies;
-    if (this.hasSites && view().raft.leader !== undefined) this.#ledAt = clock.now();
   }
 
   /** @returns The answer for the gateway. */
@@ -163,24 +184,31 @@ export class SiteOrders {
   }
 
   async #failOver(order: SiteOrder): Promise<SitePlan | SiteRefusal> {
+    const { failover, wallClock } = this.dependencies;
+    if (failover?.record().split?.isHeld === true)
+      return {
+        refusal:
+          "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
+      };
     const survey = await this.#survey();
-    const plan = judgeFailover(order, survey);
+    const plan = judgeFailover(order, survey, wallClock());
     if ("refusal" in plan || order.dryRun) return plan;
     const { id: source, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
-    const proposed = { source, clusterId };
+    const seen = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
+    const abandoned = [...seen].filter((id) => id !== clusterId);
+    const proposed = { source, clusterId, seen: abandoned };
     const answers = await Promise.all(survey.reports.map(({ id }) => this.#ask(id, { proposed })));
     if (answers.some((answer) => answer?.source !== source))
       return {
         refusal:
           "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
       };
-    const abandoned = [...new Set(answers.flatMap((answer) => answer!.abandoned ?? []))];
-    const answer = await this.#ask(source, { proposed, begin: { abandoned } }, BEGIN_MS);
+    const answer = await this.#ask(source, { proposed, begin: { abandoned, sites: plan.sites } }, BEGIN_MS);
     if (answer?.begun !== undefined) return { ...plan, clusterId: answer.begun };
     return {
       refusal:
         answer === undefined
-          ? "the chosen member has not answered, and may have begun the failover. Look at `quorate status` before you try again"
+          ? "the chosen member has not answered, and may have begun the failover. Run the command again: that is safe"
           : `the chosen member can't begin: ${answer.failure ?? "it has found a leader"}`,
     };
   }
@@ -195,35 +223,53 @@ export class SiteOrders {
     asked: Pick<Question, "proposed" | "begin">,
     withinMs = ANSWER_MS,
   ): Promise<Answer | undefined> {
-    const question: Question = { kind: "site", cluster: this.cluster, ...asked };
+    const { clusterId, mark } = this.lineage;
+    const question: Question = { kind: "site", cluster: { clusterId, mark }, ...asked };
     if (member === this.dependencies.view().raft.memberId) return await this.#answer(question);
     return await askFounding(this.dependencies, member, question, ANSWER, withinMs);
   }
 
   async #answer({ proposed, begin }: Question): Promise<Answer> {
-    const { clock, failover } = this.dependencies;
-    const [report, now, agreements] = [this.#report(), clock.now(), this.#agreements];
-    if (proposed === undefined) return { ...report, offer: agreements.offer(now) };
-    const { source, clusterId } = proposed;
-    if (report.hasLeader || !agreements.agree(proposed, now)) return { ...report, source: undefined };
-    if (begin === undefined) return { ...report, source };
-    if (!agreements.isOffered(clusterId, now))
-      return { ...report, failure: "the order is out of date. Try again" };
+    const { failover } = this.dependencies;
+    const report = this.#report();
+    if (proposed === undefined) return { ...report, offer: (this.#offer ??= failover?.drawId()) };
+    const { source, clusterId, seen } = proposed;
+    const others = (report.abandoned ?? []).filter((id) => id !== clusterId);
+    if (report.hasLeader || others.some((id) => seen?.includes(id) === false)) return report;
     try {
-      const held = { term: report.last.term, index: report.last.index, revision: report.revision };
-      this.#beginning ??= failover?.begin({ ...begin, clusterId, held }).then(() => clusterId);
-      return { ...report, begun: await this.#beginning };
+      if (begin === undefined) await failover?.note([clusterId, ...others].slice(0, PROPOSALS_MAX));
+      else
+        this.#beginning ??= failover
+          ?.begin(this.#successionOf(clusterId, begin, report))
+          .then(() => clusterId);
+      return { ...report, source, begun: await this.#beginning };
     } catch (error) {
+      // A member that can't take notes must not keep the others from failing over.
       this.#beginning = undefined;
-      return { ...report, failure: messageOf(error) };
+      return { ...report, source, failure: messageOf(error) };
     }
   }
 
+  #successionOf(
+    clusterId: bigint,
+    { abandoned, sites }: NonNullable<Question["begin"]>,
+    { last, revision }: SiteReport,
+  ): Succession {
+    const at = this.dependencies.wallClock();
+    // This member may lack the entry of the last recovery, whose revisions clients have seen.
+    const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
+    return successionOf({
+      ...{ clusterId, at, sites, isFailover: true, source: this.lineage },
+      fork: { term: last.term, index: last.index, revision },
+      others: abandoned.map((id) => ({ clusterId: id, ancestors: [] })),
+      revision: sites && revisionAfterFailover(newest, at),
+    });
+  }
+
   #report(): SiteReport {
-    const { view, clock, isWorking } = this.dependencies;
+    const { view, isWorking, writtenAt, failover } = this.dependencies;
     const { raft, position, condition } = view();
     const { memberId: id, last, leader } = raft;
-    const now = clock.now();
     const isAlarmed = condition.alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id);
     return {
       id,
@@ -232,9 +278,9 @@ export class SiteOrders {
       revision: position.revision,
       isSound: isWorking() && !isAlarmed,
       hasLeader: leader !== undefined,
-      leaderlessMs: this.#ledAt === undefined ? undefined : now - this.#ledAt,
-      source: this.#agreements.source(now),
-      abandoned: this.#agreements.abandoned(now),
+      isAwaiting: raft.repairUntil !== undefined,
+      writtenAt: writtenAt(),
+      abandoned: failover?.record().proposals,
     };
   }
 }

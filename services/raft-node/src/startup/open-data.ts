@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
-import { awaitedFailover } from "@quorate/lifecycle";
+import { awaitedRecovery } from "@quorate/lifecycle";
 import { LOG_DIRECTORY, directoryIdOf } from "@quorate/member-folder";
 import type { EntryId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
@@ -48,7 +48,7 @@ export interface OpenData extends ApplierFindings {
   /** The signs of life of both threads, by name. */
   readonly pulses: Readonly<Record<string, ThreadPulse>>;
   readonly start: LogStart;
-  /** The newest entry that the log has lost, or that of a failover which it lacks. */
+  /** The newest entry that the log has lost, or that of a recovery which it lacks. */
   readonly repairUntil: EntryId | undefined;
   /** Random per start, 32 bits. */
   readonly bootNonce: number;
@@ -89,7 +89,7 @@ export async function openData(
   const decision: StartDecision = decideStart(options.dataDir, { ...found, ...state });
   const { incarnation, hardState, promised } = decision;
   const awaited =
-    options.lineage && (awaitedFailover(options.lineage, endOf(found.start).at) as EntryId | undefined);
+    options.lineage && (awaitedRecovery(options.lineage, endOf(found.start).at) as EntryId | undefined);
   const isAwaitedLater = awaited !== undefined && awaited.term > (promised?.at.term ?? 0);
   return {
     ...state,

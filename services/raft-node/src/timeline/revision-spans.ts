@@ -46,6 +46,19 @@ export function timesOf(spans: readonly RevisionSpan[], revisions: readonly numb
   });
 }
 
+/**
+ * Returns what is known of the time of a copy's newest revision, by the leader's clock. It was written after `earliest`. Without `isCovered`
+ * it is newer than all spans, and `latest` is only the time of an earlier revision.
+ */
+export function newestWrite(
+  spans: readonly RevisionSpan[],
+  revision: number,
+): { readonly earliest: number; readonly latest: number | undefined; readonly isCovered: boolean } {
+  const covering = spans[firstWith(spans, revision)];
+  const earliest = spans.findLast(([first, , begun]) => first <= revision && begun > 0)?.[2] ?? 0;
+  return { earliest, latest: (covering ?? spans.at(-1))?.[3], isCovered: covering !== undefined };
+}
+
 /** Forgets the revisions after `revision`. */
 export function spansUpTo(spans: readonly RevisionSpan[], revision: number): RevisionSpan[] {
   return spans

@@ -1,9 +1,10 @@
 import { hexId } from "@quorate/base";
 import { sumId, type EventKind, type EventRecord, type TimelineQuery } from "@quorate/inspection";
-import { keptRevisionsText, type Ancestor, type KeptWrites } from "@quorate/lifecycle";
+import { continuesLog, keptRevisionsText, type Ancestor, type KeptWrites } from "@quorate/lifecycle";
 import { ALARM_NAMES } from "@quorate/protocol";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
+import { newestWrite } from "./revision-spans";
 import { membershipEvents, nameOf } from "./membership-events";
 import { parsed, TimelineExchange, type TimelineExchangeDependencies } from "./timeline-exchange";
 import type { TimelineStore } from "./timeline-store";
@@ -110,13 +111,19 @@ export class Timeline {
     });
   }
 
-  recovered({ clusterId, fork, isFailover }: Ancestor): void {
+  recovered(ancestor: Ancestor): void {
+    const { clusterId, fork, isFailover } = ancestor;
     const source = fork === undefined ? "" : `, at its revision ${fork.revision}`;
-    // The timeline goes on through failovers, so it may have several.
-    this.#once(isFailover === true ? `failover/${hexId(clusterId)}` : "recovered", {
+    // The timeline goes on through recoveries in place, so it may have several.
+    this.#once(continuesLog(ancestor) ? `failover/${hexId(clusterId)}` : "recovered", {
       kind: "recovered",
       text: `${isFailover === true ? "a failover" : "quorate recover"} has made this cluster from cluster ${hexId(clusterId)}${source}`,
     });
+  }
+
+  /** See {@link newestWrite}. */
+  get newestWrite(): ReturnType<typeof newestWrite> {
+    return newestWrite(this.dependencies.store.spans, this.#applied.position.revision);
   }
 
   healingWaits(why: string): void {

@@ -37,7 +37,7 @@ export class SiteApi {
         kind: "failed",
         failure: definite(
           "site-refused",
-          "no member with whole data answers. If the only voter was lost right after a failover, use `quorate recover` or --force-new-cluster",
+          "no member with whole data answers. Run `quorate recover` on the machine of a member that has its data",
         ),
       } as const;
       this.#findMember((member) => {
@@ -59,14 +59,18 @@ export class SiteApi {
     if (awaited === 0) return found(undefined);
     for (const member of members)
       queries.status(member, NODE_ANSWER_MS, (status) => {
-        if (status?.repairing === false && status.appliedIndex > (fullest?.appliedIndex ?? 0))
-          fullest = status;
+        if (status !== undefined && (fullest === undefined || isFuller(status, fullest))) fullest = status;
         if ((awaited -= 1) === 0) found(fullest?.memberId);
       });
   }
 }
 
 const UNANSWERED: CallOutcome = { kind: "failed", failure: unknownOutcome("timeout") };
+
+/** A member in repair mode comes last. It answers only if it has followed a failover whose source is lost. */
+function isFuller(one: NodeStatus, other: NodeStatus): boolean {
+  return (Number(other.repairing) - Number(one.repairing) || one.appliedIndex - other.appliedIndex) > 0;
+}
 
 function orderOf(bytes: Uint8Array, isFailover: boolean): SiteOrder {
   const { site, dryRun, source } = decodeMessage("SiteRequest", SiteRequest, bytes);

@@ -108,8 +108,9 @@ function withoutLeader({ status: own, overview, answers }: Survey): Finding[] {
   if (witnesses.length > 0)
     return [cutOffProblem(witnesses), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
   const copy = leaderlessCopyProblem(overview.members);
-  const others = problemsOf(overview).filter(({ subject }) => subject !== "leader");
-  return [...(copy ? [copy] : []), noLeaderProblem(), ...others];
+  const cause = noLeaderProblem(overview.members);
+  const others = problemsOf(overview).filter(({ subject }) => subject !== cause.subject);
+  return [...(copy ? [copy] : []), cause, ...others];
 }
 
 async function examine(

@@ -1,46 +1,48 @@
-import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { hexId, maxOf, messageOf, pause, printable } from "@quorate/base";
+import { hexId, parseHexId, pause, printable } from "@quorate/base";
 import {
+  AFTERMATH,
   BACKUP,
   fullestFirst,
   isCautious,
+  isSameCluster,
+  KEEP_GRACE_MS,
+  lineageOf,
   livingReason,
   lossLines,
+  orderedAt,
   remedyText,
-  urlsAfterRecovery,
+  splitOf,
+  withLossConfirmed,
+  type Ancestor,
   type FoundData,
+  type Lineage,
+  type Succession,
   type Survey,
 } from "@quorate/lifecycle";
-import {
-  becomeOwnerOf,
-  carryOutOrder,
-  defaultFolders,
-  memberLogin,
-  readOrder,
-  removeOrder,
-  stage,
-  stageFrom,
-  writeOrder,
-  type RecoveryOrder,
-} from "@quorate/member";
-import { RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/restore";
+import { becomeOwnerOf, defaultFolders, stage, stageFrom, writeOrder } from "@quorate/member";
+import { anchorOf, dataPlaceAt, writeSuccessionOrder, type DataPlace } from "@quorate/member-folder";
+import { isStandby } from "@quorate/quorum";
+import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
-import {
-  drawClusterId,
-  freeFormerName,
-  ownDirectoryIn,
-  readMember,
-  readMemberRecord,
-} from "@quorate/member-folder";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { countOf } from "../restore/restore-flags";
+import { timeText } from "../restore/point-notes";
 import type { OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
 import { findBackups, type BackupFlags } from "./find-backups";
+import { finishRecovery, hasUnfinished, unchanged, type Expected } from "./finish-recovery";
+import {
+  isInPlace,
+  memberOf,
+  restoreOrderFor,
+  revisionOf,
+  successionFor,
+  type Choice,
+} from "./plan-recovery";
 import { holderOf, survey, surveyLines } from "./survey";
 import { deleteWitnessObjects, witnessLines } from "./witness-lines";
 import { shellWord } from "../../terminal/command-name";
@@ -50,22 +52,35 @@ interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
   readonly name?: string;
   readonly use?: string;
   readonly bumpRevision: string;
+  readonly keep?: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
 }
 
+/** One side of a split brain, as the member in `place` knows it. */
+interface Side {
+  readonly place: DataPlace;
+  readonly lineage: Lineage;
+  readonly isHeld: boolean;
+  readonly rival: Ancestor;
+}
+
+const DRY_RUN = "This was a dry run. Nothing was changed.";
+const OTHER_SIDE = "To keep the other side, run --keep on one of its machines.";
+const NEXT_STEPS =
+  "Start it if it doesn't run. Then start the other members with their usual command lines, with or without their data.";
 /** Members notice within two election timeouts that their leader has lost its majority. */
 const LEADER_LOSS_MS = 3000;
-const STOP_MS = 60_000;
-const POLL_MS = 200;
 
 /** `quorate recover`: makes the fullest copy the cluster after a majority is lost for good. */
 export function recoverCommand(): Command {
   return new Command("recover")
-    .description("after the loss of a majority: find the fullest copy, ask, and make it the cluster")
+    .description(
+      "after quorum loss or a split brain: find the most up-to-date copy, ask, and make it the cluster",
+    )
     .option(
       "--data-dir <dir>",
-      "data directory of a running or stopped member; may be repeated (ETCD_DATA_DIR, *.quorate, /var/lib/quorate/member)",
+      "data directory of a running or stopped member or raft-node; may be repeated (ETCD_DATA_DIR, *.quorate, /var/lib/quorate/member)",
       (dir: string, others: readonly string[] | undefined) => [...(others ?? []), dir],
     )
     .option("--from <url>", "store of the backups (that of the running backup agent)")
@@ -78,6 +93,10 @@ export function recoverCommand(): Command {
     )
     .option("--use <name>", `take the copy of this member, or "${BACKUP}", even if it is not the fullest`)
     .option("--bump-revision <count>", "raise the revision by this number", "1000000000")
+    .option(
+      "--keep",
+      "keep this side of a split brain, or cancel a failover, and give up the other side's writes",
+    )
     .option("--dry-run", "only show the copies, and what would be done")
     .option("--yes", "don't ask")
     .option("--user <name[:password]>", "user for asking other members at their client addresses")
@@ -87,59 +106,67 @@ export function recoverCommand(): Command {
     )
     .option("--cert <file>", "file with this user's certificate (env ETCDCTL_CERT)")
     .option("--key <file>", "file with the key of that certificate (env ETCDCTL_KEY)")
+    .option(
+      "--nats-url <urls>",
+      "brokers at which to ask the others, if the raft-node here is stopped (env QUORATE_NATS_URL)",
+    )
+    .option("--broker-credentials <file>", "file with an administrator's secret for those brokers")
     .option("--timeout <seconds>", "longest wait for an answer from another member (5)")
     .action(recover);
 }
 
 async function recover(flags: RecoverFlags): Promise<void> {
-  const { dataDir, ...connection } = flags;
+  const { dataDir, keep = false, ...connection } = flags;
   const bump = countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX);
   const folders = foldersOf(dataDir);
-  const begun = folders.find((folder) => readOrder(folder) !== undefined);
+  const places = folders.map(dataPlaceAt);
+  const begun = places.find(hasUnfinished);
   if (begun !== undefined) {
-    say(`A recovery in ${begun} was confirmed, and has not finished.`);
+    say(`A recovery in ${begun.folder} was confirmed, and has not finished.`);
     if (flags.dryRun === true) return say("Without --dry-run, the command finishes it.");
     say("It goes on now, with the copy that was chosen then.");
-    return await finish(begun, readOrder(begun)!);
+    await finishRecovery(begun);
+    return say(`Recovered: the member in ${begun.folder} is the cluster now.`, NEXT_STEPS);
   }
+  const side = places
+    .map((place) => sideIn(place, anchorOf(place.nodeDir)?.clusterId))
+    .find((one) => one !== undefined);
+  if (side !== undefined && !keep)
+    throw new CommandError(
+      `This cluster is one side of a split brain, so nothing was changed. Add --keep to keep this side, or run that command at the other side.`,
+    );
+  if (side?.isHeld === false) return await keepServingSide(side, flags);
+
   await using stack = new AsyncDisposableStack();
   const backups = await findBackups(folders, flags, stack);
-  const look = (): Promise<Survey> => lookAround(() => survey(folders, backups, connection));
+  const look = (): Promise<Survey> =>
+    lookAround(() => survey(folders, backups, connection, keep), side !== undefined, keep);
   const found = await look();
   say(...surveyLines(found));
-  const chosen = choose(found, flags.use);
-  const folder = chosen.folder ?? folders[0]!;
+  const chosen = choose(found, flags, side !== undefined);
+  const place = dataPlaceAt(chosen.folder ?? folders[0]!);
   const backup = backups.find(({ copy }) => copy?.where === chosen.where)?.point;
-  const order = orderFor(folder, found, {
-    name: flags.name ?? process.env["ETCD_NAME"],
-    chosen,
-    bump,
-    backup,
-  });
-  const witness = await witnessLines(chosen, found);
-  const mayBeCopy = isCautious(readMemberRecord(folder));
-  say(
-    `The ${backup ? "" : "copy of "}${chosen.name} becomes the cluster, with ${order.name} in ${folder} as its only member.`,
-    `It goes on at revision ${order.revision}. All earlier ones count as compacted, so watchers and caches read anew.`,
-    `The other members set their data aside and join it. Nothing is deleted${witness.length > 0 && !mayBeCopy ? " but the object of the witness" : ""}.`,
-    ...lossLines(chosen, found),
-    ...witness,
-  );
-  if (found.members.some(({ isStandby }) => isStandby))
-    say(
-      "Warning: this cluster has standbys, so prefer `quorate site failover`. After a recovery, all members without --standby become " +
-        "voters, at whatever site. `quorate site switch` corrects that.",
+  const rival = keep ? (side?.rival ?? rivalAmong(found, chosen)) : undefined;
+  const name = flags.name ?? process.env["ETCD_NAME"];
+  const choice = { place, chosen, found, name, bump, cluster: backup?.clusterOf, rival };
+  if (rival !== undefined && !isInPlace(choice))
+    throw new CommandError(
+      "--keep needs the whole data of a member of this side. Run it on the machine of another member.",
     );
+  const revision = revisionOf(choice, Date.now());
+  const witness = await witnessLines(chosen, found);
+  const mayBeCopy = isCautious(place.read());
+  say(...planLines(choice, revision, witness.length > 0 && !mayBeCopy), ...witness);
   if (mayBeCopy)
     say(
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
         remedyText({ kind: "separate-copy" }),
     );
-  if (flags.dryRun === true) return say("This was a dry run. Nothing was changed.");
+  if (flags.dryRun === true) return say(DRY_RUN);
   if (flags.yes !== true) {
     await confirm("Recover the cluster? Type yes: ");
     // Members may have come back while the question was open.
-    if (choose(await look(), flags.use).name !== chosen.name)
+    if (choose(await look(), flags, side !== undefined).name !== chosen.name)
       throw new CommandError(
         "A fuller copy has appeared meanwhile. Nothing was changed. Run the command again.",
       );
@@ -150,16 +177,127 @@ async function recover(flags: RecoverFlags): Promise<void> {
         "The other half has claimed the witness meanwhile. Nothing was changed. Run the command again.",
       );
   }
-  await becomeOwnerOf(folder);
+  await becomeOwnerOf(place.folder);
+  const wasRunning = holderOf(place.folder) !== undefined;
+  const { expected, aside } = isInPlace(choice)
+    ? { expected: orderInPlace(place, successionFor(choice, revision, Date.now())), aside: undefined }
+    : await orderRestore(choice, revision, backup, wasRunning);
+  // This comes before the wait, which an operator may interrupt. The next call finds only the order.
+  say(...(await deleteWitnessObjects(found, mayBeCopy)));
+  await finishRecovery(place, expected, wasRunning);
+  const former = aside !== undefined && existsSync(aside) ? ` Its former data are in ${aside}.` : "";
+  say(
+    `Recovered: ${memberOf(choice).name} is the cluster now, at revision ${revision}.${former}`,
+    NEXT_STEPS,
+  );
+}
+
+export function planLines(choice: Choice, revision: number, deletesWitness: boolean): string[] {
+  const { place, chosen, found, rival } = choice;
+  const [name, staysInPlace] = [memberOf(choice).name, isInPlace(choice)];
+  const hasStandbys = found.members.some(isStandby);
+  return [
+    `The ${chosen.madeAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${name} in ${place.folder} as its only ${staysInPlace && hasStandbys ? "voter" : "member"}.`,
+    `It goes on at revision ${revision}. ${AFTERMATH}`,
+    `The other members ${staysInPlace ? "join it, and set their data aside if it lacks any of their writes" : "set their data aside and join it"}. ` +
+      `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
+    rival !== undefined && rivalLossText(rival, "since the two parted"),
+    ...lossLines(chosen, found, rival !== undefined),
+    hasStandbys &&
+      !staysInPlace &&
+      "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
+    staysInPlace &&
+      (found.canFollow === true
+        ? "Afterwards no member can go back to an earlier release."
+        : "Warning: some members have last run an earlier build. Upgrade them before they join."),
+  ].filter((line) => line !== false);
+}
+
+export function rivalLossText({ clusterId }: Ancestor, since: string): string {
+  return (
+    `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${since}, and any that it takes within the next ` +
+    `${KEEP_GRACE_MS / 1000} s. Its members set them aside, and join this side.`
+  );
+}
+
+function orderInPlace({ nodeDir }: DataPlace, succession: Succession): Expected {
+  writeSuccessionOrder(nodeDir, succession);
+  return { clusterId: succession.lineage.clusterId, at: orderedAt(succession.lineage) };
+}
+
+async function orderRestore(
+  choice: Choice,
+  revision: number,
+  backup: OpenRestorePoint | undefined,
+  isRunning: boolean,
+): Promise<{ readonly expected: Expected; readonly aside: string }> {
+  const { folder, isApart } = choice.place;
+  const { chosen } = choice;
+  if (isApart && isRunning)
+    throw new CommandError(
+      "This copy must be restored, and the raft-node here runs. Nothing was changed. Stop it, and run the command again.",
+    );
+  const order = restoreOrderFor(choice, revision);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const wasRunning = holderOf(folder) !== undefined;
   const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
   if (chosen.folder === undefined) await stage(folder, order, backup!.state, source).catch(unchanged);
   else if (chosen.setAside === undefined) writeOrder(folder, order);
   else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
-  // This comes before the wait, which an operator may interrupt. The next call finds only the order.
-  say(...(await deleteWitnessObjects(found, mayBeCopy)));
-  await finish(folder, order, wasRunning);
+  return { expected: { clusterId: parseHexId(order.clusterId), at: 0 }, aside: join(folder, order.aside) };
+}
+
+/** The side that serves needs no new cluster. One of its members only notes that the operator has given up the other side. */
+async function keepServingSide(
+  { place, lineage, rival }: Side,
+  { dryRun, yes, use }: RecoverFlags,
+): Promise<void> {
+  if (use !== undefined) throw usageError(`This side serves, so --use can't choose a copy. ${OTHER_SIDE}`);
+  const { fork, replacedAt } = lineage.ancestors.find(({ clusterId }) => clusterId === rival.clusterId) ?? {};
+  say(
+    `This side stays the cluster, with its revisions and leases. The member in ${place.folder} starts again.`,
+    rivalLossText(rival, fork === undefined ? "since the two parted" : `after revision ${fork.revision}`),
+    ...(replacedAt === undefined ? [] : [`Those until ${timeText(replacedAt)} were given up already.`]),
+    ...(fork === undefined
+      ? [
+          "Warning: the other side's revisions may be higher than these. Restart the clients that have used it.",
+        ]
+      : []),
+  );
+  if (dryRun === true) return say(DRY_RUN);
+  if (yes !== true) await confirm("Keep this side? Type yes: ");
+  await becomeOwnerOf(place.folder);
+  const wasRunning = holderOf(place.folder) !== undefined;
+  const succession = { lineage: withLossConfirmed(lineage, rival, Date.now()), isSource: false };
+  await finishRecovery(place, orderInPlace(place, succession), wasRunning);
+  say("Kept: the members of the other side join this one once they reach this member.");
+}
+
+/** Returns what the member in a directory knows of a split brain. @param clusterId That of its data. */
+export function sideIn(place: DataPlace, clusterId: bigint | undefined): Side | undefined {
+  const record = place.read();
+  const split = clusterId === undefined ? undefined : splitOf(record, clusterId);
+  if (split === undefined || record.retirement?.clusterId === clusterId) return undefined;
+  const { orderedAt: replacedAt, ...rival } = split.rival;
+  return {
+    place,
+    isHeld: split.isHeld,
+    lineage: lineageOf(record, split.clusterId),
+    rival: { ...rival, replacedAt },
+  };
+}
+
+/** A member that has been stopped since the failover doesn't know of it. But the other side answers. */
+export function rivalAmong({ copies }: Survey, chosen: FoundData): Ancestor | undefined {
+  const other = copies.find(
+    ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
+  );
+  return (
+    other && {
+      clusterId: other.lineage.clusterId,
+      mark: other.lineage.mark,
+      replacedAt: orderedAt(other.lineage),
+    }
+  );
 }
 
 function foldersOf(given: readonly string[] | undefined): string[] {
@@ -171,8 +309,10 @@ function foldersOf(given: readonly string[] | undefined): string[] {
   );
 }
 
-async function lookAround(ask: () => Promise<Survey>): Promise<Survey> {
+/** @param isHeld This side of a split brain has stopped serving, however many of its members run. */
+async function lookAround(ask: () => Promise<Survey>, isHeld: boolean, keep: boolean): Promise<Survey> {
   let found = await ask();
+  if (isHeld && found.led === undefined) return found;
   if (found.led !== undefined && livingReason({ ...found, led: undefined }) === undefined) {
     await pause(LEADER_LOSS_MS);
     found = await ask();
@@ -180,6 +320,11 @@ async function lookAround(ask: () => Promise<Survey>): Promise<Survey> {
   const reason = livingReason(found);
   if (reason === undefined) return found;
   say(...surveyLines(found));
+  if (keep)
+    throw new CommandError(
+      `This cluster lives (${reason}), and knows of no split brain, so nothing was changed. A failover that nobody has used is cancelled ` +
+        "by itself once this cluster has taken a write.",
+    );
   throw new CommandError(
     `The cluster lives (${reason}), so nothing was changed. \`quorate doctor\` tells what it needs. Members that hang must be stopped first.` +
       (found.led === undefined
@@ -188,117 +333,36 @@ async function lookAround(ask: () => Promise<Survey>): Promise<Survey> {
   );
 }
 
-function choose({ copies, gaps }: Survey, use: string | undefined): FoundData {
-  const chosen = fullestFirst(copies).find(({ name }) => use === undefined || name === use);
+export function choose(
+  { copies, gaps }: Survey,
+  { use, keep }: Pick<RecoverFlags, "use" | "keep">,
+  isHeld: boolean,
+): FoundData {
+  const own =
+    keep === true
+      ? copies.find(({ folder, setAside }) => folder !== undefined && setAside === undefined)
+      : undefined;
+  const side = copies.filter(({ lineage }) => own === undefined || isSameCluster(lineage, own.lineage));
+  const chosen = fullestFirst(side).find(({ name }) => use === undefined || name === use);
   if (chosen === undefined)
     throw new CommandError(
       use === undefined
-        ? "There is no copy. Give the --data-dir of a `quorate member` that has run, or the backups with --from. " +
-            "A folder that etcd has left, or that of a raft-node, needs --force-new-cluster: see docs/tasks/recovery.md."
-        : `There is no copy of "${use}".`,
+        ? "There is no copy. Give the --data-dir of a member that has run, or the backups with --from. " +
+            "A folder that etcd has left needs --force-new-cluster: see docs/tasks/recovery.md."
+        : `There is no copy of "${use}"${keep === true ? ` at this side. ${OTHER_SIDE}` : "."}`,
     );
   const unasked = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
-  if (unasked.length > 0 && use === undefined)
+  // The members of the other side may run at the addresses of this side's list.
+  if (unasked.length > 0 && use === undefined && !isHeld)
     throw new CommandError(
-      `${unasked.join(", ")} runs, and may have a fuller copy. Give --user, --cacert, --cert and --key to ask it, or start the member ` +
-        `here, which then asks it. To go on without it, give --use ${shellWord(chosen.name)}.`,
+      `${unasked.join(", ")} runs, and may have a fuller copy. Start the member here, which then asks it, or give --user, --cacert, --cert and ` +
+        `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellWord(chosen.name)}.`,
     );
   if (chosen.folder === undefined && chosen.madeAt === undefined)
     throw new CommandError(
       `The copy of ${chosen.name} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`,
     );
   return chosen;
-}
-
-function orderFor(
-  folder: string,
-  { members, copies }: Survey,
-  given: {
-    readonly name: string | undefined;
-    readonly chosen: FoundData;
-    readonly bump: number;
-    readonly backup: OpenRestorePoint | undefined;
-  },
-): RecoveryOrder {
-  const dataDir = ownDirectoryIn(folder);
-  const stored = readMember(dataDir);
-  if (existsSync(join(folder, "member", "snap")) && stored?.hasRun !== true)
-    throw new CommandError(
-      `${folder} has the data of etcd. Start its member with --force-new-cluster instead.`,
-    );
-  // Only brokers of their own keep the former members away from the new cluster.
-  if (stored?.hasRun === true && memberLogin(folder) === undefined)
-    throw new CommandError(
-      `${stored.name} has run without a broker of its own. Start it with --force-new-cluster and a new --initial-cluster-token instead.`,
-    );
-  const { chosen } = given;
-  const owner = stored ?? chosen.setAside;
-  const name = owner?.name ?? given.name ?? (members.length === 1 ? members[0]!.name : undefined);
-  const member = members.find((each) => each.name === name);
-  if (member === undefined)
-    throw usageError(
-      `Say with --name which member runs in ${folder}: ${members.map((each) => each.name).join(", ")}.`,
-    );
-  // Other data that were set aside are of clusters that ended earlier. A restore may have brought such an id back on purpose.
-  const replaced = copies.filter((copy) => copy === chosen || copy.setAside === undefined);
-  const formerIds = [...(stored ? [stored] : []), ...replaced.map(({ lineage }) => lineage)].map(
-    ({ clusterId }) => hexId(clusterId),
-  );
-  const marked = replaced.flatMap(({ lineage: { clusterId, mark } }) =>
-    mark === undefined ? [] : { clusterId: hexId(clusterId), mark },
-  );
-  const listed = members.flatMap(({ peerUrls }) => peerUrls);
-  const newest = maxOf(copies.map(({ revision }) => revision));
-  // A standby may have failed over since these copies were made, and clients may know its revisions.
-  const least = members.some(({ isStandby }) => isStandby) ? revisionAfterFailover(newest, Date.now()) : 0;
-  return {
-    name: member.name,
-    ...urlsAfterRecovery(readMemberRecord(folder), member.peerUrls, listed),
-    cluster: owner?.cluster ?? given.backup!.clusterOf,
-    memberId: hexId(stored?.memberId ?? randomBytes(8).readBigUInt64BE()),
-    clusterId: hexId(drawClusterId(true)),
-    formerIds: [...new Set(formerIds)],
-    marked,
-    revision: Math.max(newest + given.bump, least),
-    aside: freeFormerName(folder),
-    isStaged: false,
-  };
-}
-
-/** A running member sees the order, stops, and starts again. Whichever process comes first carries it out. */
-async function finish(folder: string, order: RecoveryOrder, wasRunning = false): Promise<void> {
-  await becomeOwnerOf(folder);
-  let waitedMs = 0;
-  for (let step; (step = await carryOutOrder(folder).catch(unchanged)) !== "done"; await pause(POLL_MS)) {
-    if (step === "running") waitedMs += POLL_MS;
-    if (waitedMs < STOP_MS) continue;
-    removeOrder(folder);
-    throw new CommandError(
-      `${order.name} hangs, or is of an earlier build. Nothing was changed. Stop it, and run the command again.`,
-    );
-  }
-  if (hexId(readMember(ownDirectoryIn(folder))?.clusterId ?? 0n) !== order.clusterId)
-    throw new CommandError(
-      `${order.name} could not be recovered, and its data are as they were. Its log says why.`,
-    );
-  // The operator starts the former members next. They give way only if the recovered member runs again by then.
-  for (let ms = 0; wasRunning && holderOf(folder) === undefined && ms < STOP_MS; ms += POLL_MS)
-    await pause(POLL_MS);
-  const aside = join(folder, order.aside);
-  say(
-    `Recovered: ${order.name} is the cluster now, at revision ${order.revision}.${existsSync(aside) ? ` Its former data are in ${aside}.` : ""}`,
-    "Start it if it doesn't run. Then start the other members with their usual command lines, with or without their data.",
-  );
-}
-
-function unchanged(error: unknown): never {
-  throw new CommandError(
-    `Cannot recover: ${messageOf(error)}. No data were deleted. The command may be repeated.`,
-    1,
-    {
-      cause: error,
-    },
-  );
 }
 
 function say(...lines: readonly string[]): void {

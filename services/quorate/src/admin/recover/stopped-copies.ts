@@ -3,32 +3,48 @@ import { basename, join, relative } from "node:path";
 import { messageOf } from "@quorate/base";
 import { recordedFacts, type FoundData, type MemberRecord } from "@quorate/lifecycle";
 import {
+  dataPlaceAt,
   formerNodeDirectories,
   hasBegun,
-  ownDirectoryIn,
   readRecord,
   replacedNodeDirectories,
   setAsideIn,
 } from "@quorate/member-folder";
 import { isStandby, objectsOf, roleIn } from "@quorate/quorum";
-import { openMemberCopy } from "@quorate/raft-node";
+import { openMemberCopy, writtenAtIn, type CopyContents } from "@quorate/raft-node";
 import { named, type SurveyAnswer } from "./survey-answer";
+
+type StoppedAnswer = SurveyAnswer & {
+  readonly copy: FoundData;
+  readonly cluster: string;
+  readonly memberId: bigint;
+};
 
 /** Reads data that no process uses, without changing them. @throws They are damaged, or of a newer build. */
 export async function readStopped(
   nodeDir: string,
   folder: string,
   record: MemberRecord,
-): Promise<SurveyAnswer & { readonly copy: FoundData; readonly cluster: string }> {
+): Promise<StoppedAnswer> {
   await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
+  return answerOfCopy(copy, record, { where: nodeDir, folder, writtenAt: writtenAtIn(nodeDir, copy) });
+}
+
+export function answerOfCopy(
+  copy: CopyContents,
+  record: MemberRecord,
+  place: Pick<FoundData, "where" | "folder" | "writtenAt">,
+): StoppedAnswer {
   const { identity, last, committed, position, membership } = copy;
   const { configuration } = membership;
   return {
     copy: {
-      ...{ name: identity.memberName, where: nodeDir, folder, last, committed, revision: position.revision },
+      ...{ name: identity.memberName, ...place, last, committed, revision: position.revision },
       ...recordedFacts(record, identity.clusterId),
-      changes: copy.recentChanges(),
+      ...{ changes: copy.recentChanges(), isLogShort: copy.isLogShort },
     },
+    memberId: identity.memberId,
+    canFollow: copy.canFollow,
     cluster: identity.clusterName,
     members: membership.members.map((member) =>
       named({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),
@@ -41,7 +57,7 @@ export async function readStopped(
 /** Reads the data that members have given up in this folder. They are all that is left if their replacement is lost too early. */
 export async function readSetAside(folder: string): Promise<SurveyAnswer[]> {
   const nodeDirs = [
-    join(ownDirectoryIn(folder), "member"),
+    dataPlaceAt(folder).nodeDir,
     ...formerNodeDirectories(folder),
     ...replacedNodeDirectories(folder),
   ];
@@ -50,8 +66,12 @@ export async function readSetAside(folder: string): Promise<SurveyAnswer[]> {
     const place = relative(folder, directory).replace(/\/member$/, "");
     try {
       if (!hasBegun(directory)) continue;
-      const { copy, cluster, ...found } = await readStopped(directory, folder, readRecord(directory));
-      const [name, setAside] = [`${copy.name}/${place}`, { directory, name: copy.name, cluster }];
+      const { copy, cluster, memberId, ...found } = await readStopped(
+        directory,
+        folder,
+        readRecord(directory),
+      );
+      const [name, setAside] = [`${copy.name}/${place}`, { directory, name: copy.name, cluster, memberId }];
       answers.push({ ...found, copy: { ...copy, name, where: `set aside in ${directory}`, setAside } });
     } catch (error) {
       answers.push({

@@ -3,7 +3,9 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
 import {
+  ageText,
   fullestFirst,
+  isSameCluster,
   lineageOf,
   recordedFacts,
   type FoundData,
@@ -13,14 +15,9 @@ import {
   type Survey,
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
-import {
-  ownDirectoryIn,
-  readMember,
-  readMemberRecord,
-  hasBegun,
-  LOG_DIRECTORY,
-} from "@quorate/member-folder";
+import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
+import { askForSurvey } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
 import { answerTo } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
@@ -34,17 +31,26 @@ import { readSetAside, readStopped } from "./stopped-copies";
 import { named, type SurveyAnswer } from "./survey-answer";
 
 const ANSWER_MS = 2000;
+/** A running member looks for the question between its other checks, and then waits for the members that are down. */
+const SURVEY_MS = 8000;
 
-/** Asks the folders, the members that their brokers reach, and then all others at their addresses. Nothing is changed. */
+/**
+ * Asks the folders, the members that their brokers reach, and then all others at their addresses. Nothing is changed.
+ *
+ * @param ignoresOthers Members of another cluster than the folders' don't count as a sign of life.
+ * @param reader The simulation has its folders in memory.
+ */
 export async function survey(
   folders: readonly string[],
   backups: readonly SurveyAnswer[],
   flags: ConnectionFlags,
+  ignoresOthers = false,
+  reader = { askFolder, readSetAside },
 ): Promise<Survey> {
   const found: SurveyAnswer[] = [];
   const empty: Gap[] = [];
   for (const folder of folders) {
-    const answers = await askFolder(folder);
+    const answers = await reader.askFolder(folder, flags);
     pushAll(found, answers.map(unlessBlank));
     if (answers.length === 0)
       empty.push({
@@ -52,14 +58,14 @@ export async function survey(
         why: existsSync(folder) ? "no member has data in use there" : "it doesn't exist",
       });
   }
-  const clusters = new Set(found.flatMap(({ copy }) => (copy ? hexId(copy.lineage.clusterId) : [])));
+  const clusters = new Set(found.flatMap(({ copy }) => (copy?.folder ? hexId(copy.lineage.clusterId) : [])));
   if (clusters.size > 1)
     throw new CommandError(
       `These folders belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
         "recovered already, start the other members: they join it.",
     );
   const setAside: SurveyAnswer[] = [];
-  for (const folder of folders) pushAll(setAside, await readSetAside(folder));
+  for (const folder of folders) pushAll(setAside, await reader.readSetAside(folder));
   // The newest list of members is that of data in use.
   const {
     members = [],
@@ -70,14 +76,17 @@ export async function survey(
   const isFound = (member: KnownMember): boolean =>
     found.some((finding) => idOf(finding) === member.id) ||
     members.some((other) => !hasVote(other) && hasVote(member) && other.name === member.name);
-  pushAll(
-    found,
-    await Promise.all(
-      members
-        .filter((one) => !isFound(one))
-        .map(async (one) => (await askRetired(one, folders)) ?? askAddresses(one, flags)),
-    ),
-  );
+  const [own] = found.flatMap(({ copy }) => copy ?? []);
+  // On shared brokers no member listens at a peer URL. Those brokers have been asked already.
+  const isShared = own?.folder !== undefined && memberLogin(own.folder) === undefined;
+  const ask = async (one: KnownMember): Promise<SurveyAnswer> =>
+    isShared
+      ? { gap: { name: one.name, memberId: one.id, why: "it doesn't answer at the brokers" } }
+      : ((await askRetired(one, folders)) ?? (await askAddresses(one, flags)));
+  pushAll(found, await Promise.all(members.filter((one) => !isFound(one)).map(ask)));
+  const isOther = ({ copy }: SurveyAnswer): boolean =>
+    own !== undefined && copy !== undefined && !isSameCluster(copy.lineage, own.lineage);
+  const alive = found.filter((answer) => !(ignoresOthers && isOther(answer)));
   const answers = [...eachOnce(found), ...backups, ...setAside];
   const replaced = members
     .filter(({ id }) => !found.some((finding) => idOf(finding) === id))
@@ -88,8 +97,9 @@ export async function survey(
     witnessObjects,
     copies: withOwnNames(answers.flatMap(({ copy }) => copy ?? [])),
     gaps: [...answers.flatMap(({ gap }) => gap ?? []), ...replaced, ...empty],
-    running: found.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
-    led: found.find(({ hasLeader }) => hasLeader)?.copy?.name,
+    running: alive.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
+    led: alive.find(({ hasLeader }) => hasLeader)?.copy?.name,
+    canFollow: found.some(({ canFollow }) => canFollow === true),
   };
 }
 
@@ -130,9 +140,10 @@ function fullestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | un
 export function surveyLines({ copies, gaps }: Survey): string[] {
   const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
   const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
-  const reach = ({ revision, last: { term, index }, madeAt, mayHaveMore }: FoundData): string =>
+  const reach = ({ revision, last: { term, index }, madeAt, writtenAt, mayHaveMore }: FoundData): string =>
     `revision ${revision}, log entry ${index}${mayHaveMore === true ? " or later, up to" : " of"} term ${term}` +
-    (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`);
+    (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
+    (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
     ...(copies.length > 0 ? ["Copies, the fullest first:"] : []),
     ...fullestFirst(copies).map((copy) => line(copy.name, `${reach(copy)} (${copy.where})`)),
@@ -145,46 +156,81 @@ function idOf({ copy, gap }: SurveyAnswer): bigint | undefined {
   return (copy ?? gap)?.memberId;
 }
 
-async function askFolder(folder: string): Promise<SurveyAnswer[]> {
-  const dataDir = ownDirectoryIn(folder);
-  const nodeDir = join(dataDir, "member");
-  const stored = readMember(dataDir);
-  if (stored === undefined || !hasBegun(nodeDir)) return [];
-  const { name, memberId } = stored;
-  const statuses = await askBroker(folder, memberId);
-  if (statuses.length > 0)
-    return statuses.map((status) =>
-      answerOfStatus(status, readMemberRecord(folder), status.memberId === memberId ? folder : undefined),
-    );
+async function askFolder(folder: string, flags: ConnectionFlags): Promise<SurveyAnswer[]> {
+  const place = dataPlaceAt(folder);
+  const { nodeDir } = place;
+  if (!hasBegun(nodeDir)) return [];
+  const record = place.read();
+  const memberId = (place.isApart ? anchorOf(nodeDir) : record.identity)?.memberId;
+  if (memberId === undefined) return [];
+  const name = record.identity?.name ?? hexId(memberId);
+  // The secret in a member's folder lets its owner ask the members themselves, without a user or a certificate.
+  const login = memberLogin(folder, "admin", "inner");
   const holder = holderOf(folder);
-  if (holder !== undefined)
+  const [heard] = (login && (await askBrokers(login, [memberId]).catch(() => []))) ?? [];
+  if (heard !== undefined || holder !== undefined) {
+    const told = await askForSurvey(nodeDir, SURVEY_MS).catch(() => undefined);
+    // A member of an earlier build answers only at its broker.
+    const others =
+      told || !heard
+        ? []
+        : await askBrokers(
+            login!,
+            heard.members.map(({ id }) => id),
+          );
+    const statuses = told?.statuses ?? others;
+    const own = statuses.find((status) => status.memberId === memberId) ?? heard;
+    const rest = statuses.filter((status) => status.memberId !== memberId);
+    if (own === undefined)
+      return [
+        {
+          gap: { name, memberId, why: `process ${holder} uses ${folder}, and doesn't answer`, mayRun: true },
+        },
+      ];
+    const { copy, ...answer } = answerOfStatus(own, record, folder);
     return [
-      { gap: { name, memberId, why: `process ${holder} uses ${folder}, and doesn't answer`, mayRun: true } },
+      { ...answer, copy: { ...copy, writtenAt: told?.writtenAt }, canFollow: told?.canFollow },
+      ...rest.map((status) => answerOfStatus(status, record, undefined)),
     ];
+  }
   try {
-    const { copy, ...found } = await readStopped(nodeDir, folder, readMemberRecord(folder));
-    return [{ ...found, copy: { ...copy, name, memberId, where: `stopped, in ${folder}` } }];
+    const { copy, ...found } = await readStopped(nodeDir, folder, record);
+    const own = {
+      ...found,
+      copy: { ...copy, name: record.identity?.name ?? copy.name, memberId, where: `stopped, in ${folder}` },
+    };
+    return [own, ...(memberLogin(folder) === undefined ? await askSharedBrokers(own, record, flags) : [])];
   } catch (error) {
     return [{ gap: { name, memberId, why: `${folder} can't be used: ${messageOf(error)}` } }];
   }
 }
 
-/** The secret in the folder lets its owner ask the members themselves, without a user or a certificate. */
-async function askBroker(folder: string, self: bigint): Promise<NodeStatus[]> {
-  const login = memberLogin(folder, "admin", "inner");
-  if (login === undefined) return [];
-  await using broker = await BrokerConnection.open(login).catch(() => undefined);
-  if (broker === undefined) return [];
-  const ask = (member: bigint): Promise<NodeStatus[]> =>
-    new Promise((resolve) => {
-      const subject = broker.subjects.node(member, "status");
-      broker.transport.request(subject, EMPTY_BYTES, { timeoutMs: ANSWER_MS }, (result) =>
-        resolve(result.kind === "answer" ? [decodeNodeStatus(Uint8Array.from(result.payload))] : []),
-      );
-    });
-  const own = await ask(self);
-  const others = own[0]?.members.filter(({ id }) => id !== self) ?? [];
-  return [...own, ...(await Promise.all(others.map(({ id }) => ask(id)))).flat()];
+async function askSharedBrokers(
+  { copy, cluster, members = [] }: SurveyAnswer & { readonly copy: FoundData; readonly cluster: string },
+  record: MemberRecord,
+  flags: ConnectionFlags,
+): Promise<SurveyAnswer[]> {
+  const others = members.flatMap(({ id }) => (id === copy.memberId ? [] : id));
+  if (others.length === 0) return [];
+  try {
+    const statuses = await askBrokers({ ...flags, cluster }, others);
+    // A member of a successor answers under its old id.
+    return statuses.map((status) => answerOfStatus(status, record, undefined));
+  } catch (error) {
+    return [
+      {
+        gap: { name: "another member", why: `its brokers can't be asked: ${messageOf(error)}`, mayRun: true },
+      },
+    ];
+  }
+}
+
+async function askBrokers(login: ConnectionFlags, members: readonly bigint[]): Promise<NodeStatus[]> {
+  await using broker = await BrokerConnection.open(login);
+  const ask = (member: bigint): Promise<Uint8Array | undefined> =>
+    answerTo(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, ANSWER_MS);
+  const answers = await broker.denied.orResultOf(Promise.all(members.map(ask)));
+  return answers.flatMap((answer) => (answer === undefined ? [] : decodeNodeStatus(answer)));
 }
 
 /** Asks a member that waits with retired data, through the broker of a member here. */
@@ -211,7 +257,11 @@ async function askRetired(
 }
 
 /** @param record That of the asked folder. Its broker reaches only members of its own cluster. */
-function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string | undefined): SurveyAnswer {
+export function answerOfStatus(
+  status: NodeStatus,
+  record: MemberRecord,
+  folder: string | undefined,
+): SurveyAnswer & { readonly copy: FoundData } {
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(named);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
@@ -223,6 +273,7 @@ function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string
     lineage: lineageOf(record, clusterId),
     revision,
     unappliedEntries: index - status.appliedIndex,
+    isLogShort: index < status.appliedIndex,
     last: { term, index },
     committed: { index: status.commitIndex, revision },
     ...(folder !== undefined && { folder }),
@@ -240,7 +291,7 @@ function answerOfStatus(status: NodeStatus, record: MemberRecord, folder: string
 
 /** Returns the process that has the member's log open. A member opens it after its broker has started. */
 export function holderOf(folder: string): number | undefined {
-  return lockHolder(join(ownDirectoryIn(folder), "member", LOG_DIRECTORY, "LOCK"));
+  return lockHolder(join(dataPlaceAt(folder).nodeDir, LOG_DIRECTORY, "LOCK"));
 }
 
 async function askAddresses(

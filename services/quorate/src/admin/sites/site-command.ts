@@ -119,7 +119,11 @@ function look(
       .sort();
     const isSwitch = move.source === "";
     if (isSwitch && voters.some((name) => !move.voters.includes(name))) return "the former voters still vote";
-    return { revision, voters, waiting: move.voters.filter((name) => !voters.includes(name)) };
+    const waiting = move.voters.filter((name) => !voters.includes(name));
+    // The source of a failover may be at the old site.
+    if (waiting.length === 0 && voters.includes(move.source) && !move.voters.includes(move.source))
+      return `${move.source} still votes`;
+    return { revision, voters, waiting };
   });
 }
 

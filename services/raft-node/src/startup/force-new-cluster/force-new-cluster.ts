@@ -1,18 +1,20 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
-import { isRelistedByForce, type Succession } from "@quorate/lifecycle";
+import { isRelistedByForce } from "@quorate/lifecycle";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, changeRecord } from "@quorate/member-folder";
 import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage } from "@quorate/storage";
+import { votersOf } from "@quorate/quorum";
 import type { HardState } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { drawTokenKey } from "@quorate/tokens";
 import type { Logger } from "@quorate/service";
 import { SINCE } from "@quorate/state-machine";
 import type { NodeMember } from "@quorate/wire";
+import { endOf } from "../../log/log-end";
 import type { NodeOptions } from "../../options";
 import { lookAtState } from "../stored-identity";
-import { rewriteAnchor, planNewCluster, planFailover } from "./plan-new-cluster";
+import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 
 /**
  * Runs `--force-new-cluster` before the member's databases are opened. The cluster has lost its majority for good, and
@@ -49,7 +51,6 @@ export async function forceNewCluster(
     {
       clusterId,
       clusterName: cluster,
-      mayKeepName: options.isInMember,
       member: self,
       isRelisted: options.isInMember === true && isRelistedByForce(self, membership.members, isRenamed),
       tokenKey: getsKey ? drawTokenKey() : undefined,
@@ -67,11 +68,13 @@ export async function forceNewCluster(
         from: hexId(plan.from),
       });
     case "due": {
-      if (options.lineage !== undefined)
-        changeRecord(dataDir, { lineage: { ...options.lineage, clusterId } });
+      const lost = membership.members.filter(({ id }) => id !== memberId);
+      // The only voter has every acknowledged write, so its leases go on.
+      const isWhole = votersOf(membership.configuration).every((id) => id === memberId);
+      const restoredIndex = isWhole ? 0 : endOf(log.start).at.index;
+      changeRecord(dataDir, { lineage: { ancestors: [], ...options.lineage, clusterId, restoredIndex } });
       log.refound(plan.identity, plan.write);
       reanchor(dataDir, log, plan.identity, plan.write.hardState ?? log.start.hardState);
-      const lost = membership.members.filter(({ id }) => id !== memberId);
       return logger.error(
         "--force-new-cluster: this member is the only one of a new cluster now. Writes that only the other members held are lost. " +
           "Writes that this member held without an acknowledgement have taken effect. Remove the option, and add new members. Unless this is " +
@@ -90,25 +93,8 @@ export async function forceNewCluster(
   }
 }
 
-/** Gives the log of a stopped member to the cluster that a failover makes. A second call changes nothing. */
-export async function continueLog(dataDir: string, { lineage, isSource }: Succession): Promise<void> {
-  const { clusterId, ancestors } = lineage;
-  await using log: LogStorage = await RocksLogStorage.open({ directory: join(dataDir, LOG_DIRECTORY) });
-  const { start } = log;
-  if (start.identity.clusterId === clusterId) return reanchor(dataDir, log, start.identity, start.hardState);
-  const identity = { ...start.identity, clusterId, refoundedFrom: start.identity.clusterId };
-  const write = isSource
-    ? planFailover(
-        start,
-        { kind: "failover", clusterId, id: identity.memberId, at: ancestors[0]!.replacedAt! },
-        drawTokenKey(),
-      )
-    : { truncateFrom: undefined, entries: [], hardState: start.hardState };
-  log.refound(identity, write);
-  reanchor(dataDir, log, identity, write.hardState!);
-}
-
-function reanchor(
+/** Writes the new cluster id to the anchor. A second call changes nothing. */
+export function reanchor(
   dataDir: string,
   log: LogStorage,
   identity: LogIdentity,

@@ -110,9 +110,13 @@ describe("a new cluster from a surviving member", () => {
     expect(planOn(disk, 3).plan).toEqual({ kind: "done", from: 0xcn });
   });
 
+  it("may keep the cluster's name", () => {
+    const { plan } = planOn(survivorDisk(3, 3), 3, { ...request, clusterName: "north" });
+    expect(plan).toMatchObject({ kind: "due", identity: { clusterName: "north", clusterId: 0xdn } });
+  });
+
   it.each([
     ["keeps the cluster's id", { ...request, clusterId: 0xcn }, 3, /new --cluster-id/],
-    ["keeps the cluster's name", { ...request, clusterName: "north" }, 3, /new --cluster:/],
     ["has a log that ends before its state", request, 4, /log of this member is damaged/],
   ])("is refused to one that %s", (_, wanted, applied, why) => {
     const { plan } = planOn(survivorDisk(3, 3), applied, wanted);

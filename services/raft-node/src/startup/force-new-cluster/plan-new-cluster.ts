@@ -1,6 +1,7 @@
 import { SYSTEM } from "@quorate/auth";
+import type { Succession } from "@quorate/lifecycle";
 import { crcChainHash, type LogIndex, type Term, type HardState } from "@quorate/raft";
-import type { AppliedPosition, ClusterMember, SiteChange } from "@quorate/state-machine";
+import type { AppliedPosition, ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
 import { encodeAuthCommand, encodeCommandBatch, encodeMembershipEntry } from "@quorate/wire";
 import { endOf } from "../../log/log-end";
@@ -9,8 +10,6 @@ import { endOf } from "../../log/log-end";
 export interface NewClusterRequest {
   readonly clusterId: bigint;
   readonly clusterName: string;
-  /** The brokers don't connect to those of the former members. */
-  readonly mayKeepName?: boolean | undefined;
   /** The surviving member, in case its state does not know it yet. */
   readonly member: ClusterMember;
   /** The list of members gets its present peer URLs. */
@@ -49,8 +48,8 @@ export type NewClusterPlan =
  * one. So the change goes through the log like any other: it is applied at its place, hashed, and sent to members that
  * join later.
  *
- * The new cluster has its own id, so messages and snapshots of the old cluster are rejected. It also has its own name, which is part of
- * every subject, or its own brokers. So its gateways and clients don't hear the old members, even if these come back and elect a leader.
+ * The new cluster has its own id, so messages and snapshots of the old cluster are rejected, even if its members come back and elect a
+ * leader.
  */
 export function planNewCluster(
   { start, position }: SurvivorState,
@@ -63,11 +62,6 @@ export function planNewCluster(
       ? { kind: "refused", why: "it needs a new --cluster-id, which no process has ever used" }
       : { kind: "done", from: identity.refoundedFrom };
   }
-  if (identity.clusterName === clusterName && request.mayKeepName !== true)
-    return {
-      kind: "refused",
-      why: "it needs a new --cluster: under the old name the other members could still answer clients",
-    };
   const last = tail.at(-1) ?? { ...compacted, chain: compactedChain };
   if (position.index < compacted.index)
     return {
@@ -107,25 +101,37 @@ export function planNewCluster(
   };
 }
 
-/** Plans the entries of a failover, by the same rules. The lost site has the key of tokens too, so it is replaced. */
-export function planFailover(
+/**
+ * Plans what a recovery in place writes to a log, by the same rules. The lost members have the key of tokens too, so it is replaced.
+ *
+ * @returns `undefined` if the log belongs to the new cluster already.
+ */
+export function planSuccession(
   start: LogStart,
-  change: Extract<SiteChange, { kind: "failover" }>,
+  { lineage, isSource, sites = [], peerUrls = [] }: Succession,
   tokenKey: string,
-): LogWrite {
+): Pick<Extract<NewClusterPlan, { kind: "due" }>, "identity" | "write"> | undefined {
+  const { clusterId, ancestors } = lineage;
+  const { memberId: id, memberName: name, clusterId: refoundedFrom } = start.identity;
+  if (refoundedFrom === clusterId) return undefined;
+  const identity = { ...start.identity, clusterId, refoundedFrom };
+  if (!isSource)
+    return { identity, write: { truncateFrom: undefined, entries: [], hardState: start.hardState } };
+  const { nextRevision: revision, replacedAt } = ancestors[0]!;
+  const change: MembershipChange =
+    revision === undefined
+      ? { kind: "failover", clusterId, id, at: replacedAt! }
+      : { kind: "recover", clusterId, member: { id, name, peerUrls, clientUrls: [] }, revision, sites };
   const { at, chain } = endOf(start);
   const term = (start.hardState.term + 1) as Term;
-  const failover = entryAfter(
+  const first = entryAfter(
     { index: at.index, term, chain },
     "configuration",
     encodeMembershipEntry({ changeId: 0n, change }),
   );
-  const key = entryAfter(failover, "command", keyCommand(tokenKey));
-  return {
-    truncateFrom: undefined,
-    entries: [failover, key],
-    hardState: { term, vote: change.id, commit: key.index },
-  };
+  const key = entryAfter(first, "command", keyCommand(tokenKey));
+  const hardState = { term, vote: id, commit: key.index };
+  return { identity, write: { truncateFrom: undefined, entries: [first, key], hardState } };
 }
 
 type Entry = LogWrite["entries"][number];

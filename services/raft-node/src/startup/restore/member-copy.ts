@@ -1,10 +1,19 @@
 import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { RecentChanges } from "@quorate/lifecycle";
+import { compareLogEnds, type LogEnd, type RecentChanges } from "@quorate/lifecycle";
 import { fenceOf, LOG_DIRECTORY } from "@quorate/member-folder";
-import type { EntryId, LogIndex } from "@quorate/raft";
-import { STATE_COLUMNS, isLearner, type AppliedPosition, type Membership } from "@quorate/state-machine";
+import type { Entry, EntryId, LogIndex } from "@quorate/raft";
+import {
+  allCanApply,
+  SINCE,
+  STATE_COLUMNS,
+  isClientWrite,
+  isLearner,
+  type AppliedPosition,
+  type Command,
+  type Membership,
+} from "@quorate/state-machine";
 import {
   StorageIdentityError,
   StorageLockedError,
@@ -21,7 +30,7 @@ import { ChunkRows } from "../../snapshots/chunk-rows";
 import { recentChangesIn } from "./recent-changes";
 
 /** All that a stopped member holds: its state, with every entry of its log applied. */
-export interface MemberCopy extends AsyncDisposable {
+export interface CopyContents {
   readonly identity: LogIdentity;
   readonly last: EntryId;
   /** The last entry that the member knew to be committed, and its revision. */
@@ -32,11 +41,32 @@ export interface MemberCopy extends AsyncDisposable {
   readonly membership: Membership;
   /** Both at `committed` and at the end. */
   readonly isLearner: boolean;
+  /** See `Survey`. */
+  readonly canFollow: boolean;
+  /** Its log has lost entries that its state has. */
+  readonly isLogShort: boolean;
+  /** Set if a fork was given. */
+  readonly sinceFork?: SinceFork;
   recentChanges(): RecentChanges;
   /** The rows, as in a full backup. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
+export interface MemberCopy extends CopyContents, AsyncDisposable {}
+
+interface CopyQuestion {
+  readonly fromIndex?: number | undefined;
+  readonly fork?: LogEnd | undefined;
+}
+
+interface SinceFork {
+  readonly lacksFork: boolean;
+  /** Set if clients have written after the fork, or if the log is too short to tell. The timeline has no time for a write without a revision. */
+  readonly writes: "with-revisions" | "without-revision" | undefined;
+}
+
+const WITHOUT_REVISION: readonly Command["kind"][] = ["auth", "quota", "lease-grant"];
+const STEP_ENTRIES = 64;
 const STEP_BYTES = 1024 * 1024;
 /** The databases of a member, and the snapshots that it was installing. */
 const DATABASE = /^(?:raft|state|state\.replaced|state\.sealed-\d+)$/;
@@ -52,7 +82,7 @@ const UNCHANGING = /\.(?:sst|blob)$/;
 export async function openMemberCopy(
   nodeDir: string,
   scratch: string,
-  fromIndex?: number,
+  question: CopyQuestion = {},
 ): Promise<MemberCopy> {
   const fence = fenceOf(nodeDir);
   if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is damaged: ${fence.why}`);
@@ -65,11 +95,21 @@ export async function openMemberCopy(
   await using log = await RocksLogStorage.open({ directory: join(scratch, LOG_DIRECTORY) });
   const state = await openAppliedState(scratch, log.start.compacted.index);
   stack.use(state.storage);
+  const contents = contentsOf(log, state, question);
+  const owned = stack.move();
+  return { ...contents, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+/** Applies the whole log to `state`, which therefore must be a copy. */
+export function contentsOf(
+  log: LogStorage,
+  state: AppliedState,
+  { fromIndex, fork }: CopyQuestion,
+): CopyContents {
   applyUpTo(log.start.hardState.commit, log, state);
   const { position: committed, membership: before } = state.stateMachine;
   applyUpTo(endOf(log.start).at.index, log, state);
   const { position, membership } = state.stateMachine;
-  const owned = stack.move();
   return {
     identity: log.start.identity,
     last: { term: position.term, index: position.index } as EntryId,
@@ -78,9 +118,11 @@ export async function openMemberCopy(
     position,
     membership,
     isLearner: [before, membership].every((one) => isLearner(one, log.start.identity.memberId)),
+    canFollow: allCanApply(membership, SINCE.recovery),
+    isLogShort: endOf(log.start).at.index < position.index,
+    ...(fork && { sinceFork: sinceFork(fork, log) }),
     recentChanges: () => recentChangesIn(state.store, position),
     chunks: () => chunksOf(state),
-    [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }
 
@@ -119,6 +161,28 @@ function applyUpTo(index: LogIndex, log: LogStorage, { stateMachine, store }: Ap
     stateMachine.apply(entries.map(committedEntry), batch, { answered: new Set() });
     batch.write({ sync: false });
   }
+}
+
+function sinceFork(fork: LogEnd, log: LogStorage): SinceFork {
+  const { compacted } = log.start;
+  const end = endOf(log.start).at.index;
+  const read = (from: number, to: number): readonly Entry[] =>
+    log.read(from as LogIndex, to as LogIndex, Infinity);
+  const termAt = (index: number): number | undefined =>
+    index === compacted.index ? compacted.term : index <= end ? read(index, index)[0]?.term : undefined;
+  // The terms of compacted entries are gone, but terms never fall within a log.
+  const lacksFork =
+    fork.index < compacted.index ? fork.term > compacted.term : termAt(fork.index) !== fork.term;
+  let writes: SinceFork["writes"];
+  for (let to = end; to > compacted.index; to = (to - STEP_ENTRIES) as LogIndex)
+    for (const entry of read(Math.max(compacted.index, to - STEP_ENTRIES) + 1, to).toReversed()) {
+      if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes };
+      for (const { kind } of committedEntry(entry).commands.filter(isClientWrite)) {
+        if (WITHOUT_REVISION.includes(kind)) return { lacksFork, writes: "without-revision" };
+        writes = "with-revisions";
+      }
+    }
+  return { lacksFork, writes: compareLogEnds(compacted, fork) > 0 ? "with-revisions" : writes };
 }
 
 /** Counts back from the last revision. Not each request makes a revision, so the result may be too early, but never too late. */

@@ -1,0 +1,319 @@
+/**
+ * Decides what happens when a cluster, the *predecessor*, meets the *successor* that a recovery has put in its place.
+ *
+ * The obvious rule is that the predecessor gives way. But the operator has confirmed only the loss of its writes up to the order. It may
+ * have served on since, while nobody has ever used the successor. So the rule goes by the writes of both:
+ *
+ * | the predecessor            | the successor               | what happens                                             |
+ * | -------------------------- | --------------------------- | -------------------------------------------------------- |
+ * | has no write since the order | any                       | It gives way, and its members join the successor.        |
+ * | has served on              | has taken no client's write | The predecessor *outlives* it, and its members go back.  |
+ * | has served on              | has taken writes            | Split brain: the predecessor is *held* until a person keeps one side. |
+ *
+ * The two clusters can't agree on anything, and each member may be alone when they meet. So no member decides for its cluster. It gives up
+ * only its own data, and only after it has stopped and found no write in them whose loss is unconfirmed. Whoever holds such a write keeps it
+ * in place, and says so by a `Claim`. A lost claim delays the end, but loses nothing.
+ *
+ * Only clocks can tell the writes after an order from those before it. If the predecessor's clock is behind, its writes of that many
+ * seconds count as confirmed. They are quarantined and reported, like all writes that the successor lacks.
+ */
+import { compareCopies, compareLogEnds } from "./compare-copies";
+import type { Claim, Facts, MeasuredCopy, Notice } from "./facts";
+import {
+  ANCESTORS_MAX,
+  ANY_MARK,
+  continuesLog,
+  hasOutlived,
+  isSameCluster,
+  orderedAt,
+  type Ancestor,
+  type Lineage,
+  type Successor,
+} from "./lineage";
+import { splitOf, type MemberRecord, type Retirement } from "./record";
+import { withinLimit } from "./recovery";
+import type { OtherCluster } from "./remedy";
+import type { Review, RunningFacts } from "./running-facts";
+import { ask, type Step } from "./step";
+import { greeted, type MetSuccessor } from "./successors";
+
+/** `quorate recover --keep` also gives up what the other side writes until it hears of that. Later writes are a new split brain. */
+export const KEEP_GRACE_MS = 60_000;
+
+/** Decides for a starting member that has met successors of its cluster. `undefined`: it goes on with its data. */
+export function meetAtStart(
+  { folder: { record }, heard: { copy } }: Facts,
+  own: Lineage,
+  successors: readonly MetSuccessor[],
+): Step | undefined {
+  const [met] = successors;
+  if (met === undefined) return undefined;
+  const { lineage: successor, replaced } = met;
+  if (isSettled(record, own, successor))
+    return record.successor && { kind: "write", record: { ...record, successor: undefined } };
+  const { fork } = replaced;
+  const isMeasured = copy === "unreadable" || (copy !== undefined && copy.fork?.index === fork?.index);
+  if (copy === undefined || !isMeasured) return ask({ about: "copy", fromIndex: undefined, fork });
+  const isUsable = copy !== "unreadable" && record.retirement?.clusterId !== own.clusterId;
+  if (isUsable && hasServedOn(replaced, copy))
+    return { kind: "write", record: { ...record, ...contest(record, own, met, copy.lacksFork === true) } };
+
+  const rejoin = successors.flatMap(({ url }) => (url === "" ? [] : url));
+  // The successor's log doesn't matter, only where it has left this cluster.
+  const end = { lineage: successor, last: { term: Infinity, index: 0 } };
+  const hasMore = copy === "unreadable" || compareCopies({ lineage: own, ...copy }, end) === "diverged";
+  const mayHaveMore = copy !== "unreadable" && mayHaveGoneBack(replaced, copy);
+  // A later successor may have begun a new log.
+  const isSameLog = isSourceOf(successor, replaced) && continuesLog(replaced);
+  if (isUsable && isSameLog && !hasMore && !mayHaveMore) {
+    const formerPeers = [...new Set([...(record.formerPeers ?? []), ...rejoin])];
+    // A failover keeps its members listed. But the operator may have removed the voters of the lost site since.
+    const mayBeUnlisted = replaced.isFailover !== true || copy.isLearner !== true || undefined;
+    const succession = { lineage: successor, isSource: false, formerPeers, mayBeUnlisted };
+    return { kind: "write", record: { ...record, succession } };
+  }
+  const fromRevision = mayHaveMore ? undefined : fork && fork.revision + 1;
+  const kept = hasMore || mayHaveMore ? keptOf(copy, fromRevision) : undefined;
+  // Writes that an earlier cluster lacked are missing in its successor too.
+  const retirement = {
+    cause: "replaced",
+    clusterId: own.clusterId,
+    kept: record.retirement?.kept ?? kept,
+  } as const;
+  return { kind: "write", record: { ...record, retirement, rejoin } };
+}
+
+/** Decides for a starting member of a successor that its predecessor has outlived. Its Raft is stopped now, so no write can come any more. */
+export function goBack({ folder: { record }, heard: { copy } }: Facts, own: Lineage): Step | undefined {
+  const { outlivedBy: rejoin, ...rest } = record;
+  if (rejoin === undefined) return undefined;
+  if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
+  if (copy === "unreadable" || !copy.isUnused) return { kind: "write", record: { ...rest, isUsed: true } };
+  const retirement = { cause: "replaced", clusterId: own.clusterId, kept: record.retirement?.kept } as const;
+  return {
+    kind: "write",
+    record: { ...rest, retirement, rejoin, cancelled: successorOf(own) },
+    note: "the recovery is cancelled: the former cluster has served on, and this one has taken no write. This member goes back to it",
+  };
+}
+
+/** A cluster that was restored on purpose has the id of a lost one. A recovery that knew only that id, from a backup, doesn't mean it. */
+export function mayReplace({ replaced }: MetSuccessor, isRestored: boolean): boolean {
+  return !isRestored || (replaced.mark !== ANY_MARK && continuesLog(replaced));
+}
+
+export function keptOf(
+  copy: MeasuredCopy | "unreadable",
+  fromRevision: number | undefined,
+): Retirement["kept"] {
+  return copy === "unreadable" ? {} : { fromRevision, toRevision: copy.revision };
+}
+
+/** Returns what a running member does about a successor that it meets, or that another member of its cluster has met. */
+export function meetAsPredecessor(
+  facts: RunningFacts,
+  successors: readonly MetSuccessor[],
+  fellows: readonly Notice[],
+): Review | undefined {
+  const { record, lineage: own, writes } = facts;
+  const [met] = successors;
+  const split = splitOf(record, own.clusterId);
+  const held = split?.isHeld === true ? split.rival : undefined;
+  const urls = successors.map(({ url }) => url);
+  const tell = (kind: Claim["kind"], about: Successor): Pick<Review, "claim" | "claimTo"> => ({
+    claim: { kind, from: own.clusterId, about: about.clusterId, orderedAt: about.orderedAt },
+    claimTo: urls,
+  });
+  // The leader may be the one member that doesn't reach the successor.
+  const told = fellows.find(({ claim }) => claim?.kind === "held")?.claim;
+  if (told !== undefined && held === undefined)
+    return restart(hold(own, { clusterId: told.about, orderedAt: told.orderedAt }));
+  const outlived = fellows.flatMap(({ lineage }) => lineage?.outlived ?? []);
+  const news = outlived.find((one) => !own.outlived?.some((known) => known.orderedAt >= one.orderedAt));
+  if (news !== undefined && held === undefined)
+    return { step: { kind: "change", changes: outlive(own, news) } };
+
+  if (met !== undefined && !isSettled(record, own, met.lineage)) {
+    const { replacedAt, fork } = met.replaced;
+    const hasWritten = !writes.isUnused && writes.after > (replacedAt ?? Infinity);
+    // In doubt the next start reads the log. A cluster that certainly goes on is spared that restart.
+    // An early build has noted no time. Then a leader is the only sign of later writes.
+    const mayHaveWritten = hasWritten || (replacedAt === undefined && facts.own.hasLeader);
+    if (held !== undefined || !mayHaveWritten) return restart(towards(met, facts));
+    const changes = contest(record, own, met, fork !== undefined && writes.lacks(fork));
+    return changes.split === undefined ? { step: { kind: "change", changes } } : restart(changes);
+  }
+  if (held !== undefined) {
+    // A fellow's claim doesn't say where the rival's revisions have begun, and `quorate recover --keep` must jump above them.
+    const { clusterId, nextRevision } = met === undefined ? held : rivalOf(met.lineage);
+    if (clusterId === held.clusterId && held.nextRevision === undefined && nextRevision !== undefined)
+      return { step: { kind: "change", changes: hold(own, { ...held, nextRevision }) } };
+    const otherCluster = {
+      url: met?.url ?? "an address that doesn't answer now",
+      isSuccessor: true,
+      split: "held",
+    } as const;
+    return { otherCluster, ...tell("held", held) };
+  }
+  if (met === undefined) return undefined;
+  const { clusterId } = met.lineage;
+  if (claimsAbout(facts).some(({ kind, from }) => kind === "used" && from === clusterId))
+    return restart(hold(own, rivalOf(met.lineage)));
+  const { hasLeader } = facts.own;
+  const otherCluster = {
+    url: met.url,
+    isSuccessor: true,
+    mayBeIdle: hasLeader,
+    split: hasLeader ? "cancelling" : "held",
+  } as const;
+  return { otherCluster, ...tell(hasLeader ? "outlived" : "leaderless", successorOf(met.lineage)) };
+}
+
+/** Returns what a running member does about the claim of a predecessor. */
+export function meetAsSuccessor(facts: RunningFacts, fellows: readonly Notice[]): Review | undefined {
+  const { flags, cluster, record, lineage: own, heard, writes } = facts;
+  const claims = claimsAbout(facts).filter(
+    (one) => one.kind !== "used" && one.orderedAt >= orderedAt(own) && own.ancestors.length > 0,
+  );
+  const claim = claims.find(({ kind }) => kind === "outlived") ?? claims[0];
+  if (claim === undefined)
+    return record.split === undefined
+      ? undefined
+      : { step: { kind: "change", changes: { split: undefined } } };
+  const { from } = claim;
+  const brokers = flags.brokersOf(cluster, from);
+  const urls = greeted(heard.greetings ?? []).flatMap((one) =>
+    one.brokerCluster === brokers ? one.url : [],
+  );
+  const isUnused =
+    writes.isUnused && record.isUsed !== true && fellows.every((fellow) => fellow.isUnused === true);
+  if (claim.kind === "outlived" && isUnused && (urls.length > 0 || !flags.hasOwnBroker))
+    return restart({ outlivedBy: urls });
+  const url = urls[0] ?? heard.notices?.find((one) => one.claim?.from === from)?.name ?? "an unknown address";
+  const split = { clusterId: own.clusterId, rival: { clusterId: from, orderedAt: 0 }, isHeld: false };
+  const isKnown = splitOf(record, own.clusterId)?.rival.clusterId === from;
+  // Only this side serves, so it stays ready.
+  const otherCluster: OtherCluster = { url, isSuccessor: false, mayBeIdle: true, split: "serving" };
+  return {
+    step: isKnown ? undefined : { kind: "change", changes: { split } },
+    otherCluster,
+    ...(!isUnused && {
+      claim: { kind: "used", from: own.clusterId, about: from, orderedAt: 0 },
+      claimTo: urls,
+    }),
+  };
+}
+
+/** Returns the lineage after `quorate recover --keep`: the operator has given up all writes of the cluster `rival`. */
+export function withLossConfirmed(lineage: Lineage, rival: Ancestor, now: number): Lineage {
+  const replacedAt = Math.max(now + KEEP_GRACE_MS, orderedAt(lineage) + 1, (rival.replacedAt ?? 0) + 1);
+  const [source, ...others] = lineage.ancestors;
+  const isRival = ({ clusterId }: Ancestor): boolean => clusterId === rival.clusterId;
+  const confirmed = { ...(lineage.ancestors.find(isRival) ?? rival), replacedAt };
+  const first = isRival(source!) ? [confirmed] : [source!, confirmed];
+  return { ...lineage, ancestors: withinLimit([...first, ...others.filter((one) => !isRival(one))]) };
+}
+
+function claimsAbout({ heard: { claims = [], notices = [] }, lineage }: RunningFacts): Claim[] {
+  return [...claims, ...notices.flatMap(({ claim }) => claim ?? [])].filter(
+    ({ about }) => about === lineage.clusterId,
+  );
+}
+
+/** Whether this member has judged its writes against the successor's last order already. */
+function isSettled(record: MemberRecord, own: Lineage, successor: Lineage): boolean {
+  const split = splitOf(record, own.clusterId);
+  if (split?.isHeld !== true) return hasOutlived(own, successor);
+  return hasOutlived({ ...own, outlived: [split.rival] }, successor);
+}
+
+function hasServedOn(
+  { replacedAt = Infinity }: Ancestor,
+  { isUnused, wroteAt = -Infinity }: MeasuredCopy,
+): boolean {
+  return !isUnused && wroteAt > replacedAt;
+}
+
+/** Returns the changes of the record of a member that has writes whose loss nobody has confirmed. */
+function contest(
+  record: MemberRecord,
+  own: Lineage,
+  met: MetSuccessor,
+  lacksFork: boolean,
+): Partial<MemberRecord> {
+  // A held member knows that the successor is in use.
+  return splitOf(record, own.clusterId)?.isHeld !== true && holdsSourceOf(own, met, lacksFork)
+    ? outlive(own, successorOf(met.lineage))
+    : hold(own, rivalOf(met.lineage));
+}
+
+/**
+ * Whether this cluster has all that the successor began with, so that cancelling an unused successor loses nothing. That isn't so if this
+ * cluster runs on older disks, or if the successor was made from a later cluster. A successor of an earlier build never goes back.
+ */
+function holdsSourceOf(own: Lineage, { lineage, replaced }: MetSuccessor, lacksFork: boolean): boolean {
+  const [source] = lineage.ancestors;
+  if (source?.nextRevision === undefined || source.fork === undefined) return false;
+  if (isSourceOf(lineage, replaced)) return !lacksFork;
+  const [ownSource] = own.ancestors;
+  return (
+    ownSource?.fork !== undefined &&
+    isSameCluster(ownSource, source) &&
+    compareLogEnds(ownSource.fork, source.fork) >= 0
+  );
+}
+
+/** Whether the successor began with data of this ancestor. A repeated failover may pass through a cluster that has added no entry. */
+function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }: Ancestor): boolean {
+  if (clusterId === source!.clusterId) return true;
+  return (
+    continuesLog(source!) &&
+    fork !== undefined &&
+    source!.fork !== undefined &&
+    compareLogEnds(fork, source!.fork) === 0
+  );
+}
+
+function outlive(own: Lineage, successor: Successor): Partial<MemberRecord> {
+  const outlived = [successor, ...(own.outlived ?? [])].slice(0, ANCESTORS_MAX);
+  return { lineage: { ...own, outlived }, successor: undefined };
+}
+
+/** A held cluster has outlived nobody: gateways and backups must prefer the side that serves. */
+function hold(own: Lineage, rival: NonNullable<MemberRecord["split"]>["rival"]): Partial<MemberRecord> {
+  const outlived = own.outlived?.filter(({ clusterId }) => clusterId !== rival.clusterId);
+  const lineage = { ...own, outlived: outlived?.length ? outlived : undefined };
+  return { lineage, split: { clusterId: own.clusterId, rival, isHeld: true }, successor: undefined };
+}
+
+function successorOf(lineage: Lineage): Successor {
+  return { clusterId: lineage.clusterId, orderedAt: orderedAt(lineage) };
+}
+
+function rivalOf(lineage: Lineage): Successor & Pick<Ancestor, "nextRevision"> {
+  return { ...successorOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision };
+}
+
+function restart(changes: Partial<MemberRecord>): Review {
+  return { step: { kind: "restart", changes } };
+}
+
+/** The next start must find the successor too, or the member would restart for ever. It greets only the addresses in its record. */
+function towards({ url, lineage }: MetSuccessor, { flags, record }: RunningFacts): Partial<MemberRecord> {
+  const { identity, formerPeers = [] } = record;
+  if (!flags.hasOwnBroker) return { successor: lineage };
+  return [...(identity?.peers ?? []), ...formerPeers].includes(url)
+    ? {}
+    : { formerPeers: [...formerPeers, url] };
+}
+
+/**
+ * Whether a log that ends before the fork may still have writes of its own. Members that return from older disks elect a leader in a term
+ * that the fork has passed. A member that only lags looks the same, so this is a reason to report its data, but not to keep them in use.
+ */
+function mayHaveGoneBack(
+  { fork, replacedAt = Infinity }: Ancestor,
+  { last, ledAt = 0 }: MeasuredCopy,
+): boolean {
+  return fork !== undefined && compareLogEnds(last, fork) < 0 && ledAt > replacedAt;
+}

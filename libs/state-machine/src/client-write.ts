@@ -1,0 +1,27 @@
+import type { Command } from "./types";
+
+/**
+ * Whether a command stores something that a client relies on. A cluster that nobody uses still lets leases expire, compacts, and changes its
+ * members and its key for tokens.
+ */
+export function isClientWrite(command: Command): boolean {
+  switch (command.kind) {
+    case "put":
+    case "delete-range":
+    case "txn":
+    case "lease-grant":
+    case "lease-revoke":
+    case "quota":
+      return true;
+    case "auth":
+      return command.request.action !== "set-token-key";
+    case "compact":
+    case "lease-expire":
+    case "lease-checkpoint":
+    case "alarm":
+    case "membership":
+    case "apply-report":
+    case "voided":
+      return false;
+  }
+}

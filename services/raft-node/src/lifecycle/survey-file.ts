@@ -1,0 +1,60 @@
+/**
+ * Lets `quorate recover` ask a running raft-node about itself and the other members, through two files in its directory.
+ *
+ * Asking over the brokers would need their addresses and a login with the permissions of a raft-node, which differ in every topology. The
+ * raft-node has both, and whoever may write to its directory owns its data anyway.
+ */
+import { access, readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { pause } from "@quorate/base";
+import { replaceFileAsync } from "@quorate/files";
+import { decodeNodeStatus, encodeNodeStatus, type NodeStatus } from "@quorate/wire";
+import * as z from "zod";
+
+const [QUESTION, ANSWER] = ["survey.ask", "survey.json"];
+const POLL_MS = 100;
+const SURVEY = z.object({
+  statuses: z.array(z.base64()),
+  canFollow: z.boolean(),
+  writtenAt: z.number().optional(),
+});
+
+export interface RunningSurvey {
+  /** Of the asked member first, and then of all that answer it. */
+  readonly statuses: readonly NodeStatus[];
+  /** See `Survey` and `FoundData`. */
+  readonly canFollow: boolean;
+  readonly writtenAt?: number | undefined;
+}
+
+/** A hanging disk doesn't block the thread. */
+export function existsSoon(path: string): Promise<boolean> {
+  return access(path).then(
+    () => true,
+    () => false,
+  );
+}
+
+export async function answerSurvey(nodeDir: string, survey: () => Promise<RunningSurvey>): Promise<void> {
+  if (!(await existsSoon(join(nodeDir, QUESTION)))) return;
+  const { statuses, ...rest } = await survey();
+  const encoded = statuses.map((status) => Buffer.from(encodeNodeStatus(status)).toString("base64"));
+  await replaceFileAsync(join(nodeDir, ANSWER), JSON.stringify({ ...rest, statuses: encoded }));
+  await rm(join(nodeDir, QUESTION), { force: true });
+}
+
+/** @returns `undefined` without an answer, as from an earlier build. */
+export async function askForSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
+  const [question, answer] = [join(nodeDir, QUESTION), join(nodeDir, ANSWER)];
+  for (const path of [question, answer]) await rm(path, { force: true });
+  // Root may run this in a directory of another user, and must not follow a symbolic link.
+  await writeFile(question, "", { flag: "wx" });
+  try {
+    for (let ms = 0; ms < withinMs && (await existsSoon(question)); ms += POLL_MS) await pause(POLL_MS);
+    if (!(await existsSoon(answer))) return undefined;
+    const { statuses, ...rest } = SURVEY.parse(JSON.parse(await readFile(answer, "utf8")));
+    return { ...rest, statuses: statuses.map((text) => decodeNodeStatus(Buffer.from(text, "base64"))) };
+  } finally {
+    for (const path of [question, answer]) await rm(path, { force: true });
+  }
+}
