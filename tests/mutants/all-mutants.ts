@@ -6,6 +6,7 @@ import type { Mutant } from "./mutant";
 import { LIFECYCLE_MUTANTS } from "./lifecycle.mutants";
 import { MVCC_MUTANTS } from "./mvcc.mutants";
 import { RAFT_MUTANTS } from "./raft.mutants";
+import { RECOVERY_MUTANTS } from "./recovery.mutants";
 import { STORAGE_MUTANTS } from "./storage.mutants";
 import { WATCH_MUTANTS } from "./watch.mutants";
 import { WITNESS_MUTANTS } from "./witness.mutants";
@@ -22,4 +23,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...BACKUP_MUTANTS,
   ...HEALING_MUTANTS,
   ...LIFECYCLE_MUTANTS,
+  ...RECOVERY_MUTANTS,
 ];

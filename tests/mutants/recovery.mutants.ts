@@ -1,0 +1,74 @@
+import type { Mutant } from "./mutant";
+
+const SEEDS = {
+  suites: ["recovery"],
+  unsimulated: "only the seeds of recovery.spec.ts lose their quorum for good",
+} as const;
+
+/** Planted bugs in `quorate recover` and `quorate site failover`. */
+export const RECOVERY_MUTANTS: readonly Mutant[] = [
+  {
+    name: "unused-failover-wipes-production",
+    breaks: "a cluster that has served on keeps the writes that it took after the order",
+    file: "libs/lifecycle/src/successors.ts",
+    find: "[{ ...one, replaced }]",
+    replace: "[{ ...one, replaced: { ...replaced, replacedAt: Infinity } }]",
+    ...SEEDS,
+  },
+  {
+    name: "used-failover-is-cancelled",
+    breaks: "a successor that has taken writes never goes back by itself",
+    file: "libs/state-machine/src/run-command.ts",
+    find: "store.membership.markUsed();",
+    replace: ";",
+    ...SEEDS,
+  },
+  {
+    name: "lease-outlives-a-loss",
+    breaks: "a lease from before a recovery can't be renewed",
+    file: "services/raft-node/src/leases/lease-keeper.ts",
+    find: " || lease.sequence <= (this.options.lossIndex || -1)",
+    replace: "",
+    ...SEEDS,
+  },
+  {
+    name: "follower-takes-no-failover",
+    breaks: "a failover whose source is lost can be repeated",
+    file: "services/raft-node/src/raft-node.ts",
+    find: "this.#ticksWithoutSource === SOURCE_WAIT_TICKS",
+    replace: "false",
+    ...SEEDS,
+  },
+  {
+    name: "follower-waits-for-a-lost-source",
+    breaks: "a member that has followed a lost recovery joins the next one",
+    file: "libs/lifecycle/src/with-data.ts",
+    find: "facts.elapsedMs >= SOURCE_WAIT_MS",
+    replace: "false",
+    ...SEEDS,
+  },
+  {
+    name: "repeated-recovery-leaves-two-clusters",
+    breaks: "of two recoveries of one cluster, only one goes on",
+    file: "libs/lifecycle/src/lineage.ts",
+    find: "(areRivals(successor, own) ?",
+    replace: "(false ?",
+    ...SEEDS,
+  },
+  {
+    name: "failover-ignores-a-reachable-voter",
+    breaks: "a failover keeps the newer entries of every member that answers",
+    file: "services/raft-node/src/sites/failover-rules.ts",
+    find: "const takesOthers = isNewBuild && life === undefined;",
+    replace: "const takesOthers = false;",
+    ...SEEDS,
+  },
+  {
+    name: "recovery-repeats-revisions",
+    breaks: "a recovered cluster begins above all revisions that clients have seen",
+    file: "libs/state-machine/src/run-command.ts",
+    find: "Math.max(change.revision, session.revision + 1)",
+    replace: "session.revision + 1",
+    ...SEEDS,
+  },
+];
