@@ -4,13 +4,32 @@ groups:
   - name: quorate
     rules:
       - alert: QuorateWithoutLeader
-        expr: max by (job) (etcd_server_has_leader) == 0
+        # Members that run add the label `command`. A member that is cut off has it too, so it counts only if nobody has a leader.
+        # The side of a split brain that has stopped serving needs another command, which QuorateSplitBrain gives.
+        expr: >-
+          (
+          max by (job, command) (quorate_quorum_lost) and on (job) max by (job) (etcd_server_has_leader) == 0
+          or on (job) max by (job) (etcd_server_has_leader) == 0
+          )
+          unless on (job) quorate_split_brain == 1
         for: 30s
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewithoutleader"
-          summary: No gateway knows a leader, so nothing is written.
-          description: A majority of the members is down or cut off, or no broker is there.
+          summary: The cluster has no leader, so nothing is written.
+          description: >-
+            Start the members and brokers that are down, or repair the network: that loses nothing.
+            If a majority of the voters is lost for good,
+            {{ if $labels.command }}run `{{ $labels.command }}` at a surviving member. It shows what is lost, and asks first.
+            {{- else }}start any member that is left. Then `quorate doctor` gives the command that recovers the cluster.{{ end }}
+      - alert: QuorateSplitBrain
+        expr: max by (job) (quorate_split_brain) == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratesplitbrain"
+          summary: After a recovery or a failover, the old and the new cluster each have writes that the other lacks.
+          description: Run `quorate recover --keep` on a machine of the side that shall stay. It shows what the other side loses, and asks first.
       - alert: QuorateMemberDown
         # The other members tell it, so it also fires when service discovery has dropped the member.
         expr: max by (To, member) (quorate_peer_up) == 0
