@@ -60,7 +60,7 @@ describe("founders that lost their disks", () => {
     members.start("m1");
     await logs("m1", '"emptyDisks":"m2, m3"');
     await logs("m2", "this member has lost its data. They are on m1 (revision 2,");
-    expect(members.logOf("m1")).toContain("--force-new-cluster; newer writes may be missing");
+    expect(members.logOf("m1")).toContain(`quorate recover --data-dir ${members.planOf("m1").dataDir}`);
     expect(members.logOf("m1")).not.toContain('"role":"leader"');
     await Promise.all(members.founders.map((name) => members.kill(name)));
   }, 90_000);
