@@ -21,15 +21,31 @@ import { NodeHost } from "../../../services/raft-node/src/lifecycle/node-host";
 import { RivalClusterMonitor } from "../../../services/raft-node/src/lifecycle/rival-cluster-monitor";
 import { runLifecycle } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import { endOf } from "../../../services/raft-node/src/log/log-end";
+import type { GivenNodeOptions, NodeOptions } from "../../../services/raft-node/src/options";
 import type { RaftNode } from "../../../services/raft-node/src/raft-node";
 import { Timeline } from "../../../services/raft-node/src/timeline/timeline";
 import { TimelineStore } from "../../../services/raft-node/src/timeline/timeline-store";
 import { HistoryViolation } from "../../checkers/violation";
 import type { PausableProcess } from "../pausable-process";
+import type { SimulatedMember } from "../simulated-member";
 import type { Wiring } from "../simulated-member-options";
 import type { SimulatedStart } from "../simulated-start";
-import type { Machine } from "./machine";
+import type { Environment } from "./environment";
 import { Volume } from "./volume";
+
+/** What a process needs of its `Machine`. */
+interface Machine {
+  readonly name: string;
+  readonly world: Environment;
+  readonly options: GivenNodeOptions;
+  readonly process: MachineProcess | undefined;
+  readonly node: RaftNode | undefined;
+  volume: Volume;
+  restart(): void;
+  stepped(what: string, details?: object): void;
+  continueLog(stepped: (what: string) => void): Promise<void>;
+  createMember(options: NodeOptions): SimulatedMember;
+}
 
 /** One process of a raft-node: the real host with a directory in memory, and then the parts that `startNode` puts together. */
 export class MachineProcess extends NodeHost {

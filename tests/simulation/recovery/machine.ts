@@ -12,12 +12,9 @@ import type { RaftNode } from "../../../services/raft-node/src/raft-node";
 import { rewriteAnchor } from "../../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
 import { HistoryViolation } from "../../checkers/violation";
 import { SimulatedMember } from "../simulated-member";
+import { Crashed, type Environment } from "./environment";
 import { MachineProcess } from "./machine-process";
 import { Volume } from "./volume";
-import type { World } from "./world";
-
-/** Unwinds a process that has crashed between two steps. */
-export class Crashed extends Error {}
 
 const SPEED = { turnMsMax: 4, stallChance: 0, stallMsMax: 0 };
 const TOKEN_KEY = "ab".repeat(32);
@@ -33,7 +30,7 @@ export class Machine {
 
   constructor(
     readonly name: string,
-    readonly world: World,
+    readonly world: Environment,
   ) {
     const role = name[0] === "s" ? ["--join", "--standby"] : ["--initial-cluster", "n1,n2,n3"];
     const site = world.hasSites ? ["--site", name[0]!, "--auto-heal"] : [];

@@ -30,7 +30,8 @@ import { CommandError } from "../../../services/quorate/src/terminal/command-err
 import { HistoryViolation } from "../../checkers/violation";
 import { SimulatedGateway } from "../simulated-gateway";
 import type { AcknowledgedWrite } from "./clients";
-import { Crashed, type Machine } from "./machine";
+import { Crashed } from "./environment";
+import type { Machine } from "./machine";
 import type { World } from "./world";
 
 const { SiteRequest, SiteResponse } = quorate.api.v1;

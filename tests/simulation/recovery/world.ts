@@ -1,64 +1,18 @@
-import { seededPrng, VirtualTime, type Prng } from "@quorate/base";
-import { parseClusterName } from "@quorate/protocol";
-import type { Logger } from "@quorate/service";
-import { jsonWithIds } from "@quorate/storage";
-import { Subjects } from "@quorate/wire";
-import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
-import { listeningLogger } from "../listening-logger";
-import { PausableProcess } from "../pausable-process";
-import { ProcessClock } from "../process-clock";
-import { Crashed, Machine } from "./machine";
+import { Environment } from "./environment";
+import { Machine } from "./machine";
 
-/** The revision after a failover comes from the date. */
-const BEGINNING = Date.UTC(2026, 5, 1);
-const STEP_MS = 20;
-
-/** The machines of one seed, with their network and their time. */
-export class World {
-  readonly time = new VirtualTime();
-  readonly prng: Prng;
-  readonly network: MemoryNetwork;
-  readonly subjects = new Subjects(parseClusterName("sim"));
-  readonly machines: readonly Machine[];
-  readonly hasSites: boolean;
-  readonly logKeepEntries: number;
-  /** All that has happened, for the report of a failure. */
-  readonly story: string[] = [];
-  #failure: Error | undefined;
+/** The machines of one seed, in their environment. */
+export class World extends Environment {
+  readonly machines: readonly Machine[] = [
+    "n1",
+    "n2",
+    "n3",
+    ...(this.hasSites ? ["s1", "s2", "s3"] : []),
+  ].map((name) => new Machine(name, this));
   #apart: readonly Machine[] = [];
-
-  constructor(seed: number) {
-    const { time } = this;
-    this.prng = seededPrng(seed);
-    const faults = { delayMs: { min: 0, max: 3 } };
-    this.network = new MemoryNetwork({ faults }, { clock: time, scheduler: time, prng: this.prng });
-    this.hasSites = seed % 3 !== 0;
-    this.logKeepEntries = seed % 2 === 0 ? 5 : 5000; // so a member that lags gets a snapshot, or the log
-    const names = ["n1", "n2", "n3", ...(this.hasSites ? ["s1", "s2", "s3"] : [])];
-    this.machines = names.map((name) => new Machine(name, this));
-  }
-
-  /** In milliseconds since 1970. All clocks are right. */
-  get now(): number {
-    return this.wallClockAt(this.time.now());
-  }
 
   get live(): Machine[] {
     return this.machines.filter(({ isLost }) => !isLost);
-  }
-
-  wallClockAt(ms: number): number {
-    return BEGINNING + Math.floor(ms);
-  }
-
-  drawId(): bigint {
-    return BigInt(this.prng.next()) + 1n;
-  }
-
-  /** Returns a clock whose timers end with the process. */
-  newProcess(): PausableProcess {
-    const ends = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
-    return new PausableProcess(new ProcessClock(this.time), ends);
   }
 
   /** Cuts these machines off from the others, and ends all earlier cuts. */
@@ -73,41 +27,5 @@ export class World {
 
   areLinked(one: Machine, other: Machine): boolean {
     return this.#apart.includes(one) === this.#apart.includes(other);
-  }
-
-  note(text: string, details?: object): void {
-    const line = `${(this.time.now() / 1000).toFixed(2)} ${text}`;
-    this.story.push(details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`);
-  }
-
-  loggerOf(name: string): Logger {
-    return listeningLogger((text) => this.note(`${name}: ${text}`));
-  }
-
-  /** Keeps an error of a promise until `pass` can throw it. */
-  fail(error: unknown): void {
-    if (!(error instanceof Crashed)) this.#failure ??= error as Error;
-  }
-
-  async pass(durationMs: number): Promise<void> {
-    await this.until(() => false, durationMs);
-  }
-
-  /** @returns Whether it was reached in time. */
-  async until(isReached: () => boolean, withinMs: number): Promise<boolean> {
-    for (let passed = 0; passed < withinMs && !isReached(); passed += STEP_MS) {
-      this.time.advance(STEP_MS);
-      await new Promise<void>((resolve) => setImmediate(resolve));
-      if (this.#failure !== undefined) throw this.#failure;
-    }
-    return isReached();
-  }
-
-  /** Lets time pass until a callback is called. */
-  async answerOf<T>(ask: (done: (answer: T) => void) => void): Promise<T> {
-    const answers: T[] = [];
-    ask((answer) => answers.push(answer));
-    if (!(await this.until(() => answers.length > 0, 60_000))) throw new Error("a request never ends");
-    return answers[0]!;
   }
 }

@@ -1,0 +1,93 @@
+import { seededPrng, VirtualTime, type Prng } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
+import type { Logger } from "@quorate/service";
+import { jsonWithIds } from "@quorate/storage";
+import { Subjects } from "@quorate/wire";
+import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import { listeningLogger } from "../listening-logger";
+import { PausableProcess } from "../pausable-process";
+import { ProcessClock } from "../process-clock";
+
+/** The revision after a failover comes from the date. */
+const BEGINNING = Date.UTC(2026, 5, 1);
+const STEP_MS = 20;
+
+/** Unwinds a process that has crashed between two steps. */
+export class Crashed extends Error {}
+
+/** The network, the time and the randomness of one seed. */
+export class Environment {
+  readonly time = new VirtualTime();
+  readonly prng: Prng;
+  readonly network: MemoryNetwork;
+  readonly subjects = new Subjects(parseClusterName("sim"));
+  readonly hasSites: boolean;
+  readonly logKeepEntries: number;
+  /** All that has happened, for the report of a failure. */
+  readonly story: string[] = [];
+  #failure: Error | undefined;
+
+  constructor(seed: number) {
+    const { time } = this;
+    this.prng = seededPrng(seed);
+    const faults = { delayMs: { min: 0, max: 3 } };
+    this.network = new MemoryNetwork({ faults }, { clock: time, scheduler: time, prng: this.prng });
+    this.hasSites = seed % 3 !== 0;
+    this.logKeepEntries = seed % 2 === 0 ? 5 : 5000; // so a member that lags gets a snapshot, or the log
+  }
+
+  /** In milliseconds since 1970. All clocks are right. */
+  get now(): number {
+    return this.wallClockAt(this.time.now());
+  }
+
+  wallClockAt(ms: number): number {
+    return BEGINNING + Math.floor(ms);
+  }
+
+  drawId(): bigint {
+    return BigInt(this.prng.next()) + 1n;
+  }
+
+  /** Returns a clock whose timers end with the process. */
+  newProcess(): PausableProcess {
+    const ends = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
+    return new PausableProcess(new ProcessClock(this.time), ends);
+  }
+
+  note(text: string, details?: object): void {
+    const line = `${(this.time.now() / 1000).toFixed(2)} ${text}`;
+    this.story.push(details === undefined ? line : `${line} ${jsonWithIds(details).replace(/\s+/g, "")}`);
+  }
+
+  loggerOf(name: string): Logger {
+    return listeningLogger((text) => this.note(`${name}: ${text}`));
+  }
+
+  /** Keeps an error of a promise until `pass` can throw it. */
+  fail(error: unknown): void {
+    if (!(error instanceof Crashed)) this.#failure ??= error as Error;
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    await this.until(() => false, durationMs);
+  }
+
+  /** @returns Whether it was reached in time. */
+  async until(isReached: () => boolean, withinMs: number): Promise<boolean> {
+    for (let passed = 0; passed < withinMs && !isReached(); passed += STEP_MS) {
+      this.time.advance(STEP_MS);
+      await new Promise<void>((resolve) => setImmediate(resolve));
+      if (this.#failure !== undefined) throw this.#failure;
+    }
+    return isReached();
+  }
+
+  /** Lets time pass until a callback is called. */
+  async answerOf<T>(ask: (done: (answer: T) => void) => void): Promise<T> {
+    const answers: T[] = [];
+    ask((answer) => answers.push(answer));
+    if (!(await this.until(() => answers.length > 0, 60_000))) throw new Error("a request never ends");
+    return answers[0]!;
+  }
+}
