@@ -9,6 +9,7 @@ import {
   parseClusterName,
   PublicSubjects,
   serviceHeaders,
+  tryDecode,
   wireId,
   withMarginMark,
   type BatchCall,
@@ -18,7 +19,7 @@ import { described, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
 import type { Schema } from "./bucket/schema";
 import { ClientSpans } from "./calls/client-spans";
-import { CallSender } from "./calls/call-sender";
+import { CallSender, type Call, type CallSenderOptions } from "./calls/call-sender";
 import type { ClientTransport } from "./calls/client-transport";
 import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
@@ -107,8 +108,8 @@ import {
   writes,
   type TransactionPlan,
 } from "./kv/transaction";
-import { newWatchThrottles } from "./watch/new-watch-connection";
-import type { WatchThrottles } from "./calls/watch-connection";
+import { CallPolicy, type LeaderSearch } from "./policy/call-policy";
+import { KnownStore } from "./watch/restore-check";
 import { StartingWatches } from "./watch/starting-watches";
 import { Watch, type WatchDependencies, type WatchedRanges, type WatchOptions } from "./watch/watch";
 import { givenId, givenWholeNumber } from "./values/whole-number";
@@ -157,6 +158,10 @@ export interface ClientDependencies {
   readonly inboxPrefix?: string | undefined;
   /** Returns an error while others could hear a password or token on the transport. Default: nobody can. */
   readonly secrecy?: (() => QuorateError | undefined) | undefined;
+  /** @internal Moves `transport` to a broker that reaches the leader. */
+  readonly choice?: LeaderSearch | undefined;
+  /** @internal For an operator's tools, which must be able to examine a member without quorum. */
+  readonly staysWithoutLeader?: boolean;
 }
 
 /** Makes a namespace of a client: it sees only some keys, and shares everything else. */
@@ -177,13 +182,18 @@ interface SharedParts {
   readonly markers: Markers;
   readonly turns: KeyTurns;
   readonly expiring: ExpiringLeases;
-  readonly watchThrottles: WatchThrottles;
+  readonly policy: CallPolicy;
+  readonly store: KnownStore;
   readonly starting: StartingWatches;
 }
 
 const TIMEOUT_MS = 5000;
 const SESSION_TTL_SECONDS = 10;
 const PENDING_CALLS_MAX = 65_536;
+const READ = { writes: false } as const;
+const WRITE = { writes: true } as const;
+const LEASE_CHANGE = { writes: true, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
+const LEASE_RENEWAL = { writes: false, needsLeader: true, isUrgent: true } as const;
 
 /**
  * A client of a cluster, connected through its NATS brokers.
@@ -192,28 +202,28 @@ const PENDING_CALLS_MAX = 65_536;
  * take effect in any order: if the order matters, await each call before the next.
  *
  * Every failed call rejects with a {@link QuorateError}. Reads are repeated until their timeout while the cluster is
- * unavailable. Writes wait for a lost connection, but are never repeated, and the error's `outcome` says whether a write may have taken effect.
+ * unavailable. Writes wait for a connection and a leader, but are never repeated, and the error's `outcome` says whether a write may have taken effect.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
   readonly membership = new ClusterMembership({
     ask: ({ service, method }, request, options, decode) =>
-      this.#ask(this.#subjects.api(service, method), request, options, true, decode),
+      this.#ask(this.#subjects.api(service, method), request, options, WRITE, decode),
   });
   /** Tells how the cluster is doing, who loads it, and what fills it. */
   readonly inspection = new ClusterInspection({
     ask: ({ service, method }, request, options, decode) =>
-      this.#ask(this.#subjects.api(service, method), request, options, false, decode),
+      this.#ask(this.#subjects.api(service, method), request, options, READ, decode),
   });
   /** Manages the quotas of prefixes and users. */
   readonly quotas = new ClusterQuotas({
     send: (method, request, options, isWrite, decode) =>
-      this.#ask(this.#subjects.api("maintenance", method), request, options, isWrite, decode),
+      this.#ask(this.#subjects.api("maintenance", method), request, options, { writes: isWrite }, decode),
   });
   /** Manages users, roles and permissions. */
   readonly auth = new ClusterAuth({
     send: (method, request, options, isWrite, decode) =>
-      this.#ask(this.#subjects.api("auth", method), request, options, isWrite, decode),
+      this.#ask(this.#subjects.api("auth", method), request, options, { writes: isWrite }, decode),
     secrecy: () => this.#dependencies.secrecy?.(),
   });
   readonly #options: ClientOptions;
@@ -405,11 +415,12 @@ export class QuorateClient implements AsyncDisposable {
     const decode = (payload: Uint8Array): RangeResult =>
       rangeResult(this.#keys.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)));
     this.#mustBeOpen();
+    const needsLeader = options.serializable !== true;
+    const waitsFor = alone ? "itself" : needsLeader ? "read index" : "one member";
     return this.#shared.sender.batched(
       { kind: "range", bytes },
-      { writes: false, decode },
+      { writes: false, decode, waitsFor, needsLeader },
       options,
-      alone ? "itself" : options.serializable === true ? "one member" : "read index",
     );
   }
 
@@ -510,9 +521,8 @@ export class QuorateClient implements AsyncDisposable {
     this.#mustBeOpen();
     return this.#shared.sender.batched(
       { kind: "compact", bytes: request },
-      { writes: true, decode: () => undefined },
+      { writes: true, decode: () => undefined, waitsFor: "itself", needsLeader: true },
       options,
-      "itself",
     );
   }
 
@@ -520,8 +530,8 @@ export class QuorateClient implements AsyncDisposable {
    * Watches keys: `for await (const event of client.watch(prefix("jobs/")))`. To miss nothing after a read, watch from the
    * read's revision plus one.
    *
-   * It ends with the loop, the signal or the client, and with a {@link WatchCompactedError} if the next event was compacted. It
-   * survives everything else.
+   * It ends with the loop, the signal or the client, and with a {@link WatchCompactedError} if the next event was compacted or
+   * the store was restored. It survives everything else.
    *
    * @param ranges One range, or several that don't overlap. A string means exactly this key.
    */
@@ -554,7 +564,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the status of the member that answers. */
   async status(options: CallOptions = {}): Promise<MemberStatus> {
     const request = etcdserverpb.StatusRequest.encode({}).finish();
-    return this.#ask(this.#subjects.api("maintenance", "status"), request, options, false, (payload) =>
+    return this.#ask(this.#subjects.api("maintenance", "status"), request, options, READ, (payload) =>
       memberStatus(decodeMessage("StatusResponse", etcdserverpb.StatusResponse, payload)),
     );
   }
@@ -562,7 +572,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the active alarms. */
   async alarms(options: CallOptions = {}): Promise<Alarm[]> {
     const request = etcdserverpb.AlarmRequest.encode({}).finish();
-    return this.#ask(this.#subjects.api("maintenance", "alarm"), request, options, false, (payload) =>
+    return this.#ask(this.#subjects.api("maintenance", "alarm"), request, options, READ, (payload) =>
       alarmList(decodeMessage("AlarmResponse", etcdserverpb.AlarmResponse, payload)),
     );
   }
@@ -574,7 +584,7 @@ export class QuorateClient implements AsyncDisposable {
       type: type === "NOSPACE" ? "no-space" : "corrupt",
       memberId,
     });
-    return this.#ask(this.#subjects.api("maintenance", "alarm"), request, options, true, () => undefined);
+    return this.#ask(this.#subjects.api("maintenance", "alarm"), request, options, WRITE, () => undefined);
   }
 
   /** Returns all members, confirmed by a quorum. With `serializable`, one member answers alone, and its list may be stale. */
@@ -582,7 +592,7 @@ export class QuorateClient implements AsyncDisposable {
     const { serializable, timeoutMs, signal, onHeader } = checkOptions("members", options);
     const call = { timeoutMs, signal, onHeader };
     const request = etcdserverpb.MemberListRequest.encode({ linearizable: serializable !== true }).finish();
-    return this.#ask(this.#subjects.api("cluster", "memberlist"), request, call, false, (payload) =>
+    return this.#ask(this.#subjects.api("cluster", "memberlist"), request, call, READ, (payload) =>
       memberList(decodeMessage("MemberListResponse", etcdserverpb.MemberListResponse, payload)),
     );
   }
@@ -653,7 +663,7 @@ export class QuorateClient implements AsyncDisposable {
       this.#subjects.api("lease", "grant"),
       this.#marked(request),
       callOptions,
-      true,
+      LEASE_CHANGE,
       (payload) => leaseTtl(decodeMessage("LeaseGrantResponse", LeaseGrantResponse, payload)),
     );
   }
@@ -661,14 +671,14 @@ export class QuorateClient implements AsyncDisposable {
   /** Revokes a lease and deletes its keys at one revision. */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
     const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(givenId(id)) }).finish();
-    return this.#ask(this.#subjects.api("lease", "revoke"), request, options, true, () => undefined);
+    return this.#ask(this.#subjects.api("lease", "revoke"), request, options, LEASE_CHANGE, () => undefined);
   }
 
   /** Renews a lease once. This is safe to repeat, so it has retries like a read. */
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseRenewal> {
     const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
     const request = LeaseKeepAliveRequest.encode({ ID: wireId(givenId(id)) }).finish();
-    return this.#ask(this.#subjects.api("lease", "keepalive"), request, options, false, (payload) =>
+    return this.#ask(this.#subjects.api("lease", "keepalive"), request, options, LEASE_RENEWAL, (payload) =>
       leaseTtl(decodeMessage("LeaseKeepAliveResponse", LeaseKeepAliveResponse, payload)),
     );
   }
@@ -688,7 +698,7 @@ export class QuorateClient implements AsyncDisposable {
       ID: wireId(givenId(id)),
       keys,
     }).finish();
-    return this.#ask(this.#subjects.api("lease", "timetolive"), request, callOptions, false, (payload) =>
+    return this.#ask(this.#subjects.api("lease", "timetolive"), request, callOptions, READ, (payload) =>
       this.#keys.lease(
         leaseTimeToLive(decodeMessage("LeaseTimeToLiveResponse", LeaseTimeToLiveResponse, payload)),
       ),
@@ -698,7 +708,7 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the ids of all leases that one member knows. */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
     const request = etcdserverpb.LeaseLeasesRequest.encode({}).finish();
-    return this.#ask(this.#subjects.api("lease", "leases"), request, options, false, (payload) =>
+    return this.#ask(this.#subjects.api("lease", "leases"), request, options, READ, (payload) =>
       leaseIds(decodeMessage("LeaseLeasesResponse", etcdserverpb.LeaseLeasesResponse, payload)),
     );
   }
@@ -802,6 +812,7 @@ export class QuorateClient implements AsyncDisposable {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    if (this.#root === this) this.#shared.policy.open();
     // At once, so that no handler fails because of the closed client while its job is still held.
     for (const open of [...this.#open]) if (open instanceof WorkerLease) open.end(clientClosed());
     for (const open of [...this.#open]) await open[Symbol.asyncDispose]();
@@ -821,6 +832,8 @@ export class QuorateClient implements AsyncDisposable {
       markers: this.#shared.markers,
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       turns: this.#shared.turns,
+      // A worker has its jobs already, so it doesn't wait behind new work.
+      admission: this.#marginOf === undefined ? this.#shared.policy.admission : undefined,
       clock: this.#clock,
       randomId: this.#randomId,
     };
@@ -851,7 +864,8 @@ export class QuorateClient implements AsyncDisposable {
       transport: this.#transport,
       requests: this.#dependencies.requests,
       spans: this.#shared.spans,
-      pace: this.#shared.watchThrottles,
+      policy: this.#shared.policy,
+      store: this.#shared.store,
       subjects: this.#subjects,
       inboxPrefix: this.#inboxPrefix,
       named: serviceHeaders(this.#options.name),
@@ -899,15 +913,21 @@ export class QuorateClient implements AsyncDisposable {
       transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
     if (writes(plan)) return this.#write("txn", this.#marked(bytes), options, decode);
     this.#mustBeOpen();
-    const waitsFor = isSerializable(plan) ? "one member" : "read index";
-    return this.#shared.sender.batched({ kind: "txn", bytes }, { writes: false, decode }, options, waitsFor);
+    const needsLeader = !isSerializable(plan);
+    const waitsFor = needsLeader ? "read index" : "one member";
+    return this.#shared.sender.batched(
+      { kind: "txn", bytes },
+      { writes: false, decode, waitsFor, needsLeader },
+      options,
+    );
   }
 
   /** An empty transaction tells the revision, and needs no permission. One member would answer it alone, so it has another inside, which takes it through the log. */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => headerOf(payload).revision;
-    return this.#shared.sender.batched({ kind: "txn", bytes }, { writes: false, decode }, {}, "log");
+    const call = { writes: false, decode, waitsFor: "log", needsLeader: true, isUrgent: true } as const;
+    return this.#shared.sender.batched({ kind: "txn", bytes }, call, {});
   }
 
   /** Sends a write in the batch of this turn. */
@@ -918,7 +938,11 @@ export class QuorateClient implements AsyncDisposable {
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     this.#mustBeOpen();
-    return this.#shared.sender.batched({ kind, bytes }, { writes: true, decode }, options, "log");
+    return this.#shared.sender.batched(
+      { kind, bytes },
+      { writes: true, decode, waitsFor: "log", needsLeader: true },
+      options,
+    );
   }
 
   /** Sends a call in a message of its own. */
@@ -926,12 +950,12 @@ export class QuorateClient implements AsyncDisposable {
     subject: string,
     request: Uint8Array,
     options: CallOptions,
-    isWrite: boolean,
+    kind: Omit<Call<T>, "decode">,
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     checkOptions("this call", options);
     this.#mustBeOpen();
-    return this.#shared.sender.single(subject, request, { writes: isWrite, decode }, options);
+    return this.#shared.sender.single(subject, request, { ...kind, decode }, options);
   }
 
   /** Returns this client for the writes that are needed to work off a queue. They go on while the store is full. */
@@ -947,10 +971,26 @@ export class QuorateClient implements AsyncDisposable {
   #newSharedParts(): SharedParts {
     const spans = new ClientSpans(this.#options);
     const login = this.#newLogin(spans);
+    const { choice, staysWithoutLeader = false } = this.#dependencies;
+    const { name, pendingCallsMax = PENDING_CALLS_MAX } = this.#options;
+    const options = {
+      subjects: this.#subjects,
+      timeoutMs: this.#timeoutMs,
+      pendingCallsMax,
+      named: serviceHeaders(name),
+    };
+    const policy = new CallPolicy(
+      { ...options, session: () => login?.session },
+      staysWithoutLeader ? undefined : choice,
+      this.#clock,
+    );
+    const store = new KnownStore(() => this.#readRevision());
     return {
       login,
       spans,
-      sender: this.#newSender(login, spans),
+      policy,
+      store,
+      sender: this.#newSender(options, { login, spans, policy, store }),
       markers: new Markers(
         () => this.#withMargin(),
         this.#clock,
@@ -958,7 +998,6 @@ export class QuorateClient implements AsyncDisposable {
       ),
       turns: new KeyTurns(this.#scheduler),
       expiring: new ExpiringLeases((ttlSeconds) => this.grantLease(ttlSeconds), this.#clock, this.#timeoutMs),
-      watchThrottles: newWatchThrottles(this.#clock),
       starting: new StartingWatches(this.#clock, () => this.#readRevision()),
     };
   }
@@ -982,25 +1021,21 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  #newSender(login: Login | undefined, spans: ClientSpans): CallSender {
-    const { pendingCallsMax = PENDING_CALLS_MAX } = this.#options;
-    return new CallSender(
-      {
-        subjects: this.#subjects,
-        timeoutMs: this.#timeoutMs,
-        pendingCallsMax,
-        named: serviceHeaders(this.#options.name),
-      },
-      {
-        transport: this.#dependencies.requests ?? this.#transport,
-        clock: this.#clock,
-        scheduler: this.#scheduler,
-        login,
-        spans,
-        // Queues release their jobs while the client is being closed.
-        isClosed: () => this.#closed && ![...this.#open].some((open) => open instanceof LooseEnds),
-        beforeWrite: () => this.#shared.starting.beforeWrite(),
-      },
-    );
+  #newSender(
+    options: CallSenderOptions,
+    { login, spans, policy, store }: Pick<SharedParts, "login" | "spans" | "policy" | "store">,
+  ): CallSender {
+    return new CallSender(options, {
+      transport: this.#dependencies.requests ?? this.#transport,
+      clock: this.#clock,
+      scheduler: this.#scheduler,
+      login,
+      spans,
+      policy,
+      answered: (response) => (store.last = tryDecode(headerOf, response)),
+      // Queues release their jobs while the client is being closed.
+      isClosed: () => this.#closed && ![...this.#open].some((open) => open instanceof LooseEnds),
+      beforeWrite: () => this.#shared.starting.beforeWrite(),
+    });
   }
 }

@@ -30,6 +30,8 @@ export class ScriptedFanout {
   refusalOf: (token: string | undefined) => string | undefined = () => undefined;
   /** The version of the users and roles in deliveries. 0: none, as in earlier builds. */
   authVersion = 0;
+  /** Which store the deliveries name. */
+  lineage: Pick<WatchOrigin, "clusterId" | "lineageMark"> = { clusterId: 1n };
   /** The number of control messages from subscribers. */
   controls = 0;
   /** The first revisions that the watchers of each opened stream requested. 0 means only new events. */
@@ -85,7 +87,7 @@ export class ScriptedFanout {
   }
 
   get #origin(): WatchOrigin {
-    return { clusterId: 1n, memberId: 2n, term: 3, authVersion: this.authVersion };
+    return { ...this.lineage, memberId: 2n, term: 3, authVersion: this.authVersion };
   }
 
   #isRefused({ reply, headers }: InboundMessage): boolean {

@@ -60,7 +60,9 @@ export class ScriptedStore {
     const { network, subjects } = dependencies;
     const transport = network.connect("gateway");
     transport.subscribe(subjects.api("kv", "batch"), ({ payload, reply }: InboundMessage) => {
-      const answers = decodeBatchRequest(copyOf(payload)).map(({ bytes }) => this.#range(bytes));
+      const answers = decodeBatchRequest(copyOf(payload)).map(({ kind, bytes }) =>
+        kind === "range" ? this.#range(bytes) : this.#emptyTransaction(),
+      );
       if (this.#lastRangeKeys > this.answerKeysMax) return;
       transport.publish(reply!, encodeBatchResponse(answers));
     });
@@ -80,6 +82,13 @@ export class ScriptedStore {
     fanout.hub.compacted(this.compactRevision as Revision);
     this.#fanouts.add(fanout);
     return fanout;
+  }
+
+  /** Undoes all changes after a revision, as a restore does. The fan-outs get no more events. */
+  restore(revision: number): void {
+    this.revision = revision;
+    this.#log.length = this.#log.filter((event) => event.revision <= revision).length;
+    this.#fanouts.clear();
   }
 
   /** Sends no more events to a fan-out. */
@@ -152,6 +161,13 @@ export class ScriptedStore {
     }
     const events = this.#log.filter(({ revision }) => revision >= main).map(hubEvent);
     return { ...query, next: { main: (this.revision + 1) as Revision, sub: 0 }, events };
+  }
+
+  #emptyTransaction(): BatchAnswer {
+    return {
+      ok: true,
+      bytes: etcdserverpb.TxnResponse.encode({ header: { revision: this.revision } }).finish(),
+    };
   }
 
   #range(bytes: Uint8Array): BatchAnswer {

@@ -1,5 +1,6 @@
 import type { Msg, NatsConnection, Service, Status } from "nats";
 import { TransportConfigurationError } from "./errors";
+import type { BrokerAddress } from "./options";
 import { reserveSplitPayloads, type PayloadParser } from "./split-payload";
 
 /**
@@ -25,8 +26,8 @@ export interface ClientInternals {
   destroyAbandonedSocket(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
-  /** The number of brokers that the library may connect to, including those that a broker announced. */
-  readonly serverCount: number;
+  /** The brokers that the library may connect to, including those that a broker announced. */
+  readonly servers: readonly BrokerAddress[];
   /**
    * Keeps reconnecting after the system clock was set back. The library waits some time after its last attempt,
    * measured with the system clock. So it would wait for as long as the clock was set back.
@@ -65,7 +66,12 @@ interface Protocol {
     | undefined;
   readonly servers: {
     /** `lastConnect`: the time of the last attempt, in milliseconds since 1970; 0 means never. */
-    getServers(): readonly { readonly src: string; lastConnect: number }[];
+    getServers(): readonly {
+      readonly src: string;
+      readonly listen: string;
+      readonly tlsName: string;
+      lastConnect: number;
+    }[];
     addServer(url: string, gossiped: boolean): void;
   };
   /** Called before each attempt to reconnect. */
@@ -99,8 +105,10 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
     destroyAbandonedSocket: () => {
       if (protocol.transport?.connected === false) protocol.transport.socket?.destroy();
     },
-    get serverCount() {
-      return protocol.servers.getServers().length;
+    get servers() {
+      return protocol.servers
+        .getServers()
+        .map(({ src, listen, tlsName }) => ({ url: src, address: listen, tlsName }));
     },
     restoreServers: (servers) => {
       const known = new Set(protocol.servers.getServers().map(({ src }) => src));

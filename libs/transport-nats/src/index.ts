@@ -10,4 +10,4 @@ export { natsHeaders } from "./nats-message";
 export * from "./nats-transport";
 export * from "./notice";
 export { BrokerTlsError } from "./tls-advice";
-export type { NatsTransportOptions } from "./options";
+export { CHOOSES_BROKER, type BrokerAddress, type NatsTransportOptions } from "./options";

@@ -8,6 +8,7 @@ import {
   type Status,
 } from "nats";
 import {
+  CHOOSES_BROKER,
   connectionOptions,
   connectTimeoutMsOf,
   reconnectWaitMsOf,
@@ -29,6 +30,9 @@ export class LoginAttempts {
   #reported: string | undefined;
   #lookedAt = -Infinity;
   #search: AbortController | undefined;
+  /** The library reads these again for each attempt. */
+  #tlsOptions: { servername?: string } | undefined;
+  #inboxPrefix: string | undefined;
 
   constructor(
     private readonly options: NatsTransportOptions,
@@ -38,23 +42,33 @@ export class LoginAttempts {
   get connectionOptions(): ConnectionOptions {
     const authenticator: Authenticator = (nonce) => {
       const proof = this.options.authenticator?.(nonce);
+      // Other connections may share the file, and offer another secret next.
+      this.#inboxPrefix = this.#offeredInboxPrefix;
       this.onAttempt();
-      return proof;
+      return this.options.onSilent === undefined ? proof : Object.assign({ [CHOOSES_BROKER]: true }, proof);
     };
     const reconnectDelayHandler = (): number => {
       const leastMs = this.#refusals > USUAL_REFUSALS ? REFUSED_WAIT_MS : 0;
       return Math.round(Math.max(leastMs, reconnectWaitMsOf(this.options)) * (1 + Math.random()));
     };
-    return { ...connectionOptions(this.options), authenticator, reconnectDelayHandler };
+    const options = connectionOptions(this.options);
+    const servername = this.options.first?.tlsName;
+    if (servername && options.tls) this.#tlsOptions = Object.assign(options.tls, { servername });
+    return { ...options, authenticator, reconnectDelayHandler };
   }
 
   /** The inbox prefix of the last attempt's user. */
   get inboxPrefix(): string {
+    return this.#inboxPrefix ?? this.#offeredInboxPrefix;
+  }
+
+  get #offeredInboxPrefix(): string {
     const { inboxPrefix = "_INBOX", credentialsFile } = this.options;
     return credentialsFile?.inboxPrefix(inboxPrefix) ?? inboxPrefix;
   }
 
   succeeded(): void {
+    delete this.#tlsOptions?.servername; // it was the name of the first broker
     this.options.credentialsFile?.accept();
     this.options.tls?.accept();
     this.#refusals = 0;

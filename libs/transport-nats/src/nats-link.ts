@@ -11,7 +11,7 @@ import {
   type Subscription,
   type TransportStatus,
 } from "@quorate/transport";
-import { createInbox, type Msg, type NatsConnection, type ServerInfo } from "nats";
+import { createInbox, Events, type Msg, type NatsConnection, type ServerInfo } from "nats";
 import type { BrokerPings, PingedConnection } from "./broker-pings";
 import { endpointStatsOf, guardDiscovery, type ClientInternals } from "./client-internals";
 import { UnsendableSubjectError } from "./errors";
@@ -19,12 +19,13 @@ import { leaveLameDuck, type LameDuckOptions } from "./lame-duck";
 import type { LoginAttempts } from "./login-attempts";
 import { natsHeaders, NatsMessage } from "./nats-message";
 import type { TransportNotice } from "./notice";
+import type { NatsTransportOptions } from "./options";
 import { reportStatus } from "./status-events";
 
 /** The payload size from which a copy costs more than a separate write to the socket. */
 const LARGE_BYTES = 64 * 1024;
 
-export interface NatsLinkOptions {
+export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses" | "onSilent"> {
   readonly logins: LoginAttempts;
   readonly inboxTag?: string | undefined;
   readonly onBroker?: ((info: ServerInfo) => void) | undefined;
@@ -83,7 +84,9 @@ export class NatsLink implements BrokerLink {
       // A JWT has its permissions in it, so the new one may allow more.
       if (logins.hasNewSecret()) internals.destroySocket();
     };
+    options.onAddresses?.(internals.servers);
     internals.onStatus((status) => {
+      if (status.type === Events.Update) options.onAddresses?.(internals.servers);
       if (logins.follow(status)) return;
       reportStatus(status, { ...options, onNotice }, { connection, internals, changed: this.#change });
     });
@@ -91,7 +94,7 @@ export class NatsLink implements BrokerLink {
       isConnected: () => internals.connected,
       ping: () => connection.flush(),
       receivedBytes: () => internals.receivedBytes,
-      stale: () => internals.endStale(),
+      stale: options.onSilent ?? (() => internals.endStale()),
     };
     options.pings.add(pinged);
     void connection.closed().then(() => {
@@ -220,7 +223,7 @@ export class NatsLink implements BrokerLink {
 
   /** If there is no other broker, it stays connected as long as possible. */
   #moveAway(): void {
-    if (this.#moving || this.#internals.serverCount < 2) return;
+    if (this.#moving || this.#internals.servers.length < 2) return;
     this.#moving = true;
     const lame = this.#connection.getServer();
     const broker = {

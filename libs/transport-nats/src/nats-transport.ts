@@ -50,6 +50,8 @@ export const NatsTransport = {
           logins,
           inboxTag: options.inboxTag,
           onBroker: options.onBroker,
+          onAddresses: options.onAddresses,
+          onSilent: options.onSilent,
           drainTimeoutMs: options.drainTimeoutMs ?? 1000,
           neededPayloadBytes: neededPayloadBytes(options),
           onNotice: options.onNotice ?? (() => {}),
@@ -122,6 +124,7 @@ async function dial(
         wasRefused = true;
       }
       cause = error;
+      if (options.first !== undefined) deadline = 0; // its owner decides when to try again
       tlsError ??= tlsErrorOf(error);
       void dialled.then((tooLate) => tooLate.close()).catch(() => {});
     }

@@ -15,9 +15,21 @@ export interface CredentialsFile {
   whyRefused(): string;
 }
 
+/** A broker that was given, or that another one has announced. */
+export interface BrokerAddress {
+  /** As it was given or announced. */
+  readonly url: string;
+  /** `host:port` */
+  readonly address: string;
+  /** The name that its certificate must have, if the address has none. */
+  readonly tlsName: string;
+}
+
 export interface NatsTransportOptions extends TransportCoreOptions {
   /** `host:port` or `nats://host:port`. One is chosen at random; the others are tried if it fails. */
   readonly servers: readonly string[];
+  /** `connect` tries only this broker. Later reconnects try all. */
+  readonly first?: BrokerAddress | undefined;
   /** Never tries the other brokers that a broker names. Default: false. */
   readonly onlyGivenServers?: boolean;
   /** Shown in the broker's monitoring. */
@@ -54,6 +66,13 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly beforeMove?: () => Promise<void>;
   /** The maximum time for `beforeMove` and for sending pending messages, in milliseconds. Default 1000. */
   readonly moveWithinMs?: number;
+  /** Gets the brokers that the connection knows, at first and after each announcement. Must not throw. */
+  readonly onAddresses?: ((addresses: readonly BrokerAddress[]) => void) | undefined;
+  /**
+   * Called in place of closing the connection when pings stay unanswered. The owner then chooses its broker itself, so a member without
+   * quorum doesn't send it away either.
+   */
+  readonly onSilent?: (() => void) | undefined;
   /** Gets the greeting of each broker, before any message is sent there. Must not throw. */
   readonly onBroker?: (info: ServerInfo) => void;
   /** Called synchronously by the connection. Must not throw. */
@@ -61,6 +80,9 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /** A request to a subject that the broker denies ends at once, as "disconnected". Default: it times out. */
   readonly endsDeniedRequests?: boolean;
 }
+
+/** The field in the login of a client that chooses its broker itself. A broker ignores it. */
+export const CHOOSES_BROKER = "quorate_chooses_broker";
 
 /** The maximum size of a message's headers, which count towards the broker's limit. */
 const HEADER_BYTES_MAX = 4096;
@@ -84,7 +106,7 @@ export function reconnectWaitMsOf(options: NatsTransportOptions): number {
 /** Sets every relevant option of the library, because its defaults (2 minutes of silence, 10 attempts) don't fit. */
 export function connectionOptions(options: NatsTransportOptions): ConnectionOptions {
   return {
-    servers: [...options.servers],
+    servers: options.first === undefined ? [...options.servers] : [options.first.url],
     ignoreClusterUpdates: options.onlyGivenServers ?? false,
     name: options.name,
     ...(options.user === undefined ? {} : { user: options.user }),

@@ -17,6 +17,7 @@ import {
 } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
 import { givenDirectory, writeMember } from "@quorate/member-folder";
+import { sendClientsAwayWithoutQuorum } from "./broker/quorum-loss";
 import { PeerKeeper } from "./broker/peer-keeper";
 import { Redialler } from "./broker/redialler";
 import {
@@ -150,6 +151,16 @@ export class MemberProcess {
         clock: systemClock,
       }),
     );
+    const lameDuck = this.#host.broker?.lameDuck;
+    if (lameDuck !== undefined) {
+      const dependencies = {
+        lameDuck,
+        status: () => node.status(),
+        clock: systemClock,
+        logger: this.#logger,
+      };
+      stack.use(sendClientsAwayWithoutQuorum(this.options.electionTimeout, dependencies));
+    }
     const fanoutOptions = fanoutOptionsOf(this.options, this.#settings);
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),

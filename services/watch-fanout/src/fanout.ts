@@ -53,9 +53,10 @@ import { HistoryReader } from "./feed/history-reader";
 import { JsonRequests } from "./json/json-requests";
 import type { JsonHeartbeat } from "./json/json-watches";
 import { PublisherCandidate } from "./publishing/publisher-candidate";
+import type { SubscriberStreamsOptions } from "./streams/subscriber-streams";
 import { RevisionReader } from "./feed/revision-reader";
 
-export interface FanoutOptions {
+export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMark"> {
   /** The cluster's name, shown by discovery. */
   readonly cluster: string;
   /** Random 64 bits, different at each start. */

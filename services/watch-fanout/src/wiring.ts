@@ -99,6 +99,7 @@ export async function startFanout(
     {
       ...options,
       source,
+      lineageMark: () => connection.scope.clusterIdentity?.mark,
       windowBytesMax: options.windowBytesMax ?? memoryBudget(options.memoryLimit).eventWindowBytes,
       historyChunkBytes: HISTORY_CHUNK_BYTES,
       eventSubjects: options.eventSubjects === "on" || options.eventPrefixes !== undefined,

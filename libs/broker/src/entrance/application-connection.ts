@@ -25,6 +25,7 @@ import { NO_ROOM, serviceErrorHeaders, subjectMatches, type Headers } from "@quo
 import { readHeaderBlock, writeHeaderBlock } from "@quorate/transport-nats";
 import type { AnswerWriter, GatewayLink } from "./gateway-link";
 import { commandOf, guardedCommand, type Command, type InboxGuardOptions } from "./inbox-guard";
+import { needsQuorum } from "./lame-duck";
 import { LINE_END, NatsPipe } from "./nats-pipe";
 import { StandInPongs } from "./stand-in-pongs";
 import type { UnreadMessages } from "./unread-messages";
@@ -50,6 +51,8 @@ export interface ApplicationConnectionDependencies extends UploadLimits {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly unread: UnreadMessages;
+  /** Gets each further INFO line of the broker. */
+  readonly informed?: (line: string) => void;
   /** Gets an exception that has ended the connection. */
   readonly metBug: (error: unknown) => void;
 }
@@ -91,6 +94,8 @@ const THROUGH_BROKER: AnswerWriter = () => false;
 
 /** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
+  /** See `LameDuck`. */
+  usesQuorum = false;
   readonly #toBroker: NatsPipe;
   readonly #toClient: NatsPipe;
   /** The subjects on which the client receives answers, by the ids of their subscriptions. */
@@ -147,6 +152,11 @@ export class ApplicationConnection {
     });
   }
 
+  /** Sends the client a line of the protocol. Returns false if it is in the middle of a message, or doesn't read. */
+  tell(line: string): boolean {
+    return this.#toClient.insert([utf8(line)], UNSENT_BYTES_MAX);
+  }
+
   #clientLine(text: string): number | undefined {
     const { hasSecret } = this.options;
     const command = hasSecret ? commandOf(text) : guardedCommand(text, this.options);
@@ -183,7 +193,7 @@ export class ApplicationConnection {
     const headers = { ...serviceErrorHeaders(NO_ROOM), "Retry-After": "1" };
     if (sid !== undefined && this.#answer(command.reply!, sid, EMPTY_BYTES, undefined, headers)) return;
     const line = `-ERR '${why === "too-many" ? NO_ROOM.message : TOO_LATE}'${LINE_END}`;
-    if (this.#toClient.insert([utf8(line)], UNSENT_BYTES_MAX)) client.uncork();
+    if (this.tell(line)) client.uncork();
     client.destroy();
   }
 
@@ -200,6 +210,7 @@ export class ApplicationConnection {
 
   /** Only the broker copies an answer to several subscriptions, or chooses one of a queue group. */
   #subscribed([subject = "", ...rest]: readonly string[]): void {
+    this.usesQuorum ||= needsQuorum(subject);
     const overlaps = (other: string): boolean =>
       subjectMatches(other, subject) || subjectMatches(subject, other);
     const others = this.#otherInboxes;
@@ -233,6 +244,7 @@ export class ApplicationConnection {
 
   #brokerLine(text: string): number {
     if (text === PONG) this.#unansweredPings -= 1;
+    else if (text.startsWith("INFO ")) this.dependencies.informed?.(text);
     // While the client's message waits here, its pong is stuck behind that message. The broker gets only whole messages, so ours always fits.
     if (text === PING && (this.#pongs.isClientAlive() || this.#upload.isWaiting))
       this.dependencies.broker.write(PONG);
@@ -256,6 +268,7 @@ export class ApplicationConnection {
     this.#uploadSignAt = undefined;
     this.#message = undefined;
     if (whole === undefined) return;
+    this.usesQuorum ||= needsQuorum(command.words[0]!, whole.subarray(command.headerBytes, -LINE_END.length));
     if (sid !== undefined && this.#inboxes.has(sid) && this.#callGateway(command, sid, whole))
       return this.#handedOver();
     this.#passToBroker(command);
@@ -284,7 +297,7 @@ export class ApplicationConnection {
     const now = this.dependencies.clock.now();
     if (now - (this.#uploadSignAt ??= now) < UPLOAD_SIGN_MS) return;
     this.#uploadSignAt = now;
-    this.#toClient.insert([utf8(PING)], UNSENT_BYTES_MAX);
+    this.tell(PING);
   }
 
   #handedOver(): void {

@@ -16,11 +16,13 @@ import {
 } from "@quorate/service";
 import { TlsTermination, withoutMapping, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
+import { CHOOSES_BROKER } from "@quorate/transport-nats";
 import { ApplicationConnection, type ApplicationConnectionDependencies } from "./application-connection";
 import type { ApplicationInboxes } from "./application-inboxes";
 import { reachableUrls } from "./default-host";
 import { GatewayLink } from "./gateway-link";
 import type { InboxGuardOptions } from "./inbox-guard";
+import { LameDuck } from "./lame-duck";
 import { UnreadMessages } from "./unread-messages";
 
 export interface NatsEntranceOptions extends InboxGuardOptions {
@@ -44,6 +46,7 @@ const LINE_BYTES_MAX = 64 * 1024;
  * knows neither lists of revoked certificates nor allowed names, and would encrypt the member's own connections, too.
  */
 export class NatsEntrance {
+  readonly lameDuck = new LameDuck(systemClock);
   /** Lets clients without credentials in. Other programs of this machine don't know it, so they can't go around this entrance. */
   readonly password = randomBytes(24).toString("base64url");
   readonly #server: Server;
@@ -52,8 +55,8 @@ export class NatsEntrance {
   readonly #waiting = new Map<string, Socket>();
   readonly #shared: Omit<ApplicationConnectionDependencies, "client" | "broker" | "gateway">;
   #gateway: GatewayLink | undefined;
-  /** From the broker's last greeting. */
-  #payloadBytesMax = 0;
+  /** The broker's last greeting, as clients get it. */
+  #info: Fields = {};
 
   /** @throws {TlsFilesError} */
   constructor(
@@ -134,8 +137,10 @@ export class NatsEntrance {
     const greeting = await readLine(broker, LINE_BYTES_MAX);
     if (greeting === undefined || client.destroyed) return void client.destroy();
     this.#waiting.set(address, broker);
-    this.#payloadBytesMax = Number(fieldsOf(greeting, "INFO")?.["max_payload"] ?? 0);
-    client.write(this.#greeting(greeting), () => {
+    const shown = this.#greeting(greeting);
+    this.#info = fieldsOf(shown, "INFO") ?? {};
+    this.lameDuck.announced(this.#info["connect_urls"]);
+    client.write(shown, () => {
       if (this.#termination === undefined) this.#contain(client, this.#join(client));
       else this.#termination.take(client);
     });
@@ -161,16 +166,34 @@ export class NatsEntrance {
     const { verbose, headers } = fields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
-    new ApplicationConnection(
+    const informed = (line: string): void =>
+      this.lameDuck.announced(fieldsOf(line, "INFO")?.["connect_urls"]);
+    const connection = new ApplicationConnection(
       {
         ...this.options,
         hasSecret,
         inboxPrefix,
         address: addressOf(client),
-        payloadBytesMax: this.#payloadBytesMax,
+        payloadBytesMax: Number(this.#info["max_payload"] ?? 0),
       },
-      { ...this.#shared, client, broker, gateway },
+      { ...this.#shared, client, broker, gateway, informed },
     );
+    if (fields[CHOOSES_BROKER] !== true && !client.destroyed) this.#maySendAway(client, connection);
+  }
+
+  #maySendAway(client: Socket, connection: ApplicationConnection): void {
+    const left = this.lameDuck.add({
+      get usesQuorum() {
+        return connection.usesQuorum;
+      },
+      notify: (fields) => {
+        // Clients replace all that they know of their broker. These fields belong to another connection.
+        const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#info;
+        return connection.tell(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
+      },
+      close: () => client.destroy(),
+    });
+    client.once("close", left);
   }
 
   /** Some clients send their secret only if the greeting demands one. Others give up if it does and they have none. */

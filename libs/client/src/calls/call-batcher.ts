@@ -10,6 +10,7 @@ import type { Headers, Transport } from "@quorate/transport";
 import { errorCodeOf } from "../errors";
 import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";
+import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
 import { isSampled, traceIdOf } from "./traces";
 import { attempt, failed } from "./transport-failure";
@@ -18,14 +19,13 @@ import { attempt, failed } from "./transport-failure";
 const BATCH_BYTES_MAX = 512 * 1024;
 const BATCH_CALLS_MAX = 1000;
 
-/** "itself": the call is slow by itself, such as a large range, and gets a batch of its own. */
-export type WaitsFor = "one member" | "read index" | "log" | "itself";
-
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /** A batch is answered with its slowest call. So it has only calls that wait for the same thing. */
+  /** A batch is answered with its slowest call. So it has only calls that wait for the same thing, and a slow one goes alone. */
   readonly waitsFor: WaitsFor;
+  /** The same for all calls that wait for the same thing. */
+  readonly headers: Headers | undefined;
   readonly trace?: Pick<ClientSpan, "traceparent" | "parent"> | undefined;
 }
 
@@ -45,10 +45,10 @@ export class CallBatcher {
     private readonly subject: string,
     private readonly transport: Pick<Transport, "request">,
     private readonly scheduler: Scheduler,
+    /** Gets one of the answers in each message. */
+    private readonly answered: (response: Uint8Array) => void,
     /** `undefined`: the client has no credentials. */
     private readonly login?: RequestLogin,
-    /** The header with the name of the client. */
-    private readonly named?: Headers,
   ) {}
 
   add(queued: QueuedCall): void {
@@ -107,9 +107,21 @@ export class CallBatcher {
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS;
     for (const { call } of batch) call.markSent(session);
-    const headers = headersOf(session, this.named, shared);
-    const message = { subject: this.subject, payload, timeoutMs, headers };
-    attempt(this.transport, message, (result) => settleAll(batch, result));
+    const headers = headersOf(session, batch[0]!.headers, shared);
+    const isWrite = batch.some(({ call }) => call.writes);
+    const message = { subject: this.subject, payload, timeoutMs, headers, isWrite };
+    attempt(this.transport, message, (result) => this.#settleAll(batch, result));
+  }
+
+  #settleAll(batch: readonly QueuedCall[], result: AttemptResult): void {
+    if (result.kind === "failed") {
+      for (const { call } of batch) call.settle(result);
+      return;
+    }
+    const answers = tryDecode(decodeBatchResponse, result.payload) ?? [];
+    const last = answers.findLast((answer) => answer.ok);
+    if (last !== undefined) this.answered(last.bytes);
+    batch.forEach(({ call }, at) => call.settle(attemptResultOfAnswer(answers[at])));
   }
 }
 
@@ -119,15 +131,6 @@ function sharedContext(batch: readonly QueuedCall[]): string | undefined {
   if (first === undefined) return undefined;
   const id = traceIdOf(first);
   return batch.every(({ trace }) => trace?.traceparent.includes(id)) ? first : undefined;
-}
-
-function settleAll(batch: readonly QueuedCall[], result: AttemptResult): void {
-  if (result.kind === "failed") {
-    for (const { call } of batch) call.settle(result);
-    return;
-  }
-  const answers = tryDecode(decodeBatchResponse, result.payload) ?? [];
-  batch.forEach(({ call }, at) => call.settle(attemptResultOfAnswer(answers[at])));
 }
 
 function attemptResultOfAnswer(answer: BatchAnswer | undefined): AttemptResult {

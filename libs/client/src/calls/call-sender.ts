@@ -7,10 +7,13 @@ import {
   type PublicSubjects,
 } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
-import { CallBatcher, type WaitsFor } from "./call-batcher";
+import { BEHIND_OTHERS } from "../policy/admission";
+import type { CallKind, CallPolicy, WaitsFor } from "../policy/call-policy";
+import { LOST_AFTER_MS, type StepOptions } from "../policy/retries";
+import { CallBatcher } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "../errors";
-import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
+import { ANONYMOUS, headersOf, NEEDS_LEADER, type RequestLogin } from "./login-session";
 import { checkCallOptions } from "./options";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
 import { headerOf } from "../values/results";
@@ -36,43 +39,64 @@ export interface CallSenderDependencies {
   /** `undefined`: the client has no credentials. */
   readonly login?: RequestLogin | undefined;
   readonly spans: ClientSpans;
+  readonly policy: CallPolicy;
+  /** Gets some of the answers to batched calls. */
+  readonly answered: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
   /** Returns what a write that begins now must wait for, if anything. */
   readonly beforeWrite: () => Promise<void> | undefined;
 }
 
-type Call<T> = Pick<PendingCallOptions<T>, "writes" | "decode"> & { readonly isHeaderless?: boolean };
+export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
+  readonly isHeaderless?: boolean;
+  /** Like a step, it doesn't wait behind all other calls. Without a lane it is also never refused for their number. Locks depend on such calls. */
+  readonly isUrgent?: boolean;
+}
 
-/** Sends calls, in the batch of their turn or alone, and limits how many are pending. */
+/** Sends a call that has its turn. */
+interface Transmission {
+  readonly bytes: number;
+  readonly transmit: (call: PendingCall<unknown>) => void;
+}
+
+/** Sends calls, in the batch of their turn or alone, when the policy lets them go. */
 export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
   /** The operation of each subject that was called. */
   readonly #operations = new Map<string, string>();
+  readonly #namedForLeader: Headers;
   #pending = 0;
 
   constructor(options: CallSenderOptions, dependencies: CallSenderDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    const { transport, scheduler, login } = dependencies;
+    const { transport, scheduler, answered, login } = dependencies;
     this.#batcher = new CallBatcher(
       options.subjects.api("kv", "batch"),
       transport,
       scheduler,
+      answered,
       login,
-      options.named,
     );
+    this.#namedForLeader = { ...options.named, ...NEEDS_LEADER };
   }
 
   /** Sends a call in a batch of this turn. */
-  batched<T>(request: BatchCall, call: Call<T>, options: CallOptions, waitsFor: WaitsFor): Promise<T> {
+  batched<T>(
+    request: BatchCall,
+    call: Call<T> & { readonly waitsFor: WaitsFor },
+    options: CallOptions,
+  ): Promise<T> {
     checkCallOptions(options);
     const operation = batchOperation(request.kind);
     const trace = this.#dependencies.spans.startCall(operation, request);
-    return this.#startIn(trace, call, options, (pending) =>
-      this.#batcher.add({ call: pending, request, waitsFor, trace }),
-    );
+    const [{ waitsFor }, headers] = [call, this.#headersOf(call)];
+    return this.#startIn(trace, call, options, {
+      bytes: request.bytes.length,
+      transmit: (pending) => this.#batcher.add({ call: pending, request, waitsFor, headers, trace }),
+    });
   }
 
   /** Sends a call in a message of its own. */
@@ -83,14 +107,25 @@ export class CallSender {
     // Not all answers of Quorate's own operations begin with a revision.
     const described =
       trace === undefined ? call : { ...call, isHeaderless: operation.startsWith("quorate.") };
-    return this.#startIn(trace, described, options, (pending) => {
+    const transmit = (pending: PendingCall<unknown>): void => {
       const { transport, login } = this.#dependencies;
       const session = login?.session ?? ANONYMOUS;
       pending.markSent(session);
-      const headers = headersOf(session, this.#options.named, trace?.traceparent);
-      const message = { subject, payload: request, timeoutMs: pending.remainingMs, headers };
+      const headers = headersOf(session, this.#headersOf(call), trace?.traceparent);
+      const message = {
+        subject,
+        payload: request,
+        timeoutMs: pending.remainingMs,
+        headers,
+        isWrite: call.writes,
+      };
       attempt(transport, message, (result) => pending.settle(result));
-    });
+    };
+    return this.#startIn(trace, described, options, { bytes: request.length, transmit });
+  }
+
+  #headersOf(kind: CallKind): Headers | undefined {
+    return this.#dependencies.policy.waitsHereForLeader(kind) ? this.#namedForLeader : this.#options.named;
   }
 
   #operationAt(subject: string): string {
@@ -104,19 +139,14 @@ export class CallSender {
     span: ClientSpan | undefined,
     call: Call<T>,
     options: CallOptions,
-    transmit: (call: PendingCall<unknown>) => void,
+    transmission: Transmission,
   ): Promise<T> {
     return span?.isRecording === true
-      ? this.#record(span, call, options, transmit)
-      : this.#start(call, options, transmit);
+      ? this.#record(span, call, options, transmission)
+      : this.#start(call, options, transmission);
   }
 
-  #record<T>(
-    span: ClientSpan,
-    call: Call<T>,
-    options: CallOptions,
-    transmit: (call: PendingCall<unknown>) => void,
-  ): Promise<T> {
+  #record<T>(span: ClientSpan, call: Call<T>, options: CallOptions, transmission: Transmission): Promise<T> {
     const decode = (payload: Uint8Array): T => {
       if (call.isHeaderless !== true)
         span.set(
@@ -126,16 +156,13 @@ export class CallSender {
       return call.decode(payload);
     };
     const identify = (): void => span.set("user.name", this.#dependencies.login?.user);
-    return span.until(this.#start({ ...call, decode }, options, transmit).finally(identify));
+    return span.until(this.#start({ ...call, decode }, options, transmission).finally(identify));
   }
 
-  #start<T>(
-    { writes, decode }: Call<T>,
-    options: CallOptions,
-    transmit: (call: PendingCall<unknown>) => void,
-  ): Promise<T> {
-    const { signal, onHeader, timeoutMs = this.#options.timeoutMs } = options;
-    if (this.#pending >= this.#options.pendingCallsMax) {
+  #start<T>(kind: Call<T>, options: CallOptions & StepOptions, transmission: Transmission): Promise<T> {
+    const { writes, decode, waitsFor, needsLeader, isUrgent = false } = kind;
+    const { signal, onHeader, timeoutMs = this.#options.timeoutMs, [LOST_AFTER_MS]: lostAfterMs } = options;
+    if (this.#pending >= this.#options.pendingCallsMax && !(isUrgent && waitsFor === undefined)) {
       const message = `too many calls at once: ${this.#pending} have not been answered yet`;
       return Promise.reject(new QuorateError("RESOURCE_EXHAUSTED", message, "definite"));
     }
@@ -148,7 +175,14 @@ export class CallSender {
       onHeader?.(headerOf(payload));
       return result;
     };
-    const { clock, login, isClosed, beforeWrite } = this.#dependencies;
+    const { clock, login, policy, isClosed, beforeWrite } = this.#dependencies;
+    const lane = policy.laneOf(kind);
+    const isStep = isUrgent || lostAfterMs !== undefined;
+    const transmit = (call: PendingCall<unknown>): void => {
+      if (lane === undefined) return transmission.transmit(call);
+      const entry = { call, bytes: transmission.bytes, isStep, send: () => transmission.transmit(call) };
+      if (lane.add(entry)) call.markWaiting(lane.isPaused ? "etcdserver: no leader" : BEHIND_OTHERS);
+    };
     const send = (call: PendingCall<unknown>): void => {
       if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
       else if (!call.isDone) transmit(call);
@@ -173,8 +207,8 @@ export class CallSender {
       );
     };
     return new PendingCall(
-      { writes, decode: withHeader, timeoutMs, signal },
-      { clock, login, transmit: sendWhenReady, finished },
+      { writes, decode: withHeader, timeoutMs, lostAfterMs, signal, waitsFor, needsLeader },
+      { clock, login, policy, transmit: sendWhenReady, finished },
     ).promise;
   }
 }

@@ -15,6 +15,8 @@ export interface WatchListener {
   readonly receive: (items: readonly WatchItem[], delivery: number, traces?: RevisionTraces) => void;
   /** Called once if the cluster refuses the watch. Nothing follows. */
   readonly failed: (error: Error) => void;
+  /** Called once if the store was restored or replaced, with the revision of the new one. Nothing follows. */
+  readonly restored: (revision: number) => void;
   /** Called when nobody has served the watch for some seconds. It goes on trying. */
   readonly interrupted?: (() => void) | undefined;
 }

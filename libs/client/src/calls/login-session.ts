@@ -22,6 +22,9 @@ export function headersOf(
   return named === undefined ? headers : { ...headers, ...named };
 }
 
+/** Makes a gateway without a leader refuse a call at once. The header is etcd's. */
+export const NEEDS_LEADER: Headers = { hasleader: "true" };
+
 /** The session of a client without credentials. */
 export const ANONYMOUS = sessionOf(undefined);
 

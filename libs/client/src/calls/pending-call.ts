@@ -1,7 +1,11 @@
-import { type Clock, type Timer, backOffMs } from "@quorate/base";
+import type { Clock, Timer } from "@quorate/base";
+import { refusalOf } from "@quorate/protocol";
 import type { QuorateError, QuorateErrorCode } from "../errors";
 import { callError, needsLogin } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
+import type { CallKind, CallPolicy } from "../policy/call-policy";
+import type { AttemptEnd } from "../policy/lane";
+import { BACK_OFF, retryDelayMs } from "../policy/retries";
 import type { ResponseHeader } from "../values/results";
 
 export interface CallOptions {
@@ -28,10 +32,14 @@ export type AttemptResult =
       readonly isUnsent?: boolean;
     };
 
-export interface PendingCallOptions<T> {
+type Failure = Extract<AttemptResult, { kind: "failed" }>;
+
+export interface PendingCallOptions<T> extends CallKind {
   /** Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a failure. */
   readonly writes: boolean;
   readonly timeoutMs: number;
+  /** Set for a step: see `step`. */
+  readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
 }
@@ -44,27 +52,24 @@ export interface PendingCallDependencies {
   readonly finished: () => void;
   /** `undefined`: the client has no credentials. */
   readonly login?: RequestLogin | undefined;
+  readonly policy?: CallPolicy;
 }
 
-const BACK_OFF = { firstMs: 25, maxMs: 500 };
-
-/** Returns the delay after the given number of failed attempts. */
-export function retryDelayMs(attempts: number): number {
-  return backOffMs(BACK_OFF, attempts);
-}
+/** How often a step asks again whether it is lost. */
+const LOST_CHECK_MS = 250;
 
 /**
  * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
  *
  * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless. But a write whose token
- * was refused had no effect, so it is sent again after a new login. A write that finds no connection waits for one.
+ * was refused had no effect, so it is sent again after a new login. A write that finds no connection or no leader waits for one.
  */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
   readonly #options: PendingCallOptions<T>;
   readonly #dependencies: PendingCallDependencies;
   readonly #deadline: number;
-  readonly #timeout: Timer;
+  #timeout: Timer;
   #retryTimer: Timer | undefined;
   #attempts = 0;
   /** The failure after which the call waits for its next attempt. It tells more than the timeout. */
@@ -88,7 +93,7 @@ export class PendingCall<T> {
     });
     const { clock } = dependencies;
     this.#deadline = clock.now() + options.timeoutMs;
-    this.#timeout = clock.setTimer(options.timeoutMs, () => this.#timedOut());
+    this.#timeout = clock.setTimer(options.lostAfterMs ?? options.timeoutMs, () => this.#checkTime());
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
     else this.#attempt();
@@ -104,20 +109,40 @@ export class PendingCall<T> {
     return this.#sent ? "" : (this.#dependencies.login?.whyRepeated ?? "");
   }
 
+  get writes(): boolean {
+    return this.#options.writes;
+  }
+
+  get timeoutMs(): number {
+    return this.#options.timeoutMs;
+  }
+
   get remainingMs(): number {
     return Math.max(1, this.#deadline - this.#dependencies.clock.now());
+  }
+
+  /** Called when the call has to wait in its lane. */
+  markWaiting(why: string): void {
+    this.#whyRepeated = why;
   }
 
   /** Called before the request is sent. From then on, the outcome of a write is unknown until the answer. */
   markSent(session: LoginSession = ANONYMOUS): void {
     this.#sent = true;
+    this.#whyRepeated = "";
     this.#session = session;
   }
 
   /** Ends the current attempt. Ignored after the call has ended. */
   settle(result: AttemptResult): void {
     if (this.#done) return;
+    const end = this.#endOf(result);
+    this.#dependencies.policy?.attemptEnded(this, this.#options, end);
     if (result.kind === "failed") {
+      if (end === "no-leader") {
+        this.#sent = false;
+        return this.#retryLater(result.message);
+      }
       if (result.isUnsent === true && this.#options.writes) {
         this.#sent = false;
         this.#whyUnsent = result.message;
@@ -139,15 +164,27 @@ export class PendingCall<T> {
     this.#resolve(value);
   }
 
+  #endOf(result: AttemptResult): AttemptEnd {
+    if (result.kind === "ok") return "answered";
+    const { code, message, name, unknownOutcome } = result;
+    if (code === "DEADLINE_EXCEEDED") return "overloaded";
+    if (unknownOutcome) return "other";
+    const refusal = refusalOf(name, message);
+    if (refusal === "too-many-requests") return "overloaded";
+    const waits = refusal === "no-leader" && this.#dependencies.policy?.waitsHereForLeader(this.#options);
+    return waits === true ? "no-leader" : "other";
+  }
+
   #attempt(): void {
     this.#attempts += 1;
     this.#whyRepeated = "";
-    const { login, transmit } = this.#dependencies;
+    const { login, transmit, policy } = this.#dependencies;
+    policy?.attemptBegins(this.#options);
     if (login === undefined || login.isReady) transmit(this as PendingCall<unknown>);
     else this.#logIn(login);
   }
 
-  #mayRenew({ code, message, unknownOutcome, name }: Extract<AttemptResult, { kind: "failed" }>): boolean {
+  #mayRenew({ code, message, unknownOutcome, name }: Failure): boolean {
     const { login } = this.#dependencies;
     return (
       login !== undefined &&
@@ -175,12 +212,21 @@ export class PendingCall<T> {
     );
   }
 
-  #mayRetry({ code, isUnsent = false }: Extract<AttemptResult, { kind: "failed" }>): boolean {
+  #mayRetry({ code, isUnsent = false }: Failure): boolean {
     const isHarmless = isUnsent || !this.#options.writes;
     return code === "UNAVAILABLE" && isHarmless && this.remainingMs > BACK_OFF.firstMs;
   }
 
-  #timedOut(): void {
+  #checkTime(): void {
+    const { lostAfterMs } = this.#options;
+    const { clock, policy } = this.#dependencies;
+    const leftMs = this.#deadline - clock.now();
+    const isEarly = lostAfterMs !== undefined && leftMs > 0;
+    if (isEarly && policy?.laneOf(this.#options)?.isLost(this, lostAfterMs) === false) {
+      this.#timeout = clock.setTimer(Math.min(leftMs, LOST_CHECK_MS), () => this.#checkTime());
+      return;
+    }
+    policy?.attemptEnded(this, this.#options, isEarly ? "other" : "overloaded");
     if (this.#whyUnsent !== undefined) this.#fail("UNAVAILABLE", this.#whyUnsent);
     else this.#fail("DEADLINE_EXCEEDED", `context deadline exceeded${this.whyRepeated}`);
   }
@@ -215,6 +261,7 @@ export class PendingCall<T> {
     this.#timeout.cancel();
     this.#retryTimer?.cancel();
     this.#options.signal?.removeEventListener("abort", this.#abort);
+    this.#dependencies.policy?.attemptEnded(this, this.#options, "other");
     this.#dependencies.finished();
   }
 }

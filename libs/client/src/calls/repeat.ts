@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { QuorateError } from "../errors";
 import { OutageWarning } from "./outage-warning";
-import { retryDelayMs } from "./pending-call";
+import { retryDelayMs } from "../policy/retries";
 
 export interface RepeatOptions {
   readonly clock: Clock;
@@ -17,17 +17,18 @@ export interface RepeatOptions {
  * Repeats a call with growing delays while the cluster is unavailable or doesn't answer. Only for calls that may take effect
  * twice, since an earlier attempt with an unknown outcome may still do so.
  *
+ * @param call Gets the number of the attempt, counted from 1.
  * @throws {QuorateError} Any other failure at once, or the last one when the time is over.
  */
 export async function repeat<T>(
-  call: () => Promise<T>,
+  call: (attempts: number) => Promise<T>,
   { clock, signal, forMs = Infinity, after = isTemporary }: RepeatOptions,
 ): Promise<T> {
   const end = clock.now() + forMs;
   const outage = forMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
   for (let attempts = 1; ; attempts += 1) {
     try {
-      return await call();
+      return await call(attempts);
     } catch (error) {
       const delayMs = retryDelayMs(attempts);
       if (!after(error) || clock.now() + delayMs >= end) throw error;

@@ -7,18 +7,18 @@ import {
   serviceErrorOf,
 } from "@quorate/transport";
 import { errorCodeOf, statusOfCode, type QuorateErrorCode } from "../errors";
+import type { CallRequestOptions } from "../policy/moving-transport";
 import type { AttemptResult } from "./pending-call";
 
 /** Sends a request of calls to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
 export function attempt(
   transport: Pick<Transport, "request">,
-  { subject, payload, timeoutMs, headers }: AttemptRequest,
+  { subject, payload, timeoutMs, headers, isWrite = false }: AttemptRequest,
   settle: (result: AttemptResult) => void,
 ): void {
   try {
-    transport.request(subject, payload, { timeoutMs, headers: withDeadline(headers, timeoutMs) }, (result) =>
-      settle(attemptResultOf(result, subject)),
-    );
+    const options: CallRequestOptions = { timeoutMs, headers: withDeadline(headers, timeoutMs), isWrite };
+    transport.request(subject, payload, options, (result) => settle(attemptResultOf(result, subject)));
   } catch (error) {
     settle(failed("INVALID_ARGUMENT", messageOf(error), false));
   }
@@ -44,6 +44,7 @@ export interface AttemptRequest {
   readonly timeoutMs: number;
   /** Those of the session. */
   readonly headers: Headers;
+  readonly isWrite?: boolean;
 }
 
 /** Converts the result of a transport request, including errors in the headers of an answer. */

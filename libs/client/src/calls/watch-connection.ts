@@ -33,12 +33,12 @@ import {
   type WatchItem,
 } from "@quorate/watch";
 import type { QuorateError } from "../errors";
+import type { WatchThrottles } from "../policy/call-policy";
 import { callError, needsLogin, AccessError } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
-import type { RequestThrottle } from "./request-throttle";
 import { attemptResultOf } from "./transport-failure";
 
 export interface WatchConnectionOptions {
@@ -64,9 +64,6 @@ export interface WatchConnectionOptions {
   readonly answerMs: number;
 }
 
-/** Opens and heartbeats wait apart, so that a flood of new watches doesn't delay the heartbeats of those that work. */
-export type WatchThrottles = Readonly<Record<"open" | "heartbeat", RequestThrottle>>;
-
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
   /** Sends the requests to open a stream, and ends those that the broker denies. Default: `transport`. */
@@ -74,7 +71,9 @@ export interface WatchConnectionDependencies {
   /** Settles when all that the broker has sent so far has arrived. Default: the link to the broker is fast. */
   readonly drained?: (() => Promise<void>) | undefined;
   /** Hears why a stream could not be opened. */
-  readonly outage?: OutageWarning | undefined;
+  readonly outage?: Pick<OutageWarning, "failed" | "succeeded"> | undefined;
+  /** Sees each delivery first, with the revision of its fan-out. If it returns false, the delivery is dropped. */
+  readonly accepts?: (origin: WatchOrigin, revision: Revision) => boolean;
   /** Shared by all streams of a client. Default: requests are sent at once. */
   readonly pace?: WatchThrottles | undefined;
   readonly clock: Clock;
@@ -478,6 +477,8 @@ export class WatchConnection {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
       return;
     }
+    const isOwn = this.#subscriber.bind(message.source, message.delivery.stream);
+    if (isOwn && this.dependencies.accepts?.(message.origin, message.delivery.revision) === false) return;
     const received = this.#subscriber.receive(message.source, message.delivery);
     if (received.kind === "ignored") return;
     if (received.kind === "broken") return this.#reopen();

@@ -1,11 +1,14 @@
 import type { Clock } from "@quorate/base";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { DEFAULT_FRAGMENT_BYTES, TransportCore, type Transport } from "@quorate/transport";
-import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
+import { brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
+import { BrokerChoice, type BrokerConnection } from "../policy/broker-choice";
+import type { LeaderSearch } from "../policy/call-policy";
 import { warnOnce } from "../warnings";
 import { ApplicationLink } from "./application-link";
 import { privacyError, type BrokerGreeting, type PrivacyCheck } from "./broker-privacy";
 import { Denials } from "./denials";
+import { KnownBrokers } from "./known-brokers";
 import type { NatsConnectionLike } from "./nats-connection";
 
 /** How to reach and log in to the brokers. */
@@ -64,6 +67,8 @@ export interface Connected {
   readonly inboxPrefix: string;
   readonly secrecy: PrivacyCheck;
   readonly denials: Denials;
+  /** `undefined`: the connection is the application's. */
+  readonly choice?: LeaderSearch;
   /** Returns the prefix that this client would have in a cluster, or without knowing one. */
   readonly inboxPrefixIn: (cluster: string | undefined) => string;
   /** Returns the name that the brokers give their own cluster, if a cluster of Quorate could have it. */
@@ -94,6 +99,11 @@ function isShared(options: AnyConnectOptions): options is SharedConnectionOption
   return "connection" in options && options.connection !== undefined;
 }
 
+interface GreetedConnection extends BrokerConnection {
+  readonly greeting: () => BrokerGreeting | undefined;
+  readonly secrecy: PrivacyCheck;
+}
+
 /** Connects to one of the brokers. */
 async function connectToBroker(
   options: BrokerOptions & InboxOptions,
@@ -111,32 +121,55 @@ async function connectToBroker(
   const inboxPrefixIn = (cluster: string | undefined): string =>
     inboxOf(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
   const inboxPrefix = inboxPrefixIn(options.cluster);
-  let broker: BrokerGreeting | undefined;
-  const transport = await NatsTransport.connect(
-    {
-      ...access,
-      inboxPrefix,
-      name: options.name ?? "quorate-client",
-      onBroker: (info) => {
-        broker = info;
-        denials.whyLoginFails = undefined;
+  const known = new KnownBrokers();
+  const dial = async (first?: BrokerAddress): Promise<GreetedConnection> => {
+    let greeting: BrokerGreeting | undefined;
+    let connection: GreetedConnection | undefined = undefined;
+    const isCurrent = (): boolean =>
+      connection === undefined ? first === undefined : connection === choice.current;
+    const transport = await NatsTransport.connect(
+      {
+        ...access,
+        first,
+        inboxPrefix,
+        name: options.name ?? "quorate-client",
+        onAddresses: (addresses) => known.add(addresses),
+        onSilent: () => choice.silent(connection!),
+        onBroker: (info) => {
+          greeting = info;
+          if (isCurrent()) denials.whyLoginFails = undefined;
+        },
+        onNotice: (notice) => {
+          if (!isCurrent()) return;
+          if (notice.kind === "permission-denied") denials.notice(notice.subject);
+          if (notice.kind !== "login-failed") return;
+          denials.whyLoginFails = `cannot log in to the broker: ${notice.reason}`;
+          warnOnce("QUORATE_LOGIN_FAILED", `The client ${denials.whyLoginFails}. It keeps trying.`);
+        },
       },
-      onNotice: (notice) => {
-        if (notice.kind === "permission-denied") denials.notice(notice.subject);
-        if (notice.kind !== "login-failed") return;
-        denials.whyLoginFails = `cannot log in to the broker: ${notice.reason}`;
-        warnOnce("QUORATE_LOGIN_FAILED", `The client ${denials.whyLoginFails}. It keeps trying.`);
-      },
-    },
-    { clock },
-  );
+      { clock },
+    );
+    const secrecy = (): ReturnType<PrivacyCheck> => privacyError(greeting, login !== undefined);
+    return (connection = {
+      transport,
+      secrecy,
+      isPrivate: () => secrecy() === undefined,
+      greeting: () => greeting,
+    });
+  };
+  const brokers = {
+    addresses: (): string[] => known.inOrder(choice.current.transport.broker?.()?.address),
+    dial: (address: string) => dial(known.get(address)),
+  };
+  const choice: BrokerChoice<GreetedConnection> = new BrokerChoice(await dial(), brokers, clock);
   return {
-    transport,
+    transport: choice.transport,
+    choice,
     inboxPrefix,
     inboxPrefixIn,
     denials,
-    secrecy: () => privacyError(broker, login !== undefined),
-    brokerCluster: () => clusterOf(broker),
+    secrecy: () => choice.current.secrecy(),
+    brokerCluster: () => clusterOf(choice.current.greeting()),
   };
 }
 

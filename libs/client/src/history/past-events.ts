@@ -67,6 +67,8 @@ export class PastEvents implements AsyncDisposable {
         this.#connection.consumed(delivery);
       },
       failed: (error) => this.#fail(error),
+      restored: () =>
+        this.#fail(new QuorateError("ABORTED", "the store was restored: read again", "definite")),
     });
     this.#timeout = dependencies.clock.setTimer(options.timeoutMs ?? TIMEOUT_MS, () =>
       this.#fail(new QuorateError("DEADLINE_EXCEEDED", "context deadline exceeded", "definite")),

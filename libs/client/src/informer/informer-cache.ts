@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { binaryString, bytesOfBinaryString } from "@quorate/base";
 import type { KeyValue } from "../values/key-value";
 import { InformerEntry, InvalidEntry, type AnyEntry } from "./informer-entry";
@@ -9,6 +10,7 @@ export type Decode<T> = (keyValue: KeyValue) => T;
 /** The decoded keys of a range at one revision. It is indexed by binary strings, which take less memory than byte arrays. */
 export class InformerCache<T> {
   #entries = new Map<string, AnyEntry<T>>();
+  #isTrusted = true;
 
   constructor(private readonly decode: Decode<T>) {}
 
@@ -40,6 +42,11 @@ export class InformerCache<T> {
     return { key, before, after: undefined, revision };
   }
 
+  /** Called after a restore. Until the next `replace`, a key with the same revision may have another value. */
+  distrust(): void {
+    this.#isTrusted = false;
+  }
+
   /**
    * Replaces all entries by `listed`, the whole range at `revision`.
    *
@@ -53,10 +60,12 @@ export class InformerCache<T> {
     }
     for (const [id, after] of listed) {
       const before = this.#entries.get(id);
-      if (before?.modRevision === after.modRevision) continue;
+      if (before?.modRevision === after.modRevision && (this.#isTrusted || isDeepStrictEqual(before, after)))
+        continue;
       changes.push({ key: after.key, before, after, revision: after.modRevision });
     }
     this.#entries = new Map(listed);
+    this.#isTrusted = true;
     return changes;
   }
 
@@ -64,7 +73,7 @@ export class InformerCache<T> {
   collect(keyValues: readonly KeyValue[], listed: Map<string, AnyEntry<T>>): void {
     for (const keyValue of keyValues) {
       const id = binaryString(keyValue.key);
-      const held = this.#entries.get(id);
+      const held = this.#isTrusted ? this.#entries.get(id) : undefined;
       listed.set(id, held?.modRevision === keyValue.modRevision ? held : this.#entryOf(keyValue));
     }
   }

@@ -58,11 +58,11 @@ const PROGRESS_MS = 100;
 
 /**
  * Caches the decoded keys of a range and keeps them up to date. It reads the range once and then watches it. If the history
- * that the watch needs was compacted, it reads the range again.
+ * that the watch needs was compacted, or the store was restored from a backup, it reads the range again.
  *
  * Guarantees:
  *
- * 1. The cache is the exact state of the range at `revision`, which never falls. A transaction becomes visible as a whole.
+ * 1. The cache is the exact state of the range at `revision`, which falls only after a restore. A transaction becomes visible as a whole.
  * 2. A listener first gets an `added` event for each cached key, then every change once, in order for each key.
  * 3. Changes found by reading the range again are normal events. A key that was created and deleted in between has none.
  * 4. Neither a slow listener nor an invalid value delays the cache.
@@ -76,7 +76,7 @@ export class Informer<T> implements AsyncDisposable {
   readonly #synced = deferred<void>();
   readonly #watched: KeyRange;
   readonly #cache: InformerCache<T>;
-  readonly #connection: WatchStream;
+  #connection: WatchStream;
   readonly #waiters = new RevisionWaiters();
   readonly #listeners = new Set<InformerEvents<T>>();
   readonly #closing = new AbortController();
@@ -86,6 +86,8 @@ export class Informer<T> implements AsyncDisposable {
   /** The traces of those events. */
   #traces: RevisionTraces | undefined;
   #revision = 0;
+  /** Counts the restores. A list that began before one is of no use. */
+  #restores = 0;
   #progressTimer: Timer | undefined;
   /** The error that ended the informer, if it wasn't closed. */
   #failure: Error | undefined;
@@ -104,10 +106,7 @@ export class Informer<T> implements AsyncDisposable {
       if (options.decode === undefined)
         throw invalidArgument("An informer needs the option decode, such as (keyValue) => keyValue.json()");
       this.#watched = rangeOf(watched);
-      this.#connection = newWatchConnection(dependencies, {
-        receive: (items, delivery, traces) => this.#receive(items, delivery, traces),
-        failed: (error) => this.#finish(error),
-      });
+      this.#connection = this.#connect();
     } catch (error) {
       // Like every failure it is thrown where the caller waits.
       [this.#watched, this.#connection] = [everyKey(), NO_STREAM];
@@ -206,18 +205,38 @@ export class Informer<T> implements AsyncDisposable {
     return this.options.keysMax ?? KEYS_MAX;
   }
 
+  #connect(): WatchStream {
+    return newWatchConnection(this.dependencies, {
+      receive: (items, delivery, traces) => this.#receive(items, delivery, traces),
+      failed: (error) => this.#finish(error),
+      restored: () => {
+        this.#restores += 1;
+        this.#cache.distrust();
+        this.#connection = this.#connect();
+        this.#listAgain();
+      },
+    });
+  }
+
+  #listAgain(): void {
+    this.#watcher = undefined;
+    this.#received = [];
+    void this.#list();
+  }
+
   async #list(): Promise<void> {
+    const restores = this.#restores;
     const { pageKeys = PAGE_KEYS } = this.options;
     const { clock } = this.dependencies;
     const { signal } = this.#closing;
     try {
-      await listWithRetries((keys) => this.#listOnce(keys), { pageKeys, clock, signal });
+      await listWithRetries((keys) => this.#listOnce(keys, restores), { pageKeys, clock, signal });
     } catch (error) {
       this.#finish(error as Error);
     }
   }
 
-  async #listOnce(pageKeys: number): Promise<void> {
+  async #listOnce(pageKeys: number, restores: number): Promise<void> {
     const { signal } = this.#closing;
     const keysMax = this.#keysMax;
     const listed = new Map<string, AnyEntry<T>>();
@@ -227,7 +246,8 @@ export class Informer<T> implements AsyncDisposable {
       this.#cache.collect(page.keyValues, listed);
       if (listed.size > keysMax) throw new InformerFullError(keysMax);
     }
-    if (this.isEnded) return;
+    if (this.isEnded || restores !== this.#restores) return;
+    this.#revision = Math.min(this.#revision, revision);
     this.#notify(this.#cache.replace(listed, revision));
     this.#watch((revision + 1) as Revision);
     this.#reached(revision);
@@ -262,9 +282,7 @@ export class Informer<T> implements AsyncDisposable {
         if (item.watchers.some((watcher) => watcher === this.#watcher)) this.#reached(item.revision);
         return;
       case "compacted":
-        this.#watcher = undefined;
-        this.#received = [];
-        return void this.#list();
+        return this.#listAgain();
       default:
         return assertNever(item);
     }

@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { QuorateError, type QuorateErrorCode } from "../errors";
 import { OutageWarning } from "../calls/outage-warning";
-import { retryDelayMs } from "../calls/pending-call";
+import { retryDelayMs } from "../policy/retries";
 import { delay } from "../calls/repeat";
 
 export interface RetryOptions {

@@ -1,5 +1,6 @@
 import { untilAborted } from "../calls/abort";
 import { repeat } from "../calls/repeat";
+import { step } from "../policy/retries";
 import { exactly } from "../values/key-range";
 import type { RangeResult } from "../values/results";
 import type { QueueContext } from "./queue-context";
@@ -7,7 +8,6 @@ import type { QueueContext } from "./queue-context";
 const REVISION_DIGITS = 16;
 const COUNT_DIGITS = 9;
 const READ_MS = 10_000;
-const ANSWER_MS = 2000;
 
 /**
  * Makes the ids of new jobs, whose order is that of the queue: `REVISION-PRODUCER-COUNT`, where the revision was read just before. A job
@@ -37,8 +37,8 @@ export class JobIds {
     const { client, clock, keys } = this.context;
     const read = this.#last.then(async () => {
       this.#read = undefined;
-      const attempt = (): Promise<RangeResult> =>
-        client.range(exactly(keys.of("jobs")), { timeoutMs: ANSWER_MS });
+      const attempt = (attempts: number): Promise<RangeResult> =>
+        client.range(exactly(keys.of("jobs")), step(attempts));
       return (await repeat(attempt, { clock, forMs: READ_MS })).revision;
     });
     this.#last = read.catch(() => undefined);

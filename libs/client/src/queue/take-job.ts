@@ -9,8 +9,6 @@ import type { QueueContext } from "./queue-context";
 import { keysRead } from "./queue-keys";
 import type { WorkerLease } from "./worker-lease";
 
-const ANSWER_MS = 2000;
-
 /**
  * Takes the first of `ids` that is still ready. Returns `undefined` if it got none. It waits for the outcome also after the lease has
  * ended, because only a take that is known can be excused.
@@ -23,7 +21,7 @@ export async function takeJob(
   using _use = lease.use();
   // The marker guards only the branch `then`, and the other candidates are taken in `otherwise`. So the whole take is nested.
   const plan = { conditions: [], then: [operation.txn(context.keys.take(ids, lease.id))], otherwise: [] };
-  const options = { timeoutMs: ANSWER_MS, signal: context.looseEnds.closed, decideMs: Infinity };
+  const options = { signal: context.looseEnds.closed, decideMs: Infinity };
   let isApplied = false;
   try {
     const decision = await commitWithKnownOutcome(plan, options, context);

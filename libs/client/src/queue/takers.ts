@@ -3,10 +3,10 @@ import { maxOf } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
 import { deferred, type Deferred } from "../calls/deferred";
 import { OutageWarning } from "../calls/outage-warning";
-import { retryDelayMs } from "../calls/pending-call";
 import { isExhausted } from "../calls/refusals";
 import { cancelled, delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
+import { retryDelayMs, step } from "../policy/retries";
 import { between } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
@@ -24,7 +24,6 @@ import { WorkerLease } from "./worker-lease";
 const CANDIDATES = 8;
 /** The jobs that are taken after one read. */
 const TAKES_MAX = 32;
-const ANSWER_MS = 2000;
 /**
  * A suspect is a job that may have crashed its worker. `work` begins no second suspect until the handler of the first has run so long. The
  * wait must end, because a handler may need the result of another job.
@@ -238,7 +237,7 @@ export class Takers {
     const { client, ttlSeconds, looseEnds } = this.context;
     if (this.#lease?.isAlive !== true) {
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
-      const granted = await client.lease(ttlSeconds, { signal, timeoutMs: ANSWER_MS });
+      const granted = await client.lease(ttlSeconds, { signal, ...step() });
       granted.lost.addEventListener("abort", this.#noteOutage);
       this.#lease = new WorkerLease(granted, this.context);
     }

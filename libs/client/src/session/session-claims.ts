@@ -11,8 +11,6 @@ import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
 
-const ANSWER_MS = 2000;
-
 /** Gives each claim of a session its part of the session's lease, and a key of its own: `NAME/LEASE-NUMBER`. */
 export class SessionClaims implements ClaimSource {
   #made = 0;
@@ -84,7 +82,7 @@ class SharedLease implements ClaimLease {
 
   async #decided(plan: TransactionPlan): Promise<TransactionResult> {
     const { clock } = this.dependencies;
-    const options = { timeoutMs: ANSWER_MS, signal: this.lost, decideMs: Infinity };
+    const options = { signal: this.lost, decideMs: Infinity };
     for (;;) {
       // If it stays undecided, its marker has expired, so it can't take effect any more.
       const decision = await repeat(() => commitWithKnownOutcome(plan, options, this.dependencies), {

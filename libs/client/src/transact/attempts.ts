@@ -1,10 +1,12 @@
-import { binaryString, type Timer, backOffMs, BackOff } from "@quorate/base";
+import { binaryString, type Timer, backOffMs } from "@quorate/base";
 import { QuorateError } from "../errors";
 import type { KeyRange } from "../values/key-range";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import type { CallOptions } from "../calls/pending-call";
 import { isRefusal } from "../calls/refusals";
-import { repeat } from "../calls/repeat";
+import { isTemporary, repeat } from "../calls/repeat";
+import type { Admission } from "../policy/admission";
+import { step } from "../policy/retries";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
 import type { TransactionPlan } from "../kv/transaction";
@@ -25,6 +27,8 @@ export interface TransactDependencies extends CommitDependencies {
   };
   readonly keys: KeySpace;
   readonly turns: KeyTurns;
+  /** Default: every transaction begins at once. */
+  readonly admission?: Admission | undefined;
 }
 
 export type TransactionFunction<T> = (tx: Transaction) => T | Promise<T>;
@@ -42,8 +46,6 @@ interface AttemptOptions {
   readonly turn: Turn;
 }
 
-const ANSWER_MS = 1000;
-const ANSWER_MS_MAX = 5000;
 /** The pauses after failures. */
 const BACK_OFF = { firstMs: 8, maxMs: 500 };
 /** The pause after each loss to another client. It is counted in commits, so it is short on an idle machine and long on a busy one. */
@@ -54,13 +56,10 @@ const TURN_MS = 1000;
 
 /** The attempts of one call of `transact`. */
 export class Attempts<T> {
-  readonly #answerTimeouts = new BackOff({ firstMs: ANSWER_MS, maxMs: ANSWER_MS_MAX });
-  readonly #aborted: { readonly signal?: AbortSignal };
   /** `undefined` if the transaction is too large for the steps of a reservation. */
   #reservation: Reservation | undefined = new Reservation();
   #count = 0;
   #losses = 0;
-  #answerMs = 0;
   #startedAt = 0;
   /** How long the function ran the last time, without the wait for its turn. */
   #functionMs = 0;
@@ -73,14 +72,11 @@ export class Attempts<T> {
     private readonly run: TransactionFunction<T>,
     private readonly options: AttemptOptions,
     private readonly dependencies: TransactDependencies,
-  ) {
-    this.#aborted = options.signal === undefined ? {} : { signal: options.signal };
-  }
+  ) {}
 
   /** @param isLast The last attempt ignores reservations: it fails only if something has changed. */
   async next(isLast: boolean): Promise<AttemptResult<T>> {
     this.#count += 1;
-    this.#answerMs = this.#answerTimeouts.next();
     const scope = new TransactionScope({ read: (...what) => this.#readInTurn(...what) });
     let value: T;
     this.#compacted = undefined;
@@ -103,7 +99,7 @@ export class Attempts<T> {
       return await this.#commitInTurn(scope, value, isLast);
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
-      if (error.code === "UNAVAILABLE") return this.#failed(error);
+      if (isTemporary(error)) return this.#failed(error);
       throw isRefusal(error, "too-many-operations") ? tooLarge(scope, error) : error;
     }
   }
@@ -134,13 +130,14 @@ export class Attempts<T> {
   async #read(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
     const { client, clock } = this.dependencies;
     const { signal, turn } = this.options;
-    // On a slow link a large range needs long, and only the caller knows how long is too long. Half of the time is kept for another
-    // attempt, because the request may be lost.
-    const timeouts = new BackOff({ firstMs: this.#answerMs, maxMs: Infinity });
-    const timeoutMs = (): number =>
-      Math.min(timeouts.next(), Math.max(ANSWER_MS_MAX, (turn.end - clock.now()) / 2));
-    const attempt = (): Promise<RangeResult> =>
-      client.range(range, { revision, limit, timeoutMs: timeoutMs(), ...this.#aborted });
+    // On a slow link a large range needs long, and only the caller knows how long is too long.
+    const attempt = (attempts: number): Promise<RangeResult> =>
+      client.range(range, {
+        revision,
+        limit,
+        signal,
+        ...step(attempts, turn.end - clock.now()),
+      });
     try {
       return await repeat(attempt, { clock, signal, forMs: turn.end - clock.now() });
     } catch (error) {
@@ -171,7 +168,7 @@ export class Attempts<T> {
 
   async #commit(scope: TransactionScope, keys: ReservationKeys): Promise<Decision> {
     const reservation = this.#reservation;
-    const options = { timeoutMs: this.#answerMs, ...this.#aborted };
+    const options = { attempts: this.#count, signal: this.options.signal };
     if (reservation === undefined) return commitWithKnownOutcome(scope.plan, options, this.dependencies);
     // A call that has lost with a reservation loses to plain writes. It must not keep the others waiting.
     const reserves = this.#losses >= PAUSE_COMMITS.length && !reservation.isHeld;

@@ -18,13 +18,14 @@
  * If somebody else has deleted or changed the marker, the outcome stays unknown. A marker that didn't exist before needs one more check:
  * see `findInHistory`.
  */
-import { type Clock, BackOff } from "@quorate/base";
+import type { Clock } from "@quorate/base";
 import { AccessError } from "../calls/access-error";
 import { QuorateError } from "../errors";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { withDeadline } from "../calls/abort";
 import { repeat } from "../calls/repeat";
+import { step } from "../policy/retries";
 import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
 import {
   compare,
@@ -61,7 +62,9 @@ export type Decision =
   /** It has had no effect and never will. The conditions may be met or not. */
   | { readonly kind: "never" };
 
-export interface CommitOptions extends Pick<CallOptions, "timeoutMs" | "signal"> {
+export interface CommitOptions extends Pick<CallOptions, "signal"> {
+  /** Which attempt of its operation this is: see `step`. Default: the first. */
+  readonly attempts?: number;
   /**
    * Milliseconds in which an unanswered transaction has to be decided. Default: 20,000. After a minute the marker has expired:
    * it is still unknown whether the transaction took effect, but it can't do so any more.
@@ -70,8 +73,6 @@ export interface CommitOptions extends Pick<CallOptions, "timeoutMs" | "signal">
 }
 
 const DECIDE_MS = 20_000;
-const ANSWER_MS = 1000;
-const ANSWER_MS_MAX = 8000;
 
 /**
  * Commits a transaction together with a marker, and returns what became of it.
@@ -95,7 +96,7 @@ export async function commitWithKnownOutcome(
       .if(...plan.conditions, isUnchanged)
       .then(...plan.then, put(attempt))
       .else(...plan.otherwise, get)
-      .commit({ timeoutMs: options.timeoutMs, signal: options.signal });
+      .commit({ ...step(options.attempts), signal: options.signal });
     const result = { ...answer, results: answer.results.slice(0, -1) };
     if (answer.succeeded) marker.revision = answer.revision;
     else if ((keyOf(answer)?.modRevision ?? 0) !== marker.revision) {
@@ -127,11 +128,11 @@ export async function commitWithKnownOutcome(
 async function moveMarkers(
   denial: AccessError,
   marker: Marker,
-  { timeoutMs, signal }: CommitOptions,
+  { attempts, signal }: CommitOptions,
   { markers }: CommitDependencies,
 ): Promise<void> {
   for (const prefix of new Set([marker.prefix, ...markers.prefixes])) {
-    if (!(await markers.mayUse(prefix, { timeoutMs, signal }))) continue;
+    if (!(await markers.mayUse(prefix, { ...step(attempts), signal }))) continue;
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
@@ -152,13 +153,10 @@ async function decide(
   const { isUnchanged, put, get } = markerSteps(marker);
   const never = `not ${attempt}`;
   const exclude = client.txn().if(isUnchanged).then(put(never)).else(get);
-  const aborted = signal === undefined ? {} : { signal };
-  // The timeout begins short, because an answer may be lost, and grows, because the cluster may be slow.
-  const timeouts = new BackOff({ firstMs: ANSWER_MS, maxMs: ANSWER_MS_MAX });
   let answer: TransactionResult;
   try {
-    const commit = (): Promise<TransactionResult> =>
-      exclude.commit({ timeoutMs: timeouts.next(), ...aborted });
+    const commit = (attempts: number): Promise<TransactionResult> =>
+      exclude.commit({ ...step(attempts), signal });
     answer = await repeat(commit, { clock, signal, forMs: decideMs });
   } catch {
     throw cause;

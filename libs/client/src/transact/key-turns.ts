@@ -80,6 +80,8 @@ export interface TurnOptions {
   /** The timeout begins anew with each write of a call that stands before this one, up to this time in all. */
   readonly timeoutMsMax: number;
   readonly signal: AbortSignal | undefined;
+  /** Called when the call has to wait for others. */
+  readonly waits: () => void;
 }
 
 /** The turn of one call. Disposing of it lets the next call go. */
@@ -158,7 +160,8 @@ export class Turn implements Disposable {
 
   async #wait(): Promise<void> {
     const { clock, turns } = this.dependencies;
-    const { timeoutMs, signal } = this.options;
+    const { timeoutMs, signal, waits } = this.options;
+    waits();
     const woken = new Promise<void>((resolve) => (this.#place.wake = resolve));
     const prolong = (): void => {
       this.#end = Math.min(this.#endMax, Math.max(this.#end, turns.lastMove(this.#place) + timeoutMs));

@@ -3,6 +3,7 @@ import { AccessError } from "../calls/access-error";
 import type { CallOptions } from "../calls/pending-call";
 import { repeat } from "../calls/repeat";
 import { compare, operation, type TransactionBuilder } from "../kv/transaction";
+import { step } from "../policy/retries";
 import type { LeaseGrant, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
@@ -29,7 +30,6 @@ const TTL_SECONDS = 60;
 const NEEDED_MS = 40_000;
 /** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
 const GRANT_MS = 10_000;
-const GRANT_ATTEMPT_MS = 2000;
 
 interface MarkerLease {
   readonly id: bigint;
@@ -121,18 +121,17 @@ export class Markers {
   }
 
   async #grant(): Promise<void> {
-    const grant = async (): Promise<void> => {
+    const grant = async (attempts: number): Promise<void> => {
       const sentAt = this.clock.now();
       // It is safe to repeat: a lease whose answer was lost has no keys and expires.
       let revision = 0;
       const { id, ttlSeconds } = await this.client().grantLease(TTL_SECONDS, {
-        timeoutMs: GRANT_ATTEMPT_MS,
+        ...step(attempts),
         onHeader: (header) => (revision = header.revision),
       });
       // A transaction must not be the first to try: if its refusal were lost, nothing could tell its outcome.
       const [own] = this.prefixes;
-      if (own !== SHARED_PREFIX)
-        this.#isSharing ??= !(await this.mayUse(own, { timeoutMs: GRANT_ATTEMPT_MS }));
+      if (own !== SHARED_PREFIX) this.#isSharing ??= !(await this.mayUse(own, step(attempts)));
       this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], made: 0, revision };
     };
     await repeat(grant, { clock: this.clock, forMs: GRANT_MS });

@@ -40,9 +40,12 @@ export async function transact<T>(
   if (typeof run !== "function")
     throw invalidArgument("transact needs a function: transact(async (tx) => { … })");
   const { signal, timeoutMs = TIMEOUT_MS, attemptsMax = Infinity, onHeader } = options;
-  const { clock } = dependencies;
+  const { clock, admission } = dependencies;
   const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
-  using turn = new Turn({ timeoutMs, timeoutMsMax, signal }, dependencies);
+  const leavePlace = (): void => place?.[Symbol.dispose]();
+  using turn = new Turn({ timeoutMs, timeoutMsMax, signal, waits: leavePlace }, dependencies);
+  const entered = admission?.enter({ timeoutMs, signal });
+  using place = entered instanceof Promise ? await entered : entered;
   const attempts = new Attempts(run, { signal, turn }, dependencies);
   for (let attempt = 1; ; attempt += 1) {
     if (signal?.aborted === true) throw cancelled(signal);
@@ -53,6 +56,7 @@ export async function transact<T>(
       return result.value;
     }
     if (attempt >= attemptsMax || clock.now() + result.pauseMs >= turn.end) throw givenUp(attempt, result);
+    leavePlace();
     if (result.pauseMs > 0) await delay(clock, result.pauseMs, signal);
   }
 }

@@ -6,16 +6,20 @@ import type { ClientTransport, WatchListener, WatchStream } from "../calls/clien
 import type { ClientSpan, ClientSpans } from "../calls/client-spans";
 import type { RequestLogin } from "../calls/login-session";
 import { OutageWarning } from "../calls/outage-warning";
-import { RequestThrottle } from "../calls/request-throttle";
 import type { KeySpace } from "../kv/key-space";
-import { WatchConnection, type WatchThrottles } from "../calls/watch-connection";
+import { WatchConnection } from "../calls/watch-connection";
+import type { CallPolicy } from "../policy/call-policy";
+import { MovingTransport } from "../policy/moving-transport";
+import { RestoreCheck, type KnownStore } from "./restore-check";
 
 /** The client's parts that a watch uses. */
 export interface WatchPorts {
   readonly transport: ClientTransport;
   /** Sends the requests to open a stream. Default: `transport`. */
   readonly requests?: Pick<ClientTransport, "request"> | undefined;
-  readonly pace?: WatchThrottles | undefined;
+  readonly policy?: Pick<CallPolicy, "watchThrottles" | "watchUnserved"> | undefined;
+  /** Default: a restore isn't noticed. */
+  readonly store?: KnownStore | undefined;
   readonly spans?: ClientSpans | undefined;
   readonly subjects: PublicSubjects;
   /** The keys that the watcher sees. */
@@ -46,12 +50,6 @@ export const NO_STREAM: WatchStream = {
 const WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
 const ANSWER_MS = 1000;
-/** Heartbeats slow down when a fan-out can't answer them all. The wait has a limit, because a fan-out closes a stream after 6 s of silence. */
-const HEARTBEAT_WAIT_MS_MAX = 3000;
-
-export function newWatchThrottles(clock: Clock): WatchThrottles {
-  return { open: new RequestThrottle(clock), heartbeat: new RequestThrottle(clock, HEARTBEAT_WAIT_MS_MAX) };
-}
 
 /** Opens a watch stream: at the client address, or on the subjects that applications may use. */
 export function newWatchConnection(ports: WatchPorts, listener: WatchListener): WatchStream {
@@ -93,16 +91,31 @@ function connectIn(span: ClientSpan, ports: WatchPorts, listener: WatchListener)
 }
 
 function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
-  const { transport, subjects, inboxPrefix, randomId } = ports;
+  const { transport, subjects, inboxPrefix, randomId, policy, store } = ports;
   if ("openWatch" in transport) return transport.openWatch(listener, ports.login);
   const name = randomId().toString(36);
-  return new WatchConnection(
+  const outage = new OutageWarning("A watch", ports.clock);
+  let isClosed = false;
+  const close = (): void => {
+    isClosed = true;
+    connection.close();
+  };
+  const restored = (revision: number): void => {
+    if (isClosed) return;
+    close();
+    listener.restored(revision);
+  };
+  const check = store && new RestoreCheck(store, ports.clock, restored);
+  const connection: WatchConnection = new WatchConnection(
     {
       named: ports.named,
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
       get deliverSubject() {
-        return `${transport.inboxPrefix?.() ?? inboxPrefix}.${name}`;
+        // A new subject makes the stream reopen at once. Its fan-out is probably out of the new broker's reach.
+        const moves =
+          transport instanceof MovingTransport && transport.moves > 0 ? `-${transport.moves}` : "";
+        return `${transport.inboxPrefix?.() ?? inboxPrefix}.${name}${moves}`;
       },
       windowBytes: WINDOW_BYTES,
       heartbeatMs: HEARTBEAT_MS,
@@ -116,7 +129,28 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       consumer: (items, delivery, _origin, traces) => listener.receive(items, delivery, traces),
       refused: listener.failed,
       interrupted: listener.interrupted,
-      outage: new OutageWarning("A watch", ports.clock),
+      lost: () => check?.interrupted(),
+      accepts: (origin, revision) => check?.accepts(origin, revision) ?? true,
+      pace: policy?.watchThrottles,
+      outage: {
+        succeeded: () => outage.succeeded(),
+        failed: (why) => {
+          outage.failed(why);
+          policy?.watchUnserved();
+        },
+      },
     },
   );
+  return {
+    get hasUnsentCommands() {
+      return connection.hasUnsentCommands;
+    },
+    create: (spec, next, headers) => {
+      check?.watchesFrom(next);
+      return connection.create(spec, next, headers);
+    },
+    progress: (watchers) => connection.progress(watchers),
+    consumed: (delivery) => connection.consumed(delivery),
+    close,
+  };
 }

@@ -46,13 +46,25 @@ export interface WatchEvent extends Traced {
   readonly previous: KeyValue | undefined;
 }
 
-/** The next events were compacted. Read the keys again and watch from that revision. */
+/** The next events were compacted, or the store was restored from a backup. Read the keys again and watch from that revision. */
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
 
-  constructor(readonly compactRevision: number) {
-    super(`Cannot watch: the history before revision ${compactRevision} has been compacted`);
+  /** Set if the store was restored or replaced. Events that the watch has delivered may be undone, and revisions may have gone back. */
+  declare readonly isRestored?: true;
+
+  /** @param compactRevision The oldest revision that can be watched. After a restore, the next one of the new store. */
+  constructor(
+    readonly compactRevision: number,
+    isRestored = false,
+  ) {
+    super(
+      isRestored
+        ? `Cannot watch: the store was restored or replaced, and its history goes on at revision ${compactRevision}`
+        : `Cannot watch: the history before revision ${compactRevision} has been compacted`,
+    );
+    if (isRestored) this.isRestored = true;
   }
 }
 
@@ -159,6 +171,7 @@ export class Watch
     const connection = newWatchConnection(dependencies, {
       receive: (items, delivery, traces) => this.#receive(items, delivery, traces),
       failed: (error) => this.#finish(error),
+      restored: (revision) => this.#finish(new WatchCompactedError(revision + 1, true)),
       interrupted: options.onInterrupted,
     });
     const wanted = {

@@ -11,6 +11,7 @@ const TEXTS = {
   "auth-revision-old": "etcdserver: revision of auth store is old",
   "too-many-requests": "too many requests",
   "too-much-history": "Try again in",
+  "no-leader": "etcdserver: no leader",
   "no-space": "space exceeded",
   "too-many-operations": "too many operations in txn request",
   "auth-not-enabled": "etcdserver: authentication is not enabled",

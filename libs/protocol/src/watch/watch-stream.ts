@@ -51,6 +51,8 @@ export interface WatchOrigin extends AuthStamp {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly term: number;
+  /** Tells apart clusters with the same id. */
+  readonly lineageMark?: number | undefined;
 }
 
 export type WatchDeliveryMessage =
@@ -135,13 +137,14 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   }
   const { source, origin, delivery } = message;
   const { stream, sequence, commands, revision, behind } = delivery;
-  const { term, authVersion = 0 } = origin;
+  const { term, authVersion = 0, lineageMark = 0 } = origin;
   const items = delivery.items.map((item) =>
     item.kind === "events" ? item : wire.WatchItem.encode(wireItem(item)).finish(),
   );
   const traces = encodeRevisionTraces(message.traces);
   let size = 4 * FIXED_ID_SIZE + packedSize(behind) + repeatedSize(traces);
-  for (const number of [sequence, commands, revision, term, authVersion]) size += numberSize(number);
+  for (const number of [sequence, commands, revision, term, authVersion, lineageMark])
+    size += numberSize(number);
   for (const item of items) size += fieldSize("kind" in item ? fieldSize(eventsSize(item)) : item.length);
   const writer = new PartWriter(size, Buffer.allocUnsafe);
   writer.fixedId(1, source);
@@ -159,6 +162,7 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   writer.number(11, term);
   writer.number(12, authVersion);
   for (const trace of traces) writer.bytes(13, trace);
+  writer.number(14, lineageMark);
   return writer.takeWhole();
 }
 
@@ -199,6 +203,7 @@ export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
       memberId: unsignedId(message.memberId),
       term: counterOf(message.term, "term"),
       ...authStampOf(message),
+      ...(message.lineageMark !== 0 && { lineageMark: message.lineageMark }),
     },
     delivery: {
       stream,

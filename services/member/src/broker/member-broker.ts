@@ -43,6 +43,7 @@ export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | 
   Pick<BrokerRoutes, "connect" | "redial"> & {
     /** See {@link NatsEntrance.gatewayWay}. `undefined`: applications connect to the broker itself. */
     readonly gatewayWay: ShortWay | undefined;
+    readonly lameDuck: NatsEntrance["lameDuck"] | undefined;
   };
 
 export interface MemberBrokerDependencies {
@@ -140,6 +141,7 @@ export async function startMemberBroker(
       return broker.id;
     },
     gatewayWay: entrance?.gatewayWay(cluster),
+    lameDuck: entrance?.lameDuck,
     keptOut: () => broker.keptOut(),
     connect: (peerUrls) => routes.connect(peerUrls),
     redial: (peerUrls) => routes.redial(peerUrls),

@@ -206,20 +206,23 @@ async function connect(
   try {
     return await withFoundLogin(address, ({ servers, cluster, timeoutMs, flags }) => {
       const { brokerCredentials, brokerTrustedCaFile, brokerCertFile, brokerKeyFile } = flags;
-      return QuorateClient.connect({
-        servers: servers.split(","),
-        cluster,
-        checkCluster: false, // a command that gets no answer looks for the reason itself
-        name: "quorate-cli",
-        timeoutMs,
-        credentials,
-        credentialsFile: brokerCredentials,
-        tls: { trustedCaFile: brokerTrustedCaFile, certFile: brokerCertFile, keyFile: brokerKeyFile },
-        onDenied: (subject) => {
-          const isOptional = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
-          if (!isOptional) denied.notice(subject);
+      return QuorateClient.connect(
+        {
+          servers: servers.split(","),
+          cluster,
+          checkCluster: false, // a command that gets no answer looks for the reason itself
+          name: "quorate-cli",
+          timeoutMs,
+          credentials,
+          credentialsFile: brokerCredentials,
+          tls: { trustedCaFile: brokerTrustedCaFile, certFile: brokerCertFile, keyFile: brokerKeyFile },
+          onDenied: (subject) => {
+            const isOptional = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
+            if (!isOptional) denied.notice(subject);
+          },
         },
-      });
+        { staysWithoutLeader: true },
+      );
     });
   } catch (cause) {
     throw brokerError(address, cause);

@@ -33,7 +33,7 @@ export type Revision = Parameters<WatchStream["create"]>[1];
 type WatchItem = Parameters<WatchListener["receive"]>[0][number];
 export type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
 
-export interface EndpointWatchListener extends Omit<WatchListener, "receive"> {
+export interface EndpointWatchListener extends Omit<WatchListener, "receive" | "restored"> {
   /** Leaves a member that knows no leader, if there is another address. */
   readonly needsLeader?: boolean;
   readonly receive?: WatchListener["receive"];

@@ -66,6 +66,8 @@ export interface SubscriberStreamsOptions {
   readonly streamIdleMs: number;
   /** Streams served at once. Further ones are refused, and subscribers ask another fan-out. */
   readonly streamsMax: number;
+  /** Returns the mark of the cluster that is served, if it has one. By it, applications notice a restore. */
+  readonly lineageMark?: () => number | undefined;
 }
 
 export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
@@ -381,7 +383,12 @@ export class SubscriberStreams {
   }
 
   get #origin(): WatchOrigin {
-    return { ...this.dependencies.origin(), ...this.dependencies.permissions.stamp };
+    const lineageMark = this.options.lineageMark?.();
+    return {
+      ...this.dependencies.origin(),
+      ...this.dependencies.permissions.stamp,
+      ...(lineageMark && { lineageMark }),
+    };
   }
 
   get #isFull(): boolean {

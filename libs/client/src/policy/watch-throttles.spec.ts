@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { newWatchThrottles } from "./new-watch-connection";
+import { newWatchThrottles } from "./call-policy";
 
 it("slows the heartbeats of 20,000 watches to what a fan-out answers, and no stream is silent for 6 s", () => {
   const time = new VirtualTime();

@@ -1,0 +1,129 @@
+/**
+ * Limits how many transactions begin at once.
+ *
+ * A transaction reads and then commits. If all began at once under overload, the cluster would spend its time on reads whose commits
+ * never get a turn. So a new transaction waits until earlier ones have ended.
+ *
+ * The function of a transaction may take any time, and may wait for another transaction. So places are taken back while their
+ * holders leave the lanes unused.
+ */
+import type { Clock, Timer } from "@quorate/base";
+import { cancelled } from "../calls/repeat";
+import { QuorateError } from "../errors";
+import type { Lane } from "./lane";
+
+export interface AdmissionRequest {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+interface Waiter {
+  readonly timeoutMs: number;
+  readonly deadline: number;
+  readonly admit: (place: Disposable) => void;
+}
+
+const PLACE_MS = 50;
+/** The round trips of a usual transaction, with a margin. */
+const ROUND_TRIPS = 4;
+
+export class Admission {
+  readonly #waiters = new Set<Waiter>();
+  /** When each was taken, oldest first. */
+  readonly #places = new Map<Disposable, number>();
+  #timer: Timer | undefined;
+  #isOpen = false;
+
+  constructor(
+    private readonly waitersMax: number,
+    private readonly lanes: { readonly writes: Lane; readonly reads: Lane },
+    private readonly clock: Clock,
+  ) {}
+
+  /**
+   * Returns a place, at once if one is free. Dispose of it when the transaction ends, or waits for something else than the cluster.
+   *
+   * @throws {QuorateError} The transaction has not begun: its time is over, its signal was aborted, or too many wait.
+   */
+  enter({ timeoutMs, signal }: AdmissionRequest): Disposable | Promise<Disposable> {
+    if (this.#waiters.size === 0 && this.#hasRoom()) return this.#takePlace();
+    if (signal?.aborted === true) throw cancelled(signal);
+    if (this.#waiters.size >= this.waitersMax) {
+      const message = `too many calls at once: ${this.#waiters.size} transactions have not begun yet`;
+      throw new QuorateError("RESOURCE_EXHAUSTED", message, "definite");
+    }
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        this.#waiters.delete(waiter);
+        timer.cancel();
+        signal?.removeEventListener("abort", abort);
+      };
+      const abort = (): void => (leave(), reject(cancelled(signal!)));
+      const timer = this.clock.setTimer(timeoutMs, () => {
+        leave();
+        reject(
+          new QuorateError("DEADLINE_EXCEEDED", `context deadline exceeded: ${BEHIND_OTHERS}`, "definite"),
+        );
+      });
+      const admit = (place: Disposable): void => (leave(), resolve(place));
+      const waiter = { timeoutMs, deadline: this.clock.now() + timeoutMs, admit };
+      signal?.addEventListener("abort", abort, { once: true });
+      this.#waiters.add(waiter);
+      this.#tickLater();
+    });
+  }
+
+  /** Lets all transactions begin. The client is being closed, which they learn from their first call. */
+  open(): void {
+    this.#isOpen = true;
+    for (const waiter of this.#waiters) waiter.admit(this.#takePlace());
+  }
+
+  get #usualMs(): number {
+    return ROUND_TRIPS * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
+  }
+
+  /** A transaction has about two calls in flight, so half as many may run. */
+  #hasRoom(): boolean {
+    const { reads, writes } = this.lanes;
+    const limit = Math.min(reads.limit, writes.limit) / 2;
+    if (this.#isOpen) return true;
+    if (reads.steps + writes.steps >= 2 * limit) return false;
+    if (this.#places.size < limit) return true;
+    const [oldest, takenAt] = this.#places.entries().next().value!;
+    const isIdle = 2 * (reads.steps + writes.steps) < limit && this.clock.now() - takenAt >= PLACE_MS;
+    return isIdle && this.#places.delete(oldest);
+  }
+
+  #takePlace(): Disposable {
+    const place: Disposable = {
+      [Symbol.dispose]: () => {
+        if (this.#places.delete(place)) this.#admitWaiting();
+      },
+    };
+    this.#places.set(place, this.clock.now());
+    return place;
+  }
+
+  /** Skips those that have too little time left, for the same reason as a lane does. They end at their deadlines. */
+  #admitWaiting(): void {
+    for (const waiter of this.#waiters) {
+      const neededMs = Math.min(this.#usualMs, waiter.timeoutMs / 3);
+      if (waiter.deadline - this.clock.now() < neededMs) this.#waiters.delete(waiter);
+      else if (this.#hasRoom()) waiter.admit(this.#takePlace());
+      else return;
+    }
+  }
+
+  #tickLater(): void {
+    this.#timer ??= this.clock.setTimer(PLACE_MS, () => {
+      this.#timer = undefined;
+      this.#admitWaiting();
+      if (this.#waiters.size > 0) this.#tickLater();
+    });
+  }
+}
+
+/** The end of the message of a call that was never sent. */
+export const BEHIND_OTHERS =
+  "it waited behind other calls of this client, which the cluster has not answered";

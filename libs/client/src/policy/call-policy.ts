@@ -1,0 +1,93 @@
+/**
+ * The one place that decides where a client connects, how much it has in flight, and when it tries again.
+ *
+ * | question                           | answer                                                     |
+ * | ---------------------------------- | ---------------------------------------------------------- |
+ * | which broker                       | broker-choice.ts, carried out by moving-transport.ts       |
+ * | how many calls, and which are lost | lane.ts                                                    |
+ * | how many transactions              | admission.ts                                               |
+ * | how many requests of watches       | request-throttle.ts                                        |
+ * | how long until the next attempt    | retries.ts                                                 |
+ *
+ * It has no I/O of its own, so the simulation runs it unchanged.
+ */
+import type { Clock } from "@quorate/base";
+import { Admission } from "./admission";
+import type { BrokerChoice, HealthCheckOptions } from "./broker-choice";
+import { Lane, type AttemptEnd, type LaneCall } from "./lane";
+import { RequestThrottle } from "./request-throttle";
+
+/** What a call waits for in the cluster. "itself": it is slow by itself, such as a large range. */
+export type WaitsFor = "one member" | "read index" | "log" | "itself";
+
+/** Opens and heartbeats wait apart, so that a flood of new watches doesn't delay the heartbeats of those that work. */
+export type WatchThrottles = Readonly<Record<"open" | "heartbeat", RequestThrottle>>;
+
+/** How the policy treats a call. */
+export interface CallKind {
+  /** Default: the call waits behind no other, like a lease renewal or an operator's request. */
+  readonly waitsFor?: WaitsFor | undefined;
+  readonly needsLeader?: boolean | undefined;
+}
+
+/** The part of a {@link BrokerChoice} that the policy uses. */
+export type LeaderSearch = Pick<BrokerChoice, "healthCheck" | "expectLeader" | "served" | "doubt">;
+
+export interface CallPolicyOptions extends Omit<HealthCheckOptions, "served"> {
+  readonly pendingCallsMax: number;
+}
+
+/** Heartbeats slow down when a fan-out can't answer them all. The wait has a limit, because a fan-out closes a stream after 6 s of silence. */
+const HEARTBEAT_WAIT_MS_MAX = 3000;
+
+export function newWatchThrottles(clock: Clock): WatchThrottles {
+  return { open: new RequestThrottle(clock), heartbeat: new RequestThrottle(clock, HEARTBEAT_WAIT_MS_MAX) };
+}
+
+export class CallPolicy {
+  readonly admission: Admission;
+  readonly watchThrottles: WatchThrottles;
+  /** Apart, so that reads go on while writes stall, and serializable reads while there is no quorum. */
+  readonly #lanes: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
+
+  /** @param choice `undefined`: the client can't choose its broker, or is meant to stay there. */
+  constructor(
+    options: CallPolicyOptions,
+    private readonly choice: LeaderSearch | undefined,
+    clock: Clock,
+  ) {
+    const [writes, reads] = [new Lane(clock), new Lane(clock)];
+    this.#lanes = { log: writes, "read index": reads, "one member": new Lane(clock) };
+    this.admission = new Admission(options.pendingCallsMax, { writes, reads }, clock);
+    this.watchThrottles = newWatchThrottles(clock);
+    if (choice !== undefined) choice.healthCheck = { ...options, served: () => writes.resume() };
+  }
+
+  laneOf({ waitsFor }: CallKind): Lane | undefined {
+    return waitsFor === undefined || waitsFor === "itself" ? undefined : this.#lanes[waitsFor];
+  }
+
+  /** Whether a gateway without a leader should refuse the call at once. It then waits in the client, and can still go to another broker. */
+  waitsHereForLeader({ waitsFor }: CallKind): boolean {
+    return waitsFor === "log" && this.choice !== undefined;
+  }
+
+  attemptBegins({ needsLeader }: CallKind): void {
+    if (needsLeader === true) this.choice?.expectLeader();
+  }
+
+  attemptEnded(call: LaneCall, kind: CallKind, end: AttemptEnd): void {
+    this.laneOf(kind)?.ended(call, end);
+    if (end === "no-leader") this.choice?.doubt();
+    else if (end === "answered" && kind.needsLeader === true) this.choice?.served();
+  }
+
+  /** Called when a watch finds no fan-out that serves it. */
+  readonly watchUnserved = (): void => this.choice?.doubt();
+
+  /** Holds nothing back any more, because the client is being closed. */
+  open(): void {
+    this.admission.open();
+    for (const lane of Object.values(this.#lanes)) lane.open();
+  }
+}

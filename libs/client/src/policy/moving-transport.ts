@@ -1,0 +1,173 @@
+import { ANONYMOUS_INBOX } from "@quorate/protocol";
+import {
+  NotConnectedError,
+  type Inbox,
+  type RequestOptions,
+  type RequestResult,
+  type Subscription,
+  type Transport,
+  type TransportStatus,
+} from "@quorate/transport";
+
+export interface CallRequestOptions extends RequestOptions {
+  /** The request must not be sent twice, so a move doesn't end it. */
+  readonly isWrite?: boolean;
+}
+
+interface Pending {
+  readonly isWrite: boolean;
+  readonly end: (result: RequestResult) => void;
+}
+
+/** One connection with its requests in flight. */
+class Leg {
+  readonly #pending = new Set<Pending>();
+  #isLeft = false;
+  isClosed = false;
+
+  constructor(readonly transport: Transport) {}
+
+  /** @returns The function that ends the request. Only its first call counts. Without a result, the callback isn't called. */
+  track(isWrite: boolean, callback: Pending["end"]): (result?: RequestResult) => void {
+    const end = (result?: RequestResult): void => {
+      if (!this.#pending.delete(request)) return;
+      if (result !== undefined) callback(result);
+      if (this.#isLeft && this.#pending.size === 0) this.giveUp();
+    };
+    const request = { isWrite, end };
+    this.#pending.add(request);
+    return end;
+  }
+
+  /** Ends the reads, and closes the connection after the last write. */
+  leave(): void {
+    this.#isLeft = true;
+    for (const request of [...this.#pending]) if (!request.isWrite) request.end(BROKEN);
+    if (this.#pending.size === 0) this.giveUp();
+  }
+
+  /** Closes the connection. Its writes end with an unknown outcome. */
+  giveUp(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    for (const request of [...this.#pending]) request.end(BROKEN);
+    void this.transport[Symbol.asyncDispose]();
+  }
+}
+
+/** A connection that the client has left. It stays open for the answers to its writes. */
+export type LeftConnection = Readonly<Pick<Leg, "isClosed" | "giveUp">>;
+
+const BROKEN: RequestResult = { kind: "no-answer", why: "disconnected" };
+
+/**
+ * A transport that can change to another connection. To its users a move looks like a reconnect, except that writes in flight may still
+ * be answered. Subscriptions stay with their connection, so their owners make them anew when the status is "connected".
+ */
+export class MovingTransport implements Transport {
+  /** Counts the moves. */
+  moves = 0;
+  #leg: Leg;
+  #left: Leg[] = [];
+  #following: Subscription;
+  /** Set while the listeners are told of a move. */
+  #isMoving = false;
+  readonly #listeners = new Set<(status: TransportStatus) => void>();
+
+  constructor(first: Transport) {
+    this.#leg = new Leg(first);
+    this.#following = first.onStatus(this.#tell);
+  }
+
+  get status(): TransportStatus {
+    return this.#isMoving ? "disconnected" : this.#current.status;
+  }
+
+  get wholeBytesMax(): number | undefined {
+    return this.#current.wholeBytesMax;
+  }
+
+  inboxPrefix(): string {
+    return this.#current.inboxPrefix?.() ?? ANONYMOUS_INBOX;
+  }
+
+  /** Sends all further messages to `next`. Reads in flight end at once, so that their callers repeat them there. */
+  moveTo(next: Transport): LeftConnection {
+    const old = this.#leg;
+    this.#following.unsubscribe();
+    this.#isMoving = true;
+    if (old.transport.status === "connected") this.#tell("disconnected");
+    this.#isMoving = false;
+    this.#leg = new Leg(next);
+    this.#left = [...this.#left.filter(({ isClosed }) => !isClosed), old];
+    this.#following = next.onStatus(this.#tell);
+    this.moves += 1;
+    old.leave();
+    if (next.status === "connected") this.#tell("connected");
+    return old;
+  }
+
+  request(
+    subject: string,
+    payload: Uint8Array,
+    options: CallRequestOptions,
+    callback: (result: RequestResult) => void,
+  ): void {
+    const end = this.#leg.track(options.isWrite === true, callback);
+    try {
+      this.#current.request(subject, payload, options, end);
+    } catch (error) {
+      end();
+      throw error;
+    }
+  }
+
+  flush(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const end = this.#leg.track(false, () => reject(new NotConnectedError("flush")));
+      this.#current
+        .flush()
+        .then(resolve, reject)
+        .finally(() => end());
+    });
+  }
+
+  onStatus(listener: (status: TransportStatus) => void): Subscription {
+    const own = (status: TransportStatus): void => listener(status);
+    this.#listeners.add(own);
+    return { unsubscribe: () => void this.#listeners.delete(own) };
+  }
+
+  isDirect(subject: string): boolean {
+    return this.#current.isDirect(subject);
+  }
+
+  publish(...message: Parameters<Transport["publish"]>): boolean {
+    return this.#current.publish(...message);
+  }
+
+  subscribe(...subscription: Parameters<Transport["subscribe"]>): Subscription {
+    return this.#current.subscribe(...subscription);
+  }
+
+  openInbox(...inbox: Parameters<Transport["openInbox"]>): Inbox {
+    return this.#current.openInbox(...inbox);
+  }
+
+  serve(...service: Parameters<Transport["serve"]>): ReturnType<Transport["serve"]> {
+    return this.#current.serve(...service);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const left of this.#left) left.giveUp();
+    await this.#current[Symbol.asyncDispose]();
+  }
+
+  get #current(): Transport {
+    return this.#leg.transport;
+  }
+
+  readonly #tell = (status: TransportStatus): void => {
+    for (const listener of [...this.#listeners]) if (this.#listeners.has(listener)) listener(status);
+  };
+}

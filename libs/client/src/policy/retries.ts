@@ -1,0 +1,33 @@
+import { backOffMs } from "@quorate/base";
+
+export const BACK_OFF = { firstMs: 25, maxMs: 500 };
+
+/** Returns the delay after the given number of failed attempts. */
+export function retryDelayMs(attempts: number): number {
+  return backOffMs(BACK_OFF, attempts);
+}
+
+/** A symbol, because it is no option for applications. */
+export const LOST_AFTER_MS = Symbol("lostAfterMs");
+
+export interface StepOptions {
+  readonly timeoutMs?: number | undefined;
+  readonly [LOST_AFTER_MS]?: number | undefined;
+}
+
+const LOST_MS = 1000;
+const LOST_MS_MAX = 5000;
+/** Longer than a gateway works on a call. */
+const STEP_MS = 10_000;
+
+/**
+ * Returns the options of a *step*: a call that the library makes within a larger operation, and repeats if its answer is lost. A step doesn't
+ * wait behind all of the application's calls. It ends before its timeout only if its lane takes it for lost, and not just for slow.
+ *
+ * @param attempts Which attempt this is, counted from 1. Later ones wait longer, because the answer may be large and the link slow.
+ * @param timeoutMs The time that the operation has left.
+ */
+export function step(attempts = 1, timeoutMs = STEP_MS): StepOptions {
+  const lostMs = backOffMs({ firstMs: LOST_MS, maxMs: Math.max(LOST_MS_MAX, timeoutMs / 2) }, attempts);
+  return { timeoutMs: Math.max(lostMs, timeoutMs), [LOST_AFTER_MS]: lostMs };
+}
