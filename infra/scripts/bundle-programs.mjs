@@ -103,6 +103,9 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
       PAGE_SCRIPT: JSON.stringify(script),
       PAGE_STYLE: JSON.stringify(style),
       BUILT_COMMIT: JSON.stringify(commit),
+      // Removes the AMD branch of packages such as `long`. An application's webpack takes that branch, and replaces the exports of our
+      // whole bundle with those of the package.
+      define: "undefined",
     },
     // The licences have a file of their own.
     legalComments: "none",
