@@ -24,6 +24,20 @@ describe("brokerAccess", () => {
     expect(brokerAccess({ natsUrl: ["nats://a:1"] })).toEqual({ servers: ["nats://a:1"], login: undefined });
   });
 
+  it("refuses TLS under a Bun that accepts wrong certificates", () => {
+    const under = (bun: string, url: string) => (): unknown => {
+      process.versions["bun"] = bun;
+      try {
+        return brokerAccess({ natsUrl: [url] });
+      } finally {
+        delete process.versions["bun"];
+      }
+    };
+    expect(under("1.3.14", "tls://a:1")).toThrow("use Bun 1.4 or newer");
+    expect(under("1.3.14", "nats://a:1")).not.toThrow();
+    for (const bun of ["1.4.0", "1.10.0"]) expect(under(bun, "tls://a:1")).not.toThrow();
+  });
+
   it("signs with the key in a file, and uses the start of its public key as the login token", () => {
     const path = file("one", `${seed}\n`);
     const { login, authenticator } = brokerAccess({ natsUrl: ["a:1"], brokerCredentials: path });

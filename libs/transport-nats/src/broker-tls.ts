@@ -35,6 +35,8 @@ const TLS_FLAGS = {
 const SILENCE_MS = 200;
 /** What OpenSSL reports if it gets a plain greeting. */
 const PLAIN_GREETING = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
+/** Before 1.4, Bun trusts the system's CAs in spite of a given one. Some of these versions don't check the host name either. */
+const UNSAFE_BUN = /^(?:0|1\.[0-3])\./;
 
 /** The TLS of one connection to the brokers: its current certificates, and whether the handshake comes before the broker's greeting. */
 export class BrokerTls {
@@ -60,6 +62,11 @@ export class BrokerTls {
     // The library ignores the scheme, and would send the password to a broker without TLS.
     if (ca === undefined && certFile === undefined && !servers.some((url) => url.startsWith("tls://")))
       return undefined;
+    const { bun = "" } = process.versions;
+    if (UNSAFE_BUN.test(bun))
+      throw new BrokerAccessError(
+        `Cannot use TLS under Bun ${bun}, which accepts wrong certificates: use Bun 1.4 or newer`,
+      );
     const [trustedCa, cert, key] = [ca, certFile, keyFile].map((path) => path && resolve(path));
     try {
       return new BrokerTls(servers, { trustedCa, cert, key });
