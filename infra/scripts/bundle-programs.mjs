@@ -6,7 +6,7 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { LICENCES_FILE, packageLicences, packagesIn } from "../release/licences.mjs";
-import { withoutRequire, writeModuleEntry } from "./package-entries.mjs";
+import { keepErrorListeners, withoutRequire, writeModuleEntry } from "./package-entries.mjs";
 import { projects, root } from "./projects.mjs";
 
 export const PROGRAMS = ["quorate", "raft-node", "kv-gateway", "watch-fanout", "backup-agent"];
@@ -142,7 +142,7 @@ async function bundleClient() {
       // An application may hand its own connection to the client, so they share this package if they can.
       plugins: [withoutRequire({ nats: "./nats.js" })],
     }),
-    bundle({ nats: "nats" }, folder, { target: "node20", plugins: [withoutRequire()] }),
+    bundle({ nats: "nats" }, folder, { target: "node20", plugins: [withoutRequire(), keepErrorListeners] }),
   ]);
   await writeModuleEntry(folder, "index");
   await writeFile(join(folder, LICENCES_FILE), packageLicences(packages.flat()));
