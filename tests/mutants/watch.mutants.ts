@@ -122,8 +122,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     name: "events-during-gap-lost",
     breaks: "watchers read events from history that are missing in the feed",
     file: "libs/watch/src/watch-hub.ts",
-    find: "if (watcher.synced && watcher.next <= revision) this.#desync(watcher, missing);",
-    replace: "if (watcher.synced && watcher.next <= revision) watcher.advance((revision + 1) as Revision);",
+    find: "this.#desync(watcher, missing);",
+    replace: "watcher.advance((revision + 1) as Revision);",
     suites: WATCH,
   },
   {

@@ -262,9 +262,11 @@ export class Participants {
     return this.options.fanouts.map((options, at) => {
       const name = `f${at + 1}`;
       const prng = this.#stream(name);
+      // Half of the seeds have only separate fan-outs.
+      const home = this.seed % 2 === 0 ? this.founders[at] : undefined;
       return new SimulatedFanout(
         { name, ...options },
-        { time, network, marks, subjects: this.#subjects, prng },
+        { time, network, marks, subjects: this.#subjects, prng, home },
       );
     });
   }

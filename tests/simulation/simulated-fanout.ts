@@ -1,4 +1,4 @@
-import type { Prng, VirtualTime } from "@quorate/base";
+import type { Clock, Prng, Scheduler } from "@quorate/base";
 import { newTokenProvider } from "@quorate/tokens";
 import { NO_PRESSURE, NO_TRACER } from "@quorate/service";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
@@ -7,6 +7,7 @@ import type { Subjects } from "@quorate/wire";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
 import { listeningLogger } from "./listening-logger";
 import type { Marks } from "./marks";
+import type { SimulatedMember } from "./simulated-member";
 
 export interface SimulatedFanoutOptions {
   readonly name: string;
@@ -22,11 +23,13 @@ export class SimulatedFanout {
   constructor(
     private readonly options: SimulatedFanoutOptions,
     private readonly dependencies: {
-      readonly time: VirtualTime;
+      readonly time: Clock & Scheduler;
       readonly prng: Prng;
-      readonly network: MemoryNetwork;
+      readonly network: Pick<MemoryNetwork, "connect" | "crash">;
       readonly subjects: Subjects;
       readonly marks?: Marks;
+      /** The member that keeps history for this fan-out, as under `quorate member`. */
+      readonly home?: SimulatedMember | undefined;
     },
   ) {}
 
@@ -39,7 +42,7 @@ export class SimulatedFanout {
   }
 
   start(): void {
-    const { time, prng, network, subjects } = this.dependencies;
+    const { time, prng, network, subjects, home } = this.dependencies;
     const source = ((BigInt(prng.next()) << 32n) | BigInt(prng.next())) as SourceId;
     // In a quarter of the starts, memory is short and every delivery waits for its turn.
     const isShort = source % 4n === 0n;
@@ -55,6 +58,7 @@ export class SimulatedFanout {
       {
         transport: network.connect(this.name),
         feedTransport: network.connect(this.name),
+        home: home && { id: home.id, keepHistoryFrom: (revision) => home.node?.keepHistoryFrom(revision) },
         subjects,
         clock: time,
         scheduler: time,

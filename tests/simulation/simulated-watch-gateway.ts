@@ -1,4 +1,4 @@
-import type { Prng, VirtualTime } from "@quorate/base";
+import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { Subjects } from "@quorate/wire";
 import { LeaderTracker } from "../../services/kv-gateway/src/routing/leader-tracker";
@@ -27,9 +27,9 @@ export class SimulatedWatchGateway {
   constructor(
     private readonly options: SimulatedWatchGatewayOptions,
     private readonly dependencies: {
-      readonly time: VirtualTime;
+      readonly time: Clock & Scheduler;
       readonly prng: Prng;
-      readonly network: MemoryNetwork;
+      readonly network: Pick<MemoryNetwork, "connect" | "crash">;
       readonly subjects: Subjects;
     },
   ) {}

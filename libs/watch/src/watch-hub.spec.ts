@@ -1,4 +1,5 @@
 import type { WatchCommand } from "./types";
+import { GRACE_TICKS } from "./watch-hub";
 import {
   create,
   event,
@@ -122,6 +123,47 @@ describe("WatchHub", () => {
       expect(bench.told()).toEqual([expect.stringMatching(/compacted 2/)]);
       expect(bench.hub.nextHistoryQuery()).toBeUndefined();
     });
+  });
+
+  describe("after a gap in the feed that ends with a compaction", () => {
+    const start = (): HubBench => {
+      const bench = new HubBench(10);
+      bench.open(1);
+      bench.command(1, create(1, one("a")));
+      bench.told();
+      bench.feed([event("b", 14)], 13, 13);
+      return bench;
+    };
+
+    it("needs the compacted history until the watchers that were synced have passed it", () => {
+      const bench = start();
+      expect(bench.hub.nextHistoryQuery()).toMatchObject({ from: { main: 11 }, wasSynced: true });
+      bench.history(11, 12, [event("a", 11)]);
+      expect(bench.hub.neededFrom()).toBe(-1);
+      bench.history(12, 13, [event("a", 12)]);
+      expect(bench.hub.neededFrom()).toBe(13);
+      expect(bench.told().join()).toMatch(/a@11.*a@12/);
+    });
+
+    it("ends a watcher that doesn't pass the compaction in time, and then needs its history no longer", () => {
+      const bench = start();
+      for (let ticks = 1; ticks < GRACE_TICKS; ticks += 1) bench.hub.tick();
+      expect([bench.told(), bench.hub.neededFrom()]).toEqual([[], -1]);
+      bench.hub.tick();
+      expect([bench.told(), bench.hub.neededFrom()]).toEqual([["1/compacted 1 at=13"], 13]);
+    });
+  });
+
+  it("refuses a watcher from a compacted revision that comes before the feed tells of the compaction", () => {
+    const bench = new HubBench(10);
+    bench.open(1);
+    bench.command(1, create(1, one("a"), 11));
+    bench.hub.skipUnwatched({
+      prevRevision: revision(10),
+      revision: revision(13),
+      compactRevision: revision(13),
+    });
+    expect(bench.told()).toEqual(["1/created 1 next=11 revision=10", "1/compacted 1 at=13"]);
   });
 
   it("matches single keys, ranges and ranges without an upper bound", () => {
@@ -392,7 +434,7 @@ describe("WatchHub", () => {
       bench.readHistory(log, 2);
       bench.hub.compacted(revision(11));
       bench.readHistory(log, 2);
-      bench.hub.compacted(revision(12));
+      bench.hub.historyCompacted(revision(12), bench.hub.nextHistoryQuery()!);
       expect(bench.told()).toEqual([
         "1/1: a@11 revision=12 next=11.2",
         "1/1: a@11 a@11 revision=12 next=11.4",
@@ -402,10 +444,10 @@ describe("WatchHub", () => {
 
     it("reads previous key-values only for watchers that need them", () => {
       const bench = benchWithGap(create(1, one("a")), create(2, one("a"), 12, { prevKv: true }));
-      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(11), withPrevious: false });
+      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(11), withPrevious: false, wasSynced: true });
       bench.readHistory(log, 100);
       expect(bench.told()).toEqual(["1/1: a@11 a@11 a@11 a@11 a@12 revision=12 next=13"]);
-      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(12), withPrevious: true });
+      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(12), withPrevious: true, wasSynced: true });
     });
 
     it("joins parts for subscribers that don't take them, and ends a watcher if the revision is too large", () => {

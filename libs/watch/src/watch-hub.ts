@@ -17,6 +17,9 @@
  * etcd has a third group, the victims, for which it keeps the events that could not be sent. The hub has none, so a slow subscriber takes
  * memory only for its unacknowledged deliveries.
  *
+ * A gap is not the fault of the watchers that were synced before it. So a compaction doesn't end them while a raft-node still has their
+ * events, and {@link WatchHub.neededFrom} tells which history a node should keep for them.
+ *
  * A subscriber may have seen a newer revision than the feed has brought. Its watchers wait until the feed reaches that revision.
  *
  * Events are delivered in whole revisions. Only a revision that is too large for one message is sent in parts, to one watcher of a stream
@@ -59,6 +62,8 @@ export interface WatchHubOptions {
 const CROWDED_WATCHERS = 32;
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 3 * 1024;
+/** Watchers that were synced before a gap get this many ticks to pass a compaction. A node keeps their history no longer. */
+export const GRACE_TICKS = 30;
 const NO_CLIENT: StreamShare = ["", ""];
 
 /** All events of the revisions after `prevRevision` up to `revision`. */
@@ -98,6 +103,9 @@ export class WatchHub {
   readonly #needPrevious = new Set<Watcher>();
   #previousFrom = 0 as Revision;
   #compactRevision: Revision;
+  /** The newest compaction that the feed and all watchers with `wasSynced` have passed, and the ticks since a later one is known. */
+  #passedCompaction: Revision;
+  #graceTicks = 0;
   /** Streams whose unsynced watchers may be servable now. */
   readonly #catchUpDue = new Set<HubStream>();
   /** Streams that may have watchers which the window can serve. */
@@ -118,7 +126,7 @@ export class WatchHub {
   ) {
     this.#pending = new DeliveryTurns(options.smallDeliveryBytesMax);
     this.#window = new EventWindow(options.windowBytesMax, at.revision);
-    this.#compactRevision = at.compactRevision;
+    this.#compactRevision = this.#passedCompaction = at.compactRevision;
   }
 
   /** The newest revision whose events the feed has brought, or that can be read from history. */
@@ -259,23 +267,32 @@ export class WatchHub {
     this.#compacted(batch.compactRevision);
   }
 
+  /**
+   * Takes a batch that has no events because there were no watchers. It may be older than the watchers that have come since, so they
+   * don't count as synced before it: one that begins at a compacted revision must be refused.
+   */
+  skipUnwatched(batch: Omit<FeedBatch, "events">): void {
+    this.skipTo(batch.prevRevision);
+    this.#skip(batch.revision, undefined, false);
+    this.#compacted(batch.compactRevision);
+  }
+
   /** Marks a gap in the feed: events up to `revision` exist but were not received. */
   skipTo(revision: Revision): void {
     this.#skip(revision, undefined);
   }
 
   /** @param changed `undefined`: any key may have changed. */
-  #skip(revision: Revision, changed: KeyPrefixes | undefined): void {
+  #skip(revision: Revision, changed: KeyPrefixes | undefined, wasSynced = true): void {
     if (revision <= this.revision) return;
     const missing = (this.revision + 1) as Revision;
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
-        if (changed !== undefined && watcher.synced) {
-          if (!changed.overlaps(watcher.spec.range)) continue;
-          watcher.wasSynced = watcher.next <= revision;
-        }
         // A watcher that starts after the gap misses nothing.
-        if (watcher.synced && watcher.next <= revision) this.#desync(watcher, missing);
+        if (!watcher.synced || watcher.next > revision) continue;
+        if (changed?.overlaps(watcher.spec.range) === false) continue;
+        watcher.wasSynced = wasSynced;
+        this.#desync(watcher, missing);
       }
     }
     const known = this.revision;
@@ -286,6 +303,30 @@ export class WatchHub {
   /** Called when the feed reports that everything before `revision` was compacted. */
   compacted(revision: Revision): void {
     this.#compacted(revision);
+  }
+
+  /**
+   * Returns the revision from which a node should keep its history, even if it is compacted. Only compactions move it, so the owner
+   * rarely has to tell the node.
+   */
+  neededFrom(): Revision {
+    const compactRevision = this.#compactRevision;
+    if (this.#passedCompaction === compactRevision) return compactRevision;
+    if (this.revision + 1 < compactRevision) return this.#passedCompaction;
+    for (const { unsynced } of this.#lagging)
+      for (const { wasSynced, next } of unsynced)
+        if (wasSynced && next < compactRevision) return this.#passedCompaction;
+    this.#graceTicks = 0;
+    return (this.#passedCompaction = compactRevision);
+  }
+
+  /** Called once a second. Without a limit, one subscriber that doesn't read would delay every later physical compaction. */
+  tick(): void {
+    if (this.neededFrom() === this.#compactRevision) return;
+    this.#graceTicks += 1;
+    if (this.#graceTicks < GRACE_TICKS) return;
+    for (const { unsynced } of this.#lagging) for (const watcher of unsynced) watcher.wasSynced = false;
+    this.#catchUpAll();
   }
 
   /** Returns the history that the owner should read next, if a watcher needs some. */

@@ -62,7 +62,7 @@ export class Watcher {
   /** Events of `next` before this sub revision were sent. Above 0 only while a large revision is sent in parts. */
   #sub: number;
   synced = true;
-  /** It is unsynced only since a batch was too large for the feed. A compaction ends it only if the node has not kept its events. */
+  /** It is unsynced only because the feed had a gap, or a batch that was too large. A compaction ends it only if no node has kept its events. */
   wasSynced = false;
   /** The last revision with several events that it has matched. */
   matchedAt = 0;

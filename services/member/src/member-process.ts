@@ -165,6 +165,7 @@ export class MemberProcess {
     const fanout = await startFanout(fanoutOptions, {
       logger: this.#logger.child({ service: "watch-fanout" }),
       nearMember: () => (node.isLeaderFar() ? (memberId as MemberId) : undefined),
+      home: { id: memberId as MemberId, keepHistoryFrom: (revision) => node.keepHistoryFrom(revision) },
       ...shared,
       clusterIdentity,
     });

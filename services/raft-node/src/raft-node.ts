@@ -1,5 +1,6 @@
 import { hexId, type ActorRef } from "@quorate/base";
 import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lifecycle";
+import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
@@ -465,6 +466,11 @@ export class RaftNode {
     if (site === undefined) return false;
     const { leader } = this.raftStatus;
     return leader !== undefined && this.isServing && this.#healer.sites[hexId(leader)] !== site;
+  }
+
+  /** Keeps compacted history from `revision` on for the fan-out of this process, for a limited time. `undefined`: it needs none. */
+  keepHistoryFrom(revision: Revision | undefined): void {
+    this.#applier.tell({ kind: "keep-history", from: revision });
   }
 
   get standbys(): SiteOrders["standbys"] {

@@ -85,6 +85,8 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
   unreached(): readonly string[];
   /** See {@link RaftNode.isLeaderFar}. */
   isLeaderFar(): boolean;
+  /** See {@link RaftNode.keepHistoryFrom}. */
+  keepHistoryFrom: RaftNode["keepHistoryFrom"];
   /** See {@link RaftNode.probe}. */
   probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
   /** Another cluster of the same name that this member meets. */
@@ -405,6 +407,7 @@ function runningNode(
     },
     threadCheck: instantCheck("threads", () => threads.stuck),
     isLeaderFar: () => node.isLeaderFar,
+    keepHistoryFrom: (revision) => node.keepHistoryFrom(revision),
     offerNote: (make) => node.offerNote(make),
     isBusy: () => threads.isBusy,
     status: () => node.status(),

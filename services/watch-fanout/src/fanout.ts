@@ -1,6 +1,7 @@
 import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, everyBeat } from "@quorate/base";
 import { WorkTurns } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
+import type { Revision } from "@quorate/mvcc";
 import {
   contained,
   type ClientMemory,
@@ -50,11 +51,23 @@ import type { Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
 import { FeedFollower, type FeedFollowerDependencies } from "./feed/feed-follower";
 import { HistoryReader } from "./feed/history-reader";
+import type { MemberId } from "./feed/node-directory";
 import { JsonRequests } from "./json/json-requests";
 import type { JsonHeartbeat } from "./json/json-watches";
 import { PublisherCandidate } from "./publishing/publisher-candidate";
 import type { SubscriberStreamsOptions } from "./streams/subscriber-streams";
 import { RevisionReader } from "./feed/revision-reader";
+import { withoutPauses } from "./without-pauses";
+
+/**
+ * The member in the fan-out's process. The feed comes from the leader, which is sooner, but the leader doesn't wait for a fan-out that
+ * was paused. The home member applies the same entries, and keeps their events until the watchers here have them.
+ */
+export interface HomeMember {
+  readonly id: MemberId;
+  /** Makes the physical compaction spare the history from `revision` on. `undefined`: none is needed. */
+  keepHistoryFrom(revision: Revision | undefined): void;
+}
 
 export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMark"> {
   /** The cluster's name, shown by discovery. */
@@ -75,6 +88,8 @@ export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMa
 }
 
 export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "nearMember"> {
+  /** Default: the fan-out is a separate service. */
+  readonly home?: HomeMember | undefined;
   /** The connection to subscribers. */
   readonly transport: Transport;
   /** A separate connection to the nodes, so that slow subscribers do not delay the feed. */
@@ -135,12 +150,16 @@ export class Fanout {
   #subscriptions: Subscription[] = [];
   #service: ServiceHandle | undefined;
   #ticker: Timer | undefined;
+  /** What the home member was told last. */
+  #keptFrom: Revision | undefined;
 
   constructor(
     private readonly options: FanoutOptions,
     private readonly dependencies: FanoutDependencies,
   ) {
     const { feedTransport, transport, subjects, clock, scheduler, logger, tracer, tokens } = dependencies;
+    const runningClock = withoutPauses(clock, TICK_MS);
+    const homeMember = dependencies.home?.id;
     const held = (): Map<string, number> => this.#actor.watchersByUser();
     this.#quotas = new WatcherQuotas(options.source.toString(16), { transport, subjects, clock, held });
     const { deliveryTurnBytes = DELIVERY_TURN_BYTES } = options;
@@ -156,7 +175,7 @@ export class Fanout {
         eventWindowBytes: EVENT_WINDOW_BYTES,
       },
       {
-        clock,
+        clock: runningClock,
         logger,
         tracer,
         tokens,
@@ -175,6 +194,7 @@ export class Fanout {
         tell: (message) => this.#mailbox.tell(message),
         turnDone: () => {
           this.#follower.want(this.#actor.hasWatchers, this.#actor.wantsPrevious);
+          this.#keepHistoryFrom(this.#actor.neededFrom());
           this.#history.readNext();
           this.#revision.readNext();
         },
@@ -188,9 +208,10 @@ export class Fanout {
     this.#follower = new FeedFollower({
       transport: feedTransport,
       subjects,
-      clock,
+      clock: runningClock,
       logger,
       fanout: this.#mailbox,
+      homeMember,
       nearMember: dependencies.nearMember,
       note: () =>
         contained(
@@ -207,6 +228,7 @@ export class Fanout {
       subjects,
       clock,
       follower: this.#follower,
+      homeMember,
       fanout: this.#mailbox,
       wanted: () => this.#actor.nextHistoryQuery(),
       trace: () => this.#actor.historyTrace,
@@ -290,7 +312,14 @@ export class Fanout {
     this.#candidate?.close();
     this.#actor.stop();
     this.#mailbox.close();
+    this.#keepHistoryFrom(undefined);
     await this.#service?.stop();
+  }
+
+  #keepHistoryFrom(revision: Revision | undefined): void {
+    if (revision === this.#keptFrom) return;
+    this.#keptFrom = revision;
+    this.dependencies.home?.keepHistoryFrom(revision);
   }
 
   #createCandidate(): PublisherCandidate {

@@ -27,7 +27,7 @@ import { Subjects } from "@quorate/wire";
 import { Fanout, type FanoutDependencies } from "./fanout";
 import type { FanoutProcessOptions } from "./options";
 
-export interface FanoutEnvironment extends Pick<FanoutDependencies, "nearMember"> {
+export interface FanoutEnvironment extends Pick<FanoutDependencies, "nearMember" | "home"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Carries some of the messages without the broker. */
@@ -109,6 +109,7 @@ export async function startFanout(
       transport,
       feedTransport,
       nearMember: environment.nearMember,
+      home: environment.home,
       subjects,
       clock: systemClock,
       scheduler: systemScheduler,

@@ -226,11 +226,15 @@ describe("ApplierActor", () => {
     });
   });
 
-  describe("after a batch that is too large for the feed, and a compaction", () => {
-    const start = () => {
+  describe("after a batch and a compaction", () => {
+    /** @param neededFrom What the fan-out of this process has told. Without it, the batch is too large for the feed. */
+    const start = (neededFrom?: number) => {
       const { actor, reports, time, state } = build();
+      const need = (from: number | undefined): void =>
+        actor.receive({ kind: "keep-history", from: from as Revision | undefined });
+      need(neededFrom);
       actor.receive({ kind: "feed", mode: "full" });
-      const large = put("large", "v".repeat(5 << 20));
+      const large = put("large", "v".repeat(neededFrom === undefined ? 5 << 20 : 1));
       apply(actor, [entry(1, [large, put("large", ""), put("b", ""), compact(4, false)])]);
       actor.turnEnded();
       const history = (wasSynced: boolean): string | undefined => {
@@ -247,10 +251,10 @@ describe("ApplierActor", () => {
         const response = decodeHistoryResponse(report.bytes);
         return response.kind === "events" ? response.events.map(({ key }) => key).join() : response.kind;
       };
-      return { reports, time, history, machine: state.stateMachine };
+      return { reports, time, history, need, machine: state.stateMachine };
     };
 
-    it("tells the changed keys, and keeps the events only for watchers that were synced", () => {
+    it("tells the changed keys of a large batch, and keeps the events only for watchers that were synced", () => {
       const { reports, time, history, machine } = start();
       const fed = reports.flatMap((report) => (report.kind === "feed" ? decodeFeedBatch(report.batch!) : []));
       expect(fed).toMatchObject([{ bare: true, changedPrefixes: [Buffer.from("large"), Buffer.from("b")] }]);
@@ -260,8 +264,23 @@ describe("ApplierActor", () => {
       expect([history(true), machine.physicallyCompacted]).toEqual(["compacted", 4]);
     });
 
-    it("compacts in the end, even if a watcher goes on reading", () => {
-      const { time, history, machine } = start();
+    it.each([4, undefined])(
+      "keeps the events until the fan-out of its process needs them from %s",
+      (from) => {
+        const { time, history, need, machine } = start(-1);
+        time.advance(KEPT_MS_MAX / 2);
+        expect([history(false), history(true)]).toEqual(["compacted", "large,b"]);
+        need(from);
+        time.advance(100);
+        expect([history(true), machine.physicallyCompacted]).toEqual(["compacted", 4]);
+      },
+    );
+
+    it.each([
+      ["a watcher goes on reading", undefined],
+      ["the fan-out of its process stays behind", -1],
+    ])("compacts in the end, even if %s", (_, neededFrom) => {
+      const { time, history, machine } = start(neededFrom);
       for (let passed = 0; passed < KEPT_MS_MAX; passed += 1000) {
         expect(history(true)).toBe("large,b");
         time.advance(1000);

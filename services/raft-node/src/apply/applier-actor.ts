@@ -144,6 +144,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       case "feed":
         this.#feed.mode = message.mode;
         return;
+      case "keep-history":
+        this.#kept.neededFrom = message.from;
+        return;
       case "history":
         this.#feed.ask(message);
         return;
@@ -222,6 +225,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const traces = contained("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
     pushAll(told, this.#feed.batch(before, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
+    this.#kept.applied(before.compactRevision, position.compactRevision);
     const { leases, effectHashes } = result;
     // Raft must learn of each configuration entry, also of a void one.
     const isAboutMembers = messages.some((message) =>

@@ -44,6 +44,8 @@ export type ApplierMessage =
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
   /** Sets how applied events are reported as "feed" from now on. */
   | { readonly kind: "feed"; readonly mode: FeedMode }
+  /** The fan-out of this process needs the history from this revision on, even if it is compacted. `undefined`: it needs none. */
+  | { readonly kind: "keep-history"; readonly from: Revision | undefined }
   /** An encoded HistoryRequest. */
   | { readonly kind: "history"; readonly id: number; readonly request: Uint8Array }
   /** Shows the state at the start of the work, and is answered at its end. */

@@ -13,20 +13,38 @@ interface KeptBatch {
   readonly at: number;
 }
 
+interface KeptCompaction {
+  /** The compact revisions before and after it. */
+  readonly before: Revision;
+  readonly after: Revision;
+  readonly at: number;
+}
+
 /**
- * Keeps the history from a batch on that was too large for the feed. Its watchers were up to date, so a compaction right after it must
- * not cancel them. Only the physical compaction waits: other readers see no difference.
+ * Keeps history for watchers that were up to date, so that a compaction doesn't cancel them. Only the physical compaction waits: other
+ * readers see no difference. There are two reasons:
+ *
+ * - A batch was too large for the feed, so its watchers read it as history.
+ * - The fan-out of this process has not passed a compaction yet. It follows the leader's feed, and may have missed a part of it.
  */
 export class KeptHistory {
-  /** Oldest first. */
+  /** The revision from which the fan-out of this process needs the history. `undefined`: it has no watchers, or there is none. */
+  neededFrom: Revision | undefined;
+  /** Both oldest first. */
   readonly #batches = new Deque<KeptBatch>();
+  readonly #compactions = new Deque<KeptCompaction>();
   #readAt = -Infinity;
 
   constructor(private readonly clock: Clock) {}
 
   /** Rows that only a later compaction makes unreachable must stay. `undefined`: nothing is kept. */
   get compactRevision(): Revision | undefined {
-    return this.#oldest()?.before.compactRevision;
+    return lowerOf(this.#oldest()?.before.compactRevision, this.#oldestCompaction()?.before);
+  }
+
+  /** Called after each batch, with the compact revisions before and after it. */
+  applied(before: Revision, after: Revision): void {
+    if (after > before) this.#compactions.push({ before, after, at: this.clock.now() });
   }
 
   keep(before: KeptBatch["before"]): void {
@@ -37,14 +55,26 @@ export class KeptHistory {
   /** Notes a read from `revision` on. @returns The compact revision that holds for it; `undefined` if that history isn't kept. */
   read(revision: Revision): Revision | undefined {
     const before = this.#oldest()?.before;
-    if (before === undefined || revision <= before.revision) return undefined;
-    this.#readAt = this.clock.now();
-    return before.compactRevision;
+    const isInBatch = before !== undefined && revision > before.revision;
+    if (isInBatch) this.#readAt = this.clock.now();
+    const kept = lowerOf(isInBatch ? before.compactRevision : undefined, this.#oldestCompaction()?.before);
+    return kept !== undefined && revision >= kept ? kept : undefined;
   }
 
   /** Called after a snapshot has replaced the state, which may lack the rows. */
   clear(): void {
     this.#batches.drain();
+    this.#compactions.drain();
+  }
+
+  /** Drops the compactions that the fan-out has passed, or whose time is over. */
+  #oldestCompaction(): KeptCompaction | undefined {
+    const { neededFrom = Infinity } = this;
+    for (let kept = this.#compactions.peek(); kept !== undefined; kept = this.#compactions.peek()) {
+      if (neededFrom < kept.after && this.clock.now() - kept.at < KEPT_MS_MAX) return kept;
+      this.#compactions.shift();
+    }
+    return undefined;
   }
 
   /** Drops the batches whose time is over. */
@@ -56,4 +86,8 @@ export class KeptHistory {
     }
     return undefined;
   }
+}
+
+function lowerOf(one: Revision | undefined, other: Revision | undefined): Revision | undefined {
+  return one === undefined || (other !== undefined && other < one) ? other : one;
 }

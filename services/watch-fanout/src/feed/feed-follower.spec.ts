@@ -15,10 +15,10 @@ import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network
 import { FeedFollower } from "./feed-follower";
 import type { MemberId } from "./node-directory";
 
-const [LEADER, OTHER] = [1n, 2n] as MemberId[] as [MemberId, MemberId];
+const [LEADER, OTHER, SILENT] = [1n, 2n, 3n] as MemberId[] as [MemberId, MemberId, MemberId];
 
 /** @param senders The order in which the notices of the nodes arrive. */
-function start(senders: readonly MemberId[], nearMember?: () => MemberId | undefined) {
+function start(senders: readonly MemberId[], nearMember?: () => MemberId | undefined, homeMember?: MemberId) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("test"));
@@ -36,6 +36,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
     clock: time,
     logger: SILENT_LOGGER,
     nearMember,
+    homeMember,
     fanout: {
       tell: (message) => {
         if (message.kind === "position") cutOff.push(message.isCutOff === true);
@@ -43,6 +44,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
       },
     },
   });
+  nodes.subscribe(subjects.node(SILENT, "feed"), () => undefined);
   for (const memberId of [LEADER, OTHER])
     nodes.subscribe(subjects.node(memberId, "feed"), ({ payload, reply }) => {
       feedSubject = decodeFeedRequest(payload).ownSubject!;
@@ -119,6 +121,17 @@ describe("FeedFollower", () => {
     leader.isSilent = false;
     expect(followedWithin(5)).toEqual([OTHER, LEADER]);
   });
+
+  it.each([[[LEADER, OTHER, SILENT]], [[LEADER, SILENT, OTHER]]])(
+    "goes from a silent leader to its home member, and tries no other node first (%#)",
+    (senders) => {
+      const { leader, followedWithin } = start(senders, undefined, OTHER);
+      followedWithin(1);
+      leader.isSilent = true;
+      const tried = followedWithin(10).filter((member) => member !== undefined);
+      expect(tried).toEqual([LEADER, OTHER]);
+    },
+  );
 
   it("keeps its feed while the leader stays silent", () => {
     expect(afterSilence().followedWithin(30)).toEqual([OTHER]);

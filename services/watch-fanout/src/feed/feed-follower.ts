@@ -53,6 +53,8 @@ export interface FeedFollowerDependencies {
   readonly note?: () => FeedRequest["note"];
   /** Returns the member of this process while the leader is at another site. From the leader, each event would cross that link a second time. */
   readonly nearMember?: (() => MemberId | undefined) | undefined;
+  /** The member of this process. It answers even while the brokers reconnect to each other. */
+  readonly homeMember?: MemberId | undefined;
 }
 
 /**
@@ -177,11 +179,11 @@ export class FeedFollower {
     this.#renew();
   }
 
-  /** Chooses the near member, the leader, or the next node in turn. Nodes that failed lately are used only if all have. */
+  /** Chooses the near member, the leader, the home member, or the next node in turn. Nodes that failed lately are used only if all have. */
   #choose(): MemberId | undefined {
     const { members, leader } = this.#directory;
     // Its own notice may come after that of a follower which names it.
-    const best = [this.#preferred, leader].find(
+    const best = [this.#preferred, leader, this.dependencies.homeMember].find(
       (member) => member !== undefined && this.#hasNotFailed(member),
     );
     if (best !== undefined) return best;

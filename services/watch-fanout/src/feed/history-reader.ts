@@ -23,16 +23,23 @@ export interface HistoryReaderDependencies {
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly follower: FeedFollower;
+  /** The member of this process, which keeps compacted history for the watchers here. */
+  readonly homeMember?: MemberId | undefined;
   readonly fanout: ActorRef<HistoryMessage>;
   readonly wanted: () => HistoryQuery | undefined;
   /** The trace of a watcher that waits for history, if one is traced. */
   readonly trace: () => TraceContext | undefined;
 }
 
-/** Reads history from the followed node, one chunk at a time, while a watcher needs it. */
+/**
+ * Reads history from the followed node, one chunk at a time, while a watcher needs it. If that node has compacted the events of
+ * watchers that were synced, it asks the home member.
+ */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
+  /** True while the next read, or the running one, goes to the home member. */
+  #asksHome = false;
 
   constructor(
     /** Bytes of events that one read asks for. */
@@ -45,11 +52,12 @@ export class HistoryReader {
 
   /** Starts the next read, if history is needed and none is running. */
   readNext(): void {
-    const { follower, clock } = this.dependencies;
-    const member = follower.followed;
+    const { follower, homeMember, clock } = this.dependencies;
+    const member = this.#asksHome ? homeMember : follower.followed;
     this.#requests.keepOnly(member);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
+    this.#asksHome &&= query !== undefined;
     if (query === undefined) return;
 
     if (member === undefined) return this.#requests.pause();
@@ -59,6 +67,9 @@ export class HistoryReader {
     const options = { timeoutMs, headers: traceHeaders(this.dependencies.trace()) };
     this.#requests.send(member, { ...query, bytesMax: this.chunkBytes }, options, (answer) => {
       this.#lastRead = { member, tookMs: clock.now() - askedAt };
+      const mayBeKept = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
+      this.#asksHome = mayBeKept && answer?.kind === "compacted";
+      if (this.#asksHome) return this.readNext();
       // An answer from another position would repeat events.
       if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
         follower.checkNode(member);

@@ -47,7 +47,7 @@ export type FanoutMessage =
   /** Only begins a turn, in which the hub replays or delivers more events. */
   | { readonly kind: "replay" }
   | WatchersCountedMessage
-  /** Time to drop subscribers that were silent for too long. */
+  /** Time to drop subscribers that were silent for too long, and watchers that stay behind a compaction. */
   | { readonly kind: "tick" };
 
 export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOptions {
@@ -153,6 +153,11 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#hub !== undefined && this.#hub.watcherCount > 0;
   }
 
+  /** The revision from which the home member should keep its history. `undefined`: no watcher needs any. */
+  neededFrom(): Revision | undefined {
+    return this.hasWatchers ? this.#hub?.neededFrom() : undefined;
+  }
+
   get wantsPrevious(): boolean {
     return this.#hub?.wantsPrevious ?? false;
   }
@@ -207,6 +212,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
         this.#permissions.note(batch);
         if (!batch.bare && !this.#permissions.areOutdated) return this.#hub?.feed(batch);
         if (batch.changedPrefixes !== undefined) return this.#hub?.skipLarge(batch, batch.changedPrefixes);
+        if (batch.bare) return this.#hub?.skipUnwatched(batch);
         this.#hub?.skipTo(batch.revision); // watchers read these events from history
         return this.#hub?.compacted(batch.compactRevision);
       }
@@ -241,6 +247,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "watchers-counted":
         return;
       case "tick":
+        this.#hub?.tick();
         return this.#streams.tick();
       default:
         return assertNever(message);
