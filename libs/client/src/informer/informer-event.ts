@@ -49,7 +49,7 @@ function differencesOf<T>({ key, before, after, revision, traceparent }: Change<
     return before === undefined ? [] : [{ ...head, revision, type: "deleted", old }];
   }
   if (before === undefined) return [arrivalOf(undefined, after, { ...head, revision })];
-  if (before.modRevision === after.modRevision) return [];
+  if (before === after) return [];
   if (before.createRevision === after.createRevision) return [arrivalOf(old, after, { ...head, revision })];
   return [
     { ...head, revision: after.createRevision - 1, type: "deleted", old },
