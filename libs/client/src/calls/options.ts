@@ -148,13 +148,31 @@ const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
 
 const PREFIX_ADVICE = "Give prefix(p) in place of a key, to range, list, watch or deleteRange.";
 
-/** The calls that write a key. */
-const WRITE = /^(?:\w+\.)?(?:put|create|update|delete|deleteRange)$/;
-/** Names that this library and other clients have for a condition on a number, and for any other condition. */
-const NUMBER_CONDITION = /^(?:(?:min|max)?(?:mod|create)?rev(?:ision)?|version|cas)$/i;
-const CONDITION =
-  /^(?:if|onlyif|unless|nx|xx|compare|conditions?|guard|prev(?:ious)?(?:value|exists?|index|seq|revision))$/i;
-const CONDITION_PREFIX = /^(?:if|expect(?:ed)?)[A-Z_]/;
+/** The calls that write without a condition of their own. `create` and `update` have one, which a further name may only repeat. */
+const PLAIN_WRITES: ReadonlySet<string> = new Set([
+  "put",
+  "delete",
+  "deleteRange",
+  "operation.put",
+  "operation.delete",
+  "tx.put",
+  "tx.delete",
+  "bucket.put",
+  "bucket.delete",
+]);
+
+/**
+ * The conditions of etcd v2, of NATS and of HTTP. A name doesn't belong here if it may be a field of a result or of a program's settings,
+ * such as `version`, because programs pass those objects as options.
+ */
+const CONDITIONS: ReadonlySet<string> = new Set([
+  "prevValue",
+  "prevIndex",
+  "prevExist",
+  "previousSeq",
+  "ifMatch",
+  "ifNoneMatch",
+]);
 
 /** Names that other clients have for an option, and ours. */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
@@ -184,7 +202,7 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
 export function checkOptions<Options extends object>(call: CallName, options: Options, next = call): Options {
   if (typeof options === "number" && TAKE_AN_INDEX.has(call)) return options;
   mustBeObject(call, options);
-  const names: readonly string[] = OPTIONS[call];
+  const names = namesOf(call, options);
   let hasUnknown = false;
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined) continue;
@@ -197,8 +215,16 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
     }
   }
   if (!hasUnknown) return options;
-  const known = [...names, ...OPTIONS[next]].filter((name) => name in options);
+  const known = [...names, ...namesOf(next, options)].filter((name) => name in options);
   return Object.fromEntries(known.map((name) => [name, options[name as keyof Options]])) as Options;
+}
+
+/** The `modRevision` of a key-value or an entry is data. It made no delete conditional before `delete` had an option of that name. */
+function namesOf(call: CallName, options: object): readonly string[] {
+  const names: readonly string[] = OPTIONS[call];
+  return call === "delete" && "createRevision" in options
+    ? names.filter((name) => name !== "modRevision")
+    : names;
 }
 
 /** Checks the values of the options that every call has. */
@@ -240,20 +266,10 @@ export function checkNoOptions(call: string, extra: unknown): void {
 
 /** Without its condition, a write would destroy what the caller has meant to protect. */
 function refuseCondition(call: string, name: string, value: unknown): void {
-  if (value === undefined || !WRITE.test(call)) return;
-  const plain = name.replaceAll("_", "");
-  const isWhole =
-    typeof value === "bigint" || /^\d+$/.test(typeof value === "object" ? "" : String(value as string));
-  const isValueToDelete = name === "value" && call.includes("delete");
-  if (
-    (isWhole && NUMBER_CONDITION.test(plain)) ||
-    CONDITION.test(plain) ||
-    CONDITION_PREFIX.test(name) ||
-    isValueToDelete
-  )
-    throw invalidArgument(
-      `${call} can't check the condition "${name}". Use create, update, delete(key, { revision }), or the conditions of txn()`,
-    );
+  if (value === undefined || value === null || !CONDITIONS.has(name) || !PLAIN_WRITES.has(call)) return;
+  throw invalidArgument(
+    `${call} can't check the condition "${name}". Use create, update, delete(key, { revision }), or the conditions of txn()`,
+  );
 }
 
 function mustBeObject(call: string, options: unknown): void {

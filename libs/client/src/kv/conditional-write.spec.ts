@@ -1,9 +1,11 @@
 import { KeyConflictError } from "../errors";
 import { RecipeBench } from "../../testing/recipe-bench";
+import { collectWarnings } from "../../testing/warnings";
 
 describe("a conditional write", () => {
   const bench = new RecipeBench();
   const client = bench.client("writer");
+  const warnings = collectWarnings();
 
   it("creates a key only if it doesn't exist", async () => {
     const created = await bench.settled(client.create("new", "1"));
@@ -31,7 +33,7 @@ describe("a conditional write", () => {
     expect((await bench.settled(client.get("k")))?.version).toBe(1);
   });
 
-  it("never ignores a condition: it holds, or the call is refused", async () => {
+  it("is refused if it has another client's condition that the call can't check", async () => {
     const { revision } = await bench.settled(client.put("c", "1"));
     await expect(bench.settled(client.delete("c", { modRevision: revision - 1 }))).rejects.toBeInstanceOf(
       KeyConflictError,
@@ -52,13 +54,30 @@ describe("a conditional write", () => {
           }),
       ),
     ];
-    await expect(bench.settled(client.delete("c", { value: "0" } as never))).rejects.toThrow("condition");
-    for (const condition of [{ version: 7 }, { mod_revision: "7" }, { prevValue: "0" }, { ifMatch: "x" }])
+    for (const condition of [{ previousSeq: 7 }, { prevValue: "0" }, { ifMatch: "x" }])
       for (const write of writes)
         await expect(bench.settled<unknown>(write(condition as never))).rejects.toThrow(
           "can't check the condition",
         );
     expect((await bench.settled(client.delete("c", { modRevision: revision }))).deleted).toBe(1);
+  });
+
+  it("takes a key-value or settings as options, and finds no condition in them", async () => {
+    const { id: lease } = await bench.settled(client.grantLease(600));
+    await bench.settled(client.put("o", "1", { lease }));
+    const old = (await bench.settled(client.get("o")))!;
+    await bench.settled(client.update("o", "2", old.modRevision, old));
+    expect(await bench.settled(client.get("o"))).toMatchObject({ text: "2", lease });
+    const settings = { version: 3, ifEmpty: "skip", expectedLoad: 7, guard: true };
+    for (const options of [old, { ...(old as object) }, settings] as never[]) {
+      await bench.settled(client.put("o", "3", options));
+      expect((await bench.settled(client.delete("o", options))).deleted).toBe(1);
+      await bench.settled(client.create("o", "4", options));
+      await bench.settled(client.transact((tx) => tx.put("o", "5", options)));
+      expect((await bench.settled(client.deleteRange("o", options))).deleted).toBe(1);
+    }
+    await bench.settled(client.create("o", "6", { prevExist: false } as never));
+    expect(warnings()).toContainEqual(expect.stringContaining('no option "modRevision" of delete'));
   });
 
   it("lets only one of many win", async () => {
