@@ -106,16 +106,17 @@ export const EXCUSES: readonly Excuse[] = [
     reason:
       "A stop, and a take whose caller has left, no longer use an attempt. The tests expect that, or let `close` stand for a crash",
     items: {
-      "10c51d1d": [
-        "gives back a job that arrives after its caller has left",
-        "gives the job of a dead worker to one that waits",
-      ],
+      "10c51d1d": ["gives back a job that arrives after its caller has left"],
       "71829f28": [
         "gives back a job that arrives after its caller has left",
-        "gives the job of a dead worker to one that waits",
         "retries the jobs of a crashed worker alone, so that only the bad one dies",
       ],
     },
+  },
+  {
+    reason:
+      "The test contradicts 71829f28, where a job that makes its program throw and close the client dies in the end",
+    items: { c79b34b0: ["is not used by closing the client"] },
   },
   {
     reason: "A healthy job no longer waits for a crashed one",

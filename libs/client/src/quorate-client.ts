@@ -808,7 +808,7 @@ export class QuorateClient implements AsyncDisposable {
     return { read, range };
   }
 
-  /** Ends watches and informers, releases the jobs that it holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
+  /** Ends watches and informers, gives up the jobs that it holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;

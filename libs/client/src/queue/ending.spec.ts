@@ -55,13 +55,35 @@ describe("an attempt", () => {
     expect(bench.cluster.keys.filter((key) => key.startsWith("q/"))).toEqual([]);
   });
 
-  it("is not used by closing the client", async () => {
-    const [id] = await add();
+  it("is used by closing the client with a job from take, unless the job is being released", async () => {
+    const ids = await add(2);
     const client = bench.client("closing");
-    const job = await done(client.queue("q").take());
-    await done(client.close());
+    const closing = client.queue("q", { ttlSeconds: 2 });
+    const [job, released] = await done(Promise.all([closing.take(), closing.take()]));
+    await done(Promise.all([released.release(), client.close()]));
     expect(job.lost.reason).toMatchObject({ name: "ClaimLostError" });
-    expect(await done(queue.get(id!))).toMatchObject({ state: "waiting", attempts: 0 });
+    await bench.pass(2500);
+    expect(await done(queue.take())).toMatchObject({ id: ids[1], attempt: 1 });
+    expect(await done(queue.get(ids[0]!))).toMatchObject({ state: "dead", attempts: 1 });
+  });
+
+  it.each([
+    ["never, if work was stopped before", true, [1, 1, 1, 1]],
+    ["from the second time on, if work was not stopped", false, [1, 1, 2, 3]],
+  ])("is used by closing the client during a handler %s", async (_when, isStopped, expected) => {
+    await add();
+    const attempts: number[] = [];
+    for (let life = 0; life < expected.length; life += 1) {
+      const [client, stop] = [bench.client(`life${life}`), new AbortController()];
+      const begun = new Promise<Job>((resolve) => {
+        const handler = (job: Job): Promise<void> => (resolve(job), hang());
+        void client.queue("q", { ttlSeconds: 2 }).work(handler, { signal: stop.signal });
+      });
+      attempts.push((await done(begun)).attempt);
+      if (isStopped) stop.abort();
+      await done(client.close());
+    }
+    expect(attempts).toEqual(expected);
   });
 
   it("is not used by release, which may delay the job", async () => {

@@ -83,6 +83,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** The span of a job from `take`. */
   #span: ClientSpan | undefined;
   readonly #isSuspect: boolean;
+  /** True if an earlier take has used up no attempt. */
+  readonly #wasExcused: boolean;
   readonly #lease: WorkerLease;
   readonly #use: Disposable;
   readonly #context: QueueContext;
@@ -113,8 +115,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#storedId = storedId;
     this.attempt = attemptsOf(stored, excused);
     this.#isSuspect = mark === CRASH_SUSPECT;
+    const { revisions, traceparent } = excusedOf(stored, excused);
+    this.#wasExcused = revisions.length > 0;
     this.fencingToken = stored.modRevision;
-    this.#trace = traceIn(mark) ?? traceIn(excused && excusedOf(stored, excused).traceparent);
+    this.#trace = traceIn(mark) ?? traceIn(traceparent);
     if (isSampled(this.#trace)) this.traceparent = this.#trace;
     this.#lease = lease;
     this.#use = lease.use();
@@ -420,12 +424,21 @@ export class Job extends StoredJob implements AsyncDisposable {
     const error = new ClaimLostError(this.#claimKey, why, cause === undefined ? {} : { cause });
     if (this.#state === "held") {
       this.#end("lost");
-      const isToBlame = this.#isHandedOut && this.#lease.hasFrozen;
+      const isToBlame = this.#isHandedOut && (this.#lease.hasFrozen || this.#mayHaveCausedClose);
       const excused = { kind: "excused", delayMs: 0, isSuspect: this.#isSuspect } as const;
       if (this.#failure !== undefined || !isToBlame) void this.#write(this.#failure ?? excused);
       this.#lost.abort(error);
     }
     return error;
+  }
+
+  /**
+   * A program closes its client at a shutdown, but also after an exception. If that were always free, a job that causes the exception would
+   * be retried for ever. `work` catches what its handler throws, so there a close is most likely a shutdown, and is free once.
+   */
+  get #mayHaveCausedClose(): boolean {
+    if (!this.#lease.hasEndedWithClient || this.#isReleased) return false;
+    return this.#stop === undefined || (!this.#stop.aborted && this.#wasExcused);
   }
 
   #end(state: "finished" | "given back" | "lost"): void {

@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import type { Timer } from "@quorate/base";
-import { clientClosed } from "../errors";
+import { clientClosed, QuorateError } from "../errors";
 import type { Lease } from "../kv/lease";
 import type { QueueContext } from "./queue-context";
 
@@ -37,6 +37,12 @@ export class WorkerLease implements AsyncDisposable {
   /** Aborted when the lease has ended. */
   get over(): AbortSignal {
     return this.#over.signal;
+  }
+
+  /** True if the lease has ended because the client was closed. */
+  get hasEndedWithClient(): boolean {
+    const reason: unknown = this.over.reason;
+    return reason instanceof QuorateError && reason.code === "CANCELLED";
   }
 
   /** Also compares the clock, since a process that was frozen gets the signal late. */
