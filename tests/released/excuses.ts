@@ -119,6 +119,10 @@ export const EXCUSES: readonly Excuse[] = [
     items: { c79b34b0: ["is not used by closing the client"] },
   },
   {
+    reason: "The test contradicts 71829f28, where a nightly job runs again after it has died once",
+    items: { c79b34b0: ["keeps its id as long as it exists, also when it is dead"] },
+  },
+  {
     reason: "A healthy job no longer waits for a crashed one",
     items: {
       "71829f28": ["keeps no job waiting for ever beside a crashed one, whose handler may need its result"],

@@ -1,4 +1,5 @@
 import type { KeyValue } from "../values/key-value";
+import { shownIdOf } from "./chosen-ids";
 import { StoredJob } from "./job";
 import { causeOf } from "./queue-keys";
 
@@ -10,12 +11,20 @@ export class DeadJob extends StoredJob {
   declare readonly time?: Date;
   declare readonly attempts?: number;
 
+  readonly #uniqueId: string;
+
   /** @internal */
   constructor(id: string, stored: KeyValue, cause: KeyValue | undefined) {
-    super(id, stored);
+    super(shownIdOf(id), stored);
+    this.#uniqueId = id;
     const found = causeOf(stored, cause);
     if (found === undefined) return;
     const { reason, time, attempts } = found;
     Object.assign(this, { reason, time: new Date(time), attempts });
+  }
+
+  /** Several dead jobs may have the same chosen `id`. This id means only this job, in `get`, `retry` and `deleteDead`. */
+  get uniqueId(): string {
+    return this.#uniqueId;
   }
 }

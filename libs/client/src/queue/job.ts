@@ -59,6 +59,8 @@ showTexts(StoredJob.prototype);
 interface TakenKeys {
   readonly job: KeyValue;
   readonly excused: KeyValue | undefined;
+  /** The key in `names`. Also missing if the answer of the take was lost. */
+  readonly name?: KeyValue | undefined;
   /** The value of the job's key in `ready`. */
   readonly mark: string;
 }
@@ -78,6 +80,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   declare readonly traceparent?: string | undefined;
   /** The id in the job's keys. */
   readonly #storedId: string;
+  /** True if the key in `names` may lead to another job, which got the same id while this one was dead. */
+  readonly #mayShareId: boolean;
   /** The trace context of the `add`, also if it is not sampled. */
   readonly #trace: string | undefined;
   /** The span of a job from `take`. */
@@ -109,10 +113,11 @@ export class Job extends StoredJob implements AsyncDisposable {
   #last: Promise<unknown> = Promise.resolve();
 
   /** @internal */
-  constructor({ job: stored, excused, mark }: TakenKeys, lease: WorkerLease, context: QueueContext) {
+  constructor({ job: stored, excused, name, mark }: TakenKeys, lease: WorkerLease, context: QueueContext) {
     const storedId = context.keys.idOf("jobs", stored)!;
     super(shownIdOf(storedId), stored);
     this.#storedId = storedId;
+    this.#mayShareId = context.keys.nameOf(storedId) !== undefined && name?.text !== storedId;
     this.attempt = attemptsOf(stored, excused);
     this.#isSuspect = mark === CRASH_SUSPECT;
     const { revisions, traceparent } = excusedOf(stored, excused);
@@ -165,7 +170,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     // Only a refused commit waits for room. An error of `run` goes to the caller, also if its reason is a full store.
     let isCommitting = true;
     const notes = [keys.of("excused", this.#storedId), keys.nameOf(this.#storedId) ?? []].flat();
-    let hasRoom = true;
+    let deletesNotes = true;
     let isRunning = false;
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
@@ -181,8 +186,8 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#finishWaitsFor = "cluster";
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
-      hasRoom = hasRoomFor(tx, notes.length);
-      if (hasRoom) for (const key of notes) tx.delete(key);
+      deletesNotes = !this.#mayShareId && hasRoomFor(tx, notes.length);
+      if (deletesNotes) for (const key of notes) tx.delete(key);
       isCommitting = true;
       return result;
     };
@@ -200,7 +205,7 @@ export class Job extends StoredJob implements AsyncDisposable {
         .finally(() => (this.#finishWaitsFor = undefined));
       this.#end("finished");
       // These keys mean nothing without their job, so it does no harm if they stay.
-      if (!hasRoom) await this.#deleteUnlessNewer(notes).catch(() => undefined);
+      if (!deletesNotes) await this.#deleteUnlessNewer(notes).catch(() => undefined);
       return result;
     });
   }

@@ -15,7 +15,8 @@ import type { OperationResult } from "../values/results";
  * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that workers of earlier releases
  *   leave the job alone. It holds TIME, by which the other key is found.
  * - `excused` exists if some takes don't count as attempts: see {@link Excused}.
- * - `names` leads from an id that the caller of `add` has chosen to the job, as long as that exists. Its ID is the chosen one.
+ * - `names` leads from an id that the caller of `add` has chosen to the newest job with that id, as long as that exists. Its ID is the
+ *   chosen one. Older jobs with the id are dead, or were dead when the newest was added.
  * - `ids` remembers a chosen id for an hour, also after the job is finished.
  *
  * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and causes need room, so
@@ -91,12 +92,13 @@ export class QueueKeys {
    * has deleted the job's payload, it only deletes the rest of the job.
    */
   take([id, ...others]: readonly [string, ...string[]], lease: bigint): TransactionPlan {
-    const job = this.of("jobs", id);
+    const [job, name] = [this.of("jobs", id), this.nameOf(id)];
     const claim = [
       operation.put(this.of("taken", id), "", { lease }),
       operation.put(job, "", { ignoreValue: true }),
       operation.get(job),
       operation.get(this.of("excused", id)),
+      ...(name === undefined ? [] : [operation.get(name)]),
     ];
     const [next, ...rest] = others;
     return {

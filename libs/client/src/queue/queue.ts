@@ -34,7 +34,7 @@ export interface QueueOptions {
 export type Payload = Bytes | object;
 
 export interface JobOptions {
-  /** The job's id. While the job exists, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
+  /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
   readonly id?: string | undefined;
   /** Milliseconds before which no worker takes the job. */
   readonly delayMs?: number | undefined;
@@ -183,7 +183,7 @@ export class Queue {
     } as QueueTransaction;
   }
 
-  /** Looks a job up by the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
+  /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
   get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
     return this.#stored.get(id, options);
   }
@@ -268,16 +268,16 @@ export class Queue {
       const range = between(keys.of("causes", ids[0]), keys.of("causes", `${ids.at(-1)}\0`));
       const found = await client.range(range, { ...options, revision });
       const causes = new Map(found.keyValues.map((cause) => [keys.idOf("causes", cause), cause]));
-      for (const [at, id] of ids.entries()) yield new DeadJob(shownIdOf(id), keyValues[at]!, causes.get(id));
+      for (const [at, id] of ids.entries()) yield new DeadJob(id, keyValues[at]!, causes.get(id));
     }
   }
 
-  /** Lets a dead job wait again at its old place. Its attempts are counted anew. @returns False if there is no such dead job. */
+  /** Lets the oldest dead job with this id wait again at its old place, also if a newer job has the id. Its attempts are counted anew. @returns False if there is no such dead job. */
   retry(id: string, options: WaitOptions = {}): Promise<boolean> {
     return this.#stored.retry(id, options);
   }
 
-  /** Deletes a dead job. Its id may be used again at once. @returns False if there is no such dead job. */
+  /** Deletes the oldest dead job with this id. The id may be used again at once, unless a newer job holds it. @returns False if there is no such dead job. */
   deleteDead(id: string, options: WaitOptions = {}): Promise<boolean> {
     return this.#stored.deleteDead(id, options);
   }

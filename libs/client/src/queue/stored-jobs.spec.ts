@@ -1,6 +1,7 @@
 import { RecipeBench } from "../../testing/recipe-bench";
 import { operation } from "../kv/transaction";
 import type { QuorateClient } from "../quorate-client";
+import type { DeadJob } from "./dead-job";
 import type { Queue } from "./queue";
 
 describe("a job with an id", () => {
@@ -37,15 +38,74 @@ describe("a job with an id", () => {
     expect([await done(queue.get(id)), keys()]).toEqual([undefined, []]);
   });
 
-  it("keeps its id as long as it exists, also when it is dead", async () => {
+  const hoursPass = (): void => bench.time.advance(3 * 3_600_000);
+  const addDead = async (text: string): Promise<void> => {
+    await done(queue.add(text, { id: "7" }));
+    await done((await done(queue.take())).giveBack());
+    hoursPass();
+  };
+  const deadJobs = async (): Promise<DeadJob[]> => {
+    const jobs: DeadJob[] = [];
+    for await (const job of queue.dead()) jobs.push(job);
+    return jobs;
+  };
+
+  it("keeps its id as long as it waits", async () => {
     expect(await isAdded("7")).toBe(true);
-    bench.time.advance(3 * 3_600_000);
+    hoursPass();
     expect(keys()).not.toContain("q/ids/7");
     expect(await isAdded("7")).toBe(false);
+  });
+
+  it("keeps its id for the rest of the hour when it is dead, unless it is deleted", async () => {
+    expect(await isAdded("7")).toBe(true);
     await done((await done(queue.take())).giveBack());
     expect(await isAdded("7")).toBe(false);
     expect([await done(queue.deleteDead("7")), keys()]).toEqual([true, []]);
     expect(await isAdded("7")).toBe(true);
+  });
+
+  it("stays dead beside later jobs with its id, and each can be deleted alone", async () => {
+    for (const text of ["monday", "tuesday", "wednesday"]) await addDead(text);
+    expect(await done(queue.get("7"))).toMatchObject({ text: "wednesday" });
+    expect(await done(queue.deleteDead((await done(deadJobs()))[1]!.uniqueId))).toBe(true);
+    expect(await done(queue.deleteDead("7"))).toBe(true);
+    expect(await done(deadJobs())).toMatchObject([{ id: "7", text: "wednesday" }]);
+  });
+
+  it.each(["waiting", "finished"])(
+    "doesn't free the id of a newer, %s job when it is deleted",
+    async (state) => {
+      await addDead("monday");
+      expect(await isAdded("7")).toBe(true);
+      if (state === "finished") await done((await done(queue.take())).finish());
+      expect([await done(queue.deleteDead("7")), await isAdded("7")]).toEqual([true, false]);
+    },
+  );
+
+  it("is retried beside a newer job with its id, which keeps the id", async () => {
+    await addDead("monday");
+    await done(queue.add("tuesday", { id: "7" }));
+    hoursPass();
+    expect(await done(queue.retry("7"))).toBe(true);
+    const retried = await done(queue.take());
+    expect(retried).toMatchObject({ id: "7", text: "monday" });
+    await done(retried.finish());
+    expect([(await done(queue.get("7")))?.text, await isAdded("7")]).toEqual(["tuesday", false]);
+    await done((await done(queue.take())).finish());
+    expect(keys().filter((key) => key !== "q/ids/7")).toEqual([]);
+  });
+
+  it("holds its id again when it is retried", async () => {
+    for (const text of ["monday", "tuesday"]) await addDead(text);
+    await done(queue.retry("7"));
+    expect([(await done(queue.get("7")))?.text, await isAdded("7")]).toEqual(["monday", false]);
+  });
+
+  it("is found although a worker of an earlier release has deleted its name", async () => {
+    await isAdded("7");
+    await done(client.delete("q/names/7"));
+    expect(await done(queue.cancel("7"))).toBe(true);
   });
 
   it("is added once by transactions, also by two calls in one", async () => {

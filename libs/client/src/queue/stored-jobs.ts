@@ -37,20 +37,20 @@ export class StoredJobs {
     this.#letWait(tx, id, delayMs, traceparent);
   }
 
-  /** Returns whether a job has this id, or had it lately. The id may also be the `jobId` of a failed `add`. */
+  /**
+   * Returns whether a live job has this id, or any job had it lately. A dead job holds a chosen id no longer than a finished one, or a
+   * nightly job that has died once would never run again.
+   */
   async isUsed(tx: Transaction, id: string): Promise<boolean> {
     const { keys } = this.context;
-    const exists = async (storedId: string): Promise<boolean> =>
-      (await Promise.all([tx.get(keys.of("jobs", storedId)), tx.get(keys.of("dead", storedId))])).some(
-        Boolean,
-      );
-    const [isStored, remembered, name] = await Promise.all([
-      exists(id),
+    // The id may also be the `jobId` of a failed `add`, which means that very job.
+    const [job, dead, remembered, name] = await Promise.all([
+      tx.get(keys.of("jobs", id)),
+      tx.get(keys.of("dead", id)),
       tx.get(keys.of("ids", id)),
       tx.get(keys.of("names", escapedId(id))),
     ]);
-    // Workers of earlier releases leave the name behind when they finish a job.
-    return isStored || remembered !== undefined || (name !== undefined && (await exists(name.text)));
+    return (job ?? dead ?? remembered) !== undefined || (await this.#leadsToLiveJob(tx, name));
   }
 
   get(id: string, options: WaitOptions): Promise<FoundJob | undefined> {
@@ -84,14 +84,26 @@ export class StoredJobs {
   }
 
   async retry(id: string, options: WaitOptions): Promise<boolean> {
-    const revive = (tx: Transaction, { id: storedId, dead, causes, excused }: Stored): boolean => {
+    const { keys, spans } = this.context;
+    const revive = async (
+      tx: Transaction,
+      { id: storedId, dead, causes, excused }: Stored,
+    ): Promise<boolean> => {
       if (dead === undefined) return false;
+      const name = keys.nameOf(storedId);
+      // A newer job with the same id keeps the name.
+      if (name !== undefined && !(await this.#leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, storedId);
       for (const old of [dead, causes, excused]) if (old !== undefined) tx.delete(old.key);
-      const traceparent = traceIn(causeOf(dead, causes)?.traceparent) ?? this.context.spans.context();
-      this.write(tx, storedId, dead.value, { traceparent });
+      tx.put(keys.of("jobs", storedId), dead.value);
+      this.#letWait(tx, storedId, 0, traceIn(causeOf(dead, causes)?.traceparent) ?? spans.context() ?? "");
       return true;
     };
     return (await this.#withJob("retry", id, options, revive)) === true;
+  }
+
+  /** A name stays when its job dies, and when a worker of an earlier release finishes it. */
+  async #leadsToLiveJob(tx: Transaction, name: KeyValue | undefined): Promise<boolean> {
+    return name !== undefined && (await tx.get(this.context.keys.of("jobs", name.text))) !== undefined;
   }
 
   #letWait(tx: Transaction, id: string, delayMs: number, mark: string): void {
@@ -102,15 +114,20 @@ export class StoredJobs {
     tx.put(keys.delayedUntil(time, id), mark);
   }
 
-  /** Also frees the job's id, so that the application can add it again. */
+  /** Also frees the job's id, so that the application can add it again, unless a newer job has got that id. */
   async #delete(tx: Transaction, stored: Stored): Promise<true> {
     const { keys } = this.context;
     for (const part of [...ENDING_PARTS, "delayed"] as const) if (stored[part]) tx.delete(stored[part].key);
     const name = keys.nameOf(stored.id);
-    // A producer of an earlier release may have given the id to a second job.
-    if (name === undefined || ![undefined, stored.id].includes((await tx.get(name))?.text)) return true;
+    if (name === undefined) return true;
+    const [named, remembered] = await Promise.all([
+      tx.get(name),
+      tx.get(keys.of("ids", shownIdOf(stored.id))),
+    ]);
+    if (named !== undefined && named.text !== stored.id) return true;
     tx.delete(name);
-    tx.delete(keys.of("ids", shownIdOf(stored.id)));
+    // Earlier releases write no job's id into that key.
+    if (remembered !== undefined && ["", stored.id].includes(remembered.text)) tx.delete(remembered.key);
     return true;
   }
 
@@ -153,7 +170,10 @@ export class StoredJobs {
     return keyValues.find((key) => keys.delayOf(key).id === id)?.keyText;
   }
 
-  /** Earlier releases write no key in `names`, so their jobs with chosen ids are searched. */
+  /**
+   * Finds the newest job with an id, or the oldest dead one, which `dead` lists first. A name leads to only one job, and earlier releases
+   * write none, so the other jobs are searched.
+   */
   async #storedIdOf(id: string, wantsDead: boolean, options: WaitOptions): Promise<string | undefined> {
     const { client, keys } = this.context;
     const { results } = await client
@@ -168,7 +188,8 @@ export class StoredJobs {
     const [job, dead, name, remembered] = results.map((result) => keysRead(result)[0]);
     if ((job ?? dead) !== undefined) return id;
     const isEarlier = remembered?.text === "" && remembered.createRevision > (name?.modRevision ?? 0);
-    if (!isEarlier && name !== undefined) return name.text;
+    // A worker of an earlier release deletes the name also when it finishes an older job with the same id.
+    if (!isEarlier && !wantsDead) return (name ?? remembered)?.text || undefined;
     const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
     if (isEarlier && !wantsDead) {
       const { createRevision } = remembered;
@@ -177,7 +198,6 @@ export class StoredJobs {
       const found = keyValues.map((key) => keys.idOf("jobs", key)!).find(hasId);
       if (found !== undefined) return found;
     }
-    if (!isEarlier && !wantsDead) return undefined;
     const pages = rangePages(keys.all("dead"), { ...options, keysOnly: true }, (part, more) =>
       client.range(part, more),
     );

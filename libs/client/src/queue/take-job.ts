@@ -27,11 +27,14 @@ export async function takeJob(
     const decision = await commitWithKnownOutcome(plan, options, context);
     if (decision.kind === "never") return undefined;
     isApplied = true;
-    const [ready, job, excused] =
+    const [ready, job, ...notes] =
       decision.kind === "answered"
         ? decision.result.results.flatMap(keysRead)
         : await takenAt(decision.header.revision, ids, context);
-    return job && new Job({ job, excused, mark: ready?.text ?? "" }, lease, context);
+    const [excused, name] = (["excused", "names"] as const).map((part) =>
+      notes.find((key) => key?.keyText.startsWith(context.keys.of(part))),
+    );
+    return job && new Job({ job, excused, name, mark: ready?.text ?? "" }, lease, context);
   } catch (error) {
     const { code, outcome } = error instanceof QuorateError ? error : { code: "UNKNOWN", outcome: "unknown" };
     // The lease is gone, or it may hold a job that nobody knows of.

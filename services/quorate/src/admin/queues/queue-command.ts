@@ -82,7 +82,7 @@ function deadJobsCommand(verb: string, { description, change, field, sentence }:
         await warnIfMissing(name, queue);
         // The ids are read first, so that a job which dies again isn't put back for ever.
         const chosen = [...ids];
-        if (flags.all === true) for await (const { id } of queue.dead()) chosen.push(id);
+        if (flags.all === true) for await (const { uniqueId } of queue.dead()) chosen.push(uniqueId);
         const missing: string[] = [];
         for (const id of chosen) if (!(await change(queue, id, timeoutMs))) missing.push(id);
         const count = chosen.length - missing.length;
@@ -122,11 +122,14 @@ async function printDeadJobs(
   const queue = client.queue(name);
   await warnIfMissing(name, queue);
   const jobs: DeadJobFields[] = [];
+  const ids = new Set<string>();
   let more = false;
   for await (const job of queue.dead()) {
     more = jobs.length === limit;
     if (more) break;
-    jobs.push(fieldsOf(job, isJson));
+    // A chosen id means the oldest dead job that has it, so the others are shown with an id that finds them.
+    jobs.push({ ...fieldsOf(job, isJson), ...(ids.has(job.id) && { id: job.uniqueId }) });
+    ids.add(job.id);
   }
   if (isJson) return void process.stdout.write(jsonLine({ jobs, more }));
   if (jobs.length === 0) return void process.stdout.write(textLine(`The queue ${name} has no dead jobs.`));
