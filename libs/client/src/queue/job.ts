@@ -11,7 +11,7 @@ import type { Condition, TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
 import type { TransactOptions } from "../transact/transact";
-import { hasRoomFor, type Transaction, isReading } from "../transact/transaction-scope";
+import { hasRoomFor, hasWritten, type Transaction, isReading } from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
@@ -54,6 +54,9 @@ export class StoredJob {
 }
 
 showTexts(StoredJob.prototype);
+
+/** For each transaction of `finish`, the job's key in `jobs`. That transaction may add the next job with the same id. */
+export const FINISHED_BY = new WeakMap<Transaction, string>();
 
 /** What a take has read. */
 interface TakenKeys {
@@ -180,6 +183,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       if ((await tx.get(claim))?.modRevision !== this.fencingToken) throw this.#lose("its key was deleted");
       isRunning = true;
       this.#finishWaitsFor = tx;
+      FINISHED_BY.set(tx, keys.of("jobs", this.#storedId));
       // A function that hangs must not keep the job from its next attempt.
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
       isRunning = false;
@@ -187,7 +191,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
       deletesNotes = !this.#mayShareId && hasRoomFor(tx, notes.length);
-      if (deletesNotes) for (const key of notes) tx.delete(key);
+      if (deletesNotes) for (const key of notes) if (!hasWritten(tx, key)) tx.delete(key);
       isCommitting = true;
       return result;
     };

@@ -11,7 +11,7 @@ import { between } from "../values/key-range";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { DeadJob } from "./dead-job";
 import type { FoundJob } from "./found-job";
-import type { Job } from "./job";
+import { FINISHED_BY, type Job } from "./job";
 import { shownIdOf, withChosenId } from "./chosen-ids";
 import { JobIds } from "./job-ids";
 import { LooseEnds } from "./loose-ends";
@@ -36,6 +36,8 @@ export type Payload = Bytes | object;
 export interface JobOptions {
   /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
   readonly id?: string | undefined;
+  /** Frees the `id` as soon as the job is finished or dead, as for one pending job for each user. A repeated call may then add the job again. Default: false. */
+  readonly reuseId?: boolean | undefined;
   /** Milliseconds before which no worker takes the job. */
   readonly delayMs?: number | undefined;
 }
@@ -47,7 +49,7 @@ export interface AddResult {
   readonly added: boolean;
 }
 
-/** `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller had chosen an `id`. */
+/** `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller had chosen an `id`, without `reuseId`. */
 export class UnknownAddError extends QuorateError {
   /** @internal */
   constructor(
@@ -142,7 +144,7 @@ export class Queue {
           timeoutMs,
           signal,
         });
-      if (id === undefined) return write();
+      if (!isRemembered(options)) return write();
       return expiring.write({ ttlSeconds: idSecondsOf(options), timeoutMs, signal }, ({ lease }) =>
         write(lease),
       );
@@ -170,7 +172,7 @@ export class Queue {
       const value = payloadBytes(payload);
       const { id } = options;
       const storedId = withChosenId(await this.#ids.next(), id);
-      const lease = id === undefined ? undefined : await this.#leaseForId(options);
+      const lease = isRemembered(options) ? await this.#leaseForId(options) : undefined;
       const added = await this.#write(tx, storedId, value, { ...options, lease, span });
       return resultOf({ id: id ?? storedId, added }, options);
     };
@@ -301,6 +303,7 @@ export class Queue {
     value: Uint8Array,
     {
       id,
+      reuseId,
       delayMs,
       lease,
       span,
@@ -308,8 +311,10 @@ export class Queue {
   ): Promise<boolean> {
     if (id !== undefined) {
       const { keys } = this.#context;
+      const finished = reuseId === true ? FINISHED_BY.get(tx) : undefined;
       // Another call in this transaction may have added the id while this one was reading.
-      if ((await this.#stored.isUsed(tx, id)) || hasWritten(tx, keys.nameOf(storedId)!)) return false;
+      if ((await this.#stored.isUsed(tx, id, finished)) || hasWritten(tx, keys.nameOf(storedId)!))
+        return false;
       if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
     }
     this.#context.spans.nameJob(span, storedId, id ?? storedId);
@@ -320,6 +325,11 @@ export class Queue {
 
 function resultOf(result: AddResult, { details }: AddOptions): string | AddResult {
   return details === true ? result : result.id;
+}
+
+/** Returns whether the id outlasts its job. */
+function isRemembered({ id, reuseId }: JobOptions): boolean {
+  return id !== undefined && reuseId !== true;
 }
 
 /** Producers of earlier releases know only the key in `ids`, so that key outlasts the delay. Whole hours let many ids share a lease. */

@@ -108,6 +108,26 @@ describe("a job with an id", () => {
     expect(await done(queue.cancel("7"))).toBe(true);
   });
 
+  it.each(["finish", "giveUp"] as const)("frees its id at %s with reuseId, and not before", async (end) => {
+    const add = async (): Promise<boolean> =>
+      (await done(queue.add("x", { id: "7", reuseId: true, details: true }))).added;
+    expect([await add(), await add()]).toEqual([true, false]);
+    const job = await done(queue.take());
+    expect(await add()).toBe(false);
+    await done(job[end]());
+    expect([await add(), await add()]).toEqual([true, false]);
+  });
+
+  it("adds the next job with its id while it finishes, with reuseId", async () => {
+    const options = { id: "7", reuseId: true };
+    await done(queue.add("first", options));
+    const job = await done(queue.take());
+    await done(job.finish((tx) => queue.in(tx).add("second", options)));
+    expect([(await done(queue.get("7")))?.text, await isAdded("7")]).toEqual(["second", false]);
+    await done((await done(queue.take())).finish());
+    expect(keys()).toEqual([]);
+  });
+
   it("is added once by transactions, also by two calls in one", async () => {
     const twice = () =>
       client.transact((tx) =>

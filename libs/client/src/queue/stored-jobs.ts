@@ -40,8 +40,10 @@ export class StoredJobs {
   /**
    * Returns whether a live job has this id, or any job had it lately. A dead job holds a chosen id no longer than a finished one, or a
    * nightly job that has died once would never run again.
+   *
+   * @param finished The key in `jobs` of a job that doesn't count.
    */
-  async isUsed(tx: Transaction, id: string): Promise<boolean> {
+  async isUsed(tx: Transaction, id: string, finished: string | undefined): Promise<boolean> {
     const { keys } = this.context;
     // The id may also be the `jobId` of a failed `add`, which means that very job.
     const [job, dead, remembered, name] = await Promise.all([
@@ -50,7 +52,8 @@ export class StoredJobs {
       tx.get(keys.of("ids", id)),
       tx.get(keys.of("names", escapedId(id))),
     ]);
-    return (job ?? dead ?? remembered) !== undefined || (await this.#leadsToLiveJob(tx, name));
+    if ((job ?? dead ?? remembered) !== undefined) return true;
+    return keys.of("jobs", name?.text) !== finished && this.#leadsToLiveJob(tx, name);
   }
 
   get(id: string, options: WaitOptions): Promise<FoundJob | undefined> {
