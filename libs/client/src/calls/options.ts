@@ -60,8 +60,9 @@ const CHECKS = {
   pendingMax: AMOUNT,
   attemptsMax: AMOUNT,
   concurrency: AMOUNT,
-  retryDelayMs: ["a number of milliseconds", (value) => isNumber(value) && (value as number) >= 0],
-  delayMs: ["a number of milliseconds", (value) => Number.isFinite(value) && (value as number) >= 0],
+  // A delay is often computed from a time, which may have passed. So it may be negative.
+  retryDelayMs: ["a number of milliseconds", isNumber],
+  delayMs: ["a number of milliseconds", (value) => isNumber(value) && value !== Infinity],
   details: BOOLEAN,
   reuseId: BOOLEAN,
   onDead: FUNCTION,

@@ -70,7 +70,7 @@ export function writesFor(
   const traceparent = isFrugal ? undefined : take.traceparent;
   const waitAgain = (delayMs: number, isSuspect: boolean): EndingWrites => {
     const mark = isSuspect && !isFrugal ? CRASH_SUSPECT : (traceparent ?? "");
-    if (delayMs === 0 || isFrugal) return { then: keys.toReady(take.id, mark) };
+    if (delayMs <= 0 || isFrugal) return { then: keys.toReady(take.id, mark) };
     const then = [
       operation.delete(keys.of("ready", take.id)),
       ...keys.toDelayed(take.id, now + delayMs, mark),

@@ -38,7 +38,7 @@ export interface JobOptions {
   readonly id?: string | undefined;
   /** Frees the `id` as soon as the job is finished or dead, as for one pending job for each user. A repeated call may then add the job again. Default: false. */
   readonly reuseId?: boolean | undefined;
-  /** Milliseconds before which no worker takes the job. */
+  /** Milliseconds before which no worker takes the job. A negative delay means now. */
   readonly delayMs?: number | undefined;
 }
 
@@ -334,7 +334,7 @@ function isRemembered({ id, reuseId }: JobOptions): boolean {
 
 /** Producers of earlier releases know only the key in `ids`, so that key outlasts the delay. Whole hours let many ids share a lease. */
 function idSecondsOf({ delayMs = 0 }: JobOptions): number {
-  return ID_SECONDS + Math.ceil(delayMs / 1000 / ID_SECONDS) * ID_SECONDS;
+  return ID_SECONDS + Math.ceil(Math.max(0, delayMs) / 1000 / ID_SECONDS) * ID_SECONDS;
 }
 
 function payloadBytes(payload: Payload): Uint8Array {

@@ -38,6 +38,24 @@ describe("a job with an id", () => {
     expect([await done(queue.get(id)), keys()]).toEqual([undefined, []]);
   });
 
+  it.each([-1, -1e10, -Infinity])("waits at once after a delay of %d ms, in every call", async (delayMs) => {
+    const expectWaiting = async (): Promise<void> =>
+      expect(await done(queue.counts())).toEqual({ waiting: 2, taken: 0, dead: 0 });
+    await done(queue.add("x", { id: "7", delayMs }));
+    await done(client.transact((tx) => queue.in(tx).add("y", { delayMs })));
+    await expectWaiting();
+    await done(queue.reschedule("7", { delayMs }));
+    await expectWaiting();
+    await done((await done(queue.take())).release({ delayMs }));
+    await expectWaiting();
+    const stop = new AbortController();
+    const options = { retryDelayMs: delayMs, signal: stop.signal, onError: () => stop.abort() };
+    await done(client.queue("q").work(() => Promise.reject(new Error("no")), options));
+    await expectWaiting();
+    bench.time.advance(3_000_000);
+    expect(keys()).toContain("q/ids/7");
+  });
+
   const hoursPass = (): void => bench.time.advance(3 * 3_600_000);
   const addDead = async (text: string): Promise<void> => {
     await done(queue.add(text, { id: "7" }));

@@ -111,7 +111,7 @@ export class StoredJobs {
 
   #letWait(tx: Transaction, id: string, delayMs: number, mark: string): void {
     const { keys, wallClock } = this.context;
-    if (delayMs === 0) return tx.put(keys.of("ready", id), mark);
+    if (delayMs <= 0) return tx.put(keys.of("ready", id), mark);
     const time = timeText(wallClock() + delayMs);
     tx.put(keys.of("taken", id), time);
     tx.put(keys.delayedUntil(time, id), mark);

@@ -41,7 +41,9 @@ export async function work(
 ): Promise<void> {
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
   const backOff =
-    retryDelayMs === undefined ? DEFAULT_BACK_OFF : { firstMs: retryDelayMs, maxMs: GIVEN_DELAY_MS_MAX };
+    retryDelayMs === undefined
+      ? DEFAULT_BACK_OFF
+      : { firstMs: Math.max(0, retryDelayMs), maxMs: GIVEN_DELAY_MS_MAX };
   const failed = new AbortController();
   using stop = new FirstAbort(signal === undefined ? [failed.signal] : [failed.signal, signal]);
   setMaxListeners(0, stop.signal);
