@@ -2,7 +2,7 @@
 import type { TextTable } from "./activity-rows";
 import { durationText, numberText, shortened } from "./amounts";
 
-/** A member knows the names of so many queues at most. */
+/** A member reports so many queues, and as many further ones that have dead jobs. */
 export const QUEUES_MAX = 100;
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;

@@ -4,7 +4,7 @@ import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
-import { decodeNodeAnswer, ResponseEncoder, type MaintenanceQuery } from "@quorate/wire";
+import { decodeCommand, decodeNodeAnswer, ResponseEncoder, type MaintenanceQuery } from "@quorate/wire";
 import { QueueCensus } from "../disk/queue-census";
 import { ThreadMeters } from "../meters/thread-meters";
 import { BackgroundWork, type BackgroundWorkDependencies } from "./background-work";
@@ -272,5 +272,26 @@ describe("the census of queues", () => {
     expect(bench.queues.count(bench.stateMachine)).toEqual([]);
     bench.apply(...puts(`q/dead/${id(1)}`));
     expect(bench.queues.count(bench.stateMachine)).toMatchObject([{ name: "q", dead: 1 }]);
+  });
+
+  it("reports dead jobs until the last is deleted, however many queues there are", () => {
+    const bench = new Bench();
+    const names = (start: string, length: number): string[] =>
+      Array.from({ length }, (_, at) => `${start}${at}`);
+    const deadKey = (name: string): string => `${name}/dead/${id(1)}`;
+    bench.apply(...puts(...names("busy", 100).map((name) => `${name}/jobs/${id(1)}`)));
+    bench.apply(...puts(...names("bad", 150).map(deadKey)));
+    for (const expected of [100, 50, 0]) {
+      const queues = bench.queues.count(bench.stateMachine);
+      const bad = queues.filter(({ dead }) => dead > 0);
+      expect([bad.length, queues.length]).toEqual([expected, 100 + expected]);
+      for (const { name } of bad)
+        bench.apply(
+          decodeCommand({
+            kind: "delete-range",
+            bytes: etcdserverpb.DeleteRangeRequest.encode({ key: utf8(deadKey(name)) }).finish(),
+          }),
+        );
+    }
   });
 });

@@ -17,42 +17,63 @@ import type { StateMachine } from "@quorate/state-machine";
 
 const SLASH = 0x2f;
 /** The parts that hold a job's payload. An id follows, which begins with 16 digits. */
-const PARTS = [utf8("/jobs/"), utf8("/dead/")];
+const DEAD = utf8("/dead/");
+const PARTS = [utf8("/jobs/"), DEAD];
 const PART_BYTES = 6;
 const DIGITS = 16;
 const NAME_BYTES_MAX = 256;
 /** A job that is tried again returns to the head of its queue, so the first job may not have waited longest. */
 const HEAD_JOBS = 16;
+/** Names are cheap, unlike counts and metrics. So a queue with dead jobs can wait here until others are cleaned up. */
+const NAMES_WITH_DEAD_MAX = 10_000;
 const NONE = 0 as Revision;
 
 /** Knows the names of the work queues in the store, and counts their jobs. */
 export class QueueCensus {
   /** As binary strings. */
   readonly #names = new Set<string>();
+  /** The queues that have had a dead job, which must raise the alert however many other queues there are. */
+  readonly #namesWithDead = new Set<string>();
   /** The prefix of the last job. A count passes many jobs of one queue. */
   #lastPart: Uint8Array | undefined;
 
   readonly sawKey = (key: Uint8Array): void => {
-    if (this.#names.size >= QUEUES_MAX || (this.#lastPart !== undefined && hasAt(key, 0, this.#lastPart)))
-      return;
+    if (this.#lastPart !== undefined && hasAt(key, 0, this.#lastPart)) return;
     const last = Math.min(NAME_BYTES_MAX, key.length - PART_BYTES - DIGITS);
     for (let at = 1; at <= last; at += 1) {
       if (key[at] !== SLASH || key[at + PART_BYTES - 1] !== SLASH || !isJobAt(key, at)) continue;
       this.#lastPart = copyOf(key.subarray(0, at + PART_BYTES));
-      return void this.#names.add(binaryString(key.subarray(0, at)));
+      const name = binaryString(key.subarray(0, at));
+      if (this.#names.size < QUEUES_MAX) this.#names.add(name);
+      if (hasAt(key, at, DEAD) && this.#namesWithDead.size < NAMES_WITH_DEAD_MAX)
+        this.#namesWithDead.add(name);
+      return;
     }
   };
 
   /** An empty queue stays listed, so that its metrics don't come and go, until its place may be needed. */
   count(store: Pick<StateMachine, "inspect">): CountedQueue[] {
     const isFull = this.#names.size >= QUEUES_MAX / 2;
-    return [...this.#names].sort().flatMap((name) => {
+    return [...this.#names, ...this.#furtherWithDead(store)].sort().flatMap((name) => {
       const queue = countQueue(name, store);
       if (!isFull || queue.waiting + queue.delayed + queue.running + queue.dead > 0) return queue;
       this.#names.delete(name);
       this.#lastPart = undefined;
       return [];
     });
+  }
+
+  /** Returns queues with dead jobs that have no place among the others, at most as many again. */
+  #furtherWithDead(store: Pick<StateMachine, "inspect">): string[] {
+    const found: string[] = [];
+    for (const name of this.#namesWithDead) {
+      if (found.length === QUEUES_MAX) break;
+      if (readPart(store, name, "dead").count === 0) {
+        this.#namesWithDead.delete(name);
+        this.#lastPart = undefined;
+      } else if (!this.#names.has(name)) found.push(name);
+    }
+    return found;
   }
 }
 
@@ -68,25 +89,33 @@ function isJobAt(key: Uint8Array, at: number): boolean {
     .every((byte) => byte >= 0x30 && byte <= 0x39);
 }
 
+/** @param limit 0 only counts. */
+function readPart(
+  store: Pick<StateMachine, "inspect">,
+  name: string,
+  part: string,
+  limit = 0,
+): RangeResponse {
+  const key = bytesOfBinaryString(`${name}/${part}/`);
+  return store.inspect({
+    key,
+    rangeEnd: afterPrefix(key),
+    limit,
+    countOnly: limit === 0,
+    keysOnly: true,
+    revision: NONE,
+    sortOrder: "none",
+    sortTarget: "key",
+    serializable: true,
+    minModRevision: NONE,
+    maxModRevision: NONE,
+    minCreateRevision: NONE,
+    maxCreateRevision: NONE,
+  });
+}
+
 function countQueue(name: string, store: Pick<StateMachine, "inspect">): CountedQueue {
-  const read = (part: string, limit = 0): RangeResponse => {
-    const key = bytesOfBinaryString(`${name}/${part}/`);
-    return store.inspect({
-      key,
-      rangeEnd: afterPrefix(key),
-      limit,
-      countOnly: limit === 0,
-      keysOnly: true,
-      revision: NONE,
-      sortOrder: "none",
-      sortTarget: "key",
-      serializable: true,
-      minModRevision: NONE,
-      maxModRevision: NONE,
-      minCreateRevision: NONE,
-      maxCreateRevision: NONE,
-    });
-  };
+  const read = (part: string, limit = 0): RangeResponse => readPart(store, name, part, limit);
   const [ready, delayed] = [read("ready", HEAD_JOBS).kvs, read("delayed", 1)];
   // A delayed job has a key in `taken`, too.
   const running = Math.max(0, read("taken").count - delayed.count);
