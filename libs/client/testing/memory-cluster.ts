@@ -51,6 +51,8 @@ export class MemoryCluster {
   compactsAfterBatch = false;
   /** Whether all writes in batches are refused, as beyond the margin of a full store. */
   isFull = false;
+  /** Larger writes are refused. */
+  requestBytesMax = Infinity;
   /** The number of batches that have arrived. */
   batches = 0;
   /** Called when a batch arrives, before it is counted. */
@@ -132,6 +134,7 @@ export class MemoryCluster {
       if (!found.ok || found.kind !== "txn") return { ok: false, ...REFUSED };
       return { ok: true, bytes: this.#encoder.txn(found.response, TERM) };
     }
+    if (bytes.length > this.requestBytesMax) return { ok: false, ...TOO_LARGE };
     if (this.isFull) return { ok: false, ...NO_SPACE };
     const outcome = this.#apply(command);
     if (!outcome.ok) {
@@ -240,4 +243,5 @@ const LEASE_NOT_FOUND = {
   unknownOutcome: false,
 };
 const NO_SPACE = { code: 8, message: "etcdserver: mvcc: database space exceeded", unknownOutcome: false };
+const TOO_LARGE = { code: 3, message: "etcdserver: request is too large", unknownOutcome: false };
 const REFUSED = { code: 13, message: "refused by the memory cluster", unknownOutcome: false };

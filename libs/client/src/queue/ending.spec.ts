@@ -277,4 +277,74 @@ describe("an attempt", () => {
     await bench.pass(200);
     expect(begun).toEqual(["0", "300"]);
   });
+
+  describe("of a job just below the size limit", () => {
+    const LIMIT = 20_000;
+    const options = { retryDelayMs: 10, onError: () => undefined };
+    const fail = (): Promise<void> => Promise.reject(new Error("no"));
+    let id: string;
+    let text: string;
+
+    beforeEach(async () => {
+      bench.cluster.requestBytesMax = LIMIT;
+      for (let bytes = LIMIT, added: string | undefined; added === undefined; bytes -= 4) {
+        text = "x".repeat(bytes);
+        added = await done(queue.add(text)).catch(() => undefined);
+        id = added!;
+      }
+    });
+
+    it.each<[string, (job: Job) => unknown, string]>([
+      ["throws", fail, "no"],
+      ["gives it back", (job) => job.giveBack(), "the job was given back"],
+      ["gives it up", (job) => job.giveUp("r".repeat(1000)), "r".repeat(1000)],
+    ])("is its last if the handler %s, and the job can be retried", async (_way, handler, reason) => {
+      const [ended, onDead] = [jest.fn(), jest.fn()];
+      const stop = new AbortController();
+      const working = worker("w", { attemptsMax: 2, onDead }).work(handler, {
+        ...options,
+        signal: stop.signal,
+      });
+      working.then(ended, ended);
+      await bench.pass(500);
+      expect([ended.mock.calls, onDead.mock.calls.length]).toEqual([[], 1]);
+      expect(await done(queue.get(id))).toMatchObject({ state: "dead", reason, text });
+      stop.abort();
+      await done(working);
+      expect(await done(queue.retry(id))).toBe(true);
+      const job = await done(queue.take());
+      expect(job).toMatchObject({ attempt: 1, text });
+      await done(job.finish());
+      expect(bench.cluster.keys.filter((key) => key.startsWith("q/"))).toEqual([]);
+    });
+
+    it("ends when its worker is cut off, and that worker goes on afterwards", async () => {
+      const cut = worker("cut");
+      await done(cut.take());
+      bench.network.disconnect("cut");
+      await bench.pass(3000);
+      expect(await done(queue.tryTake())).toBeUndefined();
+      bench.network.reconnect("cut");
+      await bench.pass(3000);
+      expect(await done(queue.get(id))).toMatchObject({ state: "dead", text });
+      await add();
+      expect(await done(cut.take())).toMatchObject({ text: "0" });
+    });
+
+    it("begins although its retry has stopped after the copy", async () => {
+      await done((await done(queue.take())).giveUp());
+      await done(bench.client("operator").put(`q/jobs/${id}`, text));
+      expect(await done(queue.take())).toMatchObject({ attempt: 1, text });
+      expect(await done(queue.counts())).toEqual({ waiting: 0, taken: 1, dead: 0 });
+    });
+
+    it("is followed by a delay and a warning if the limit was lowered", async () => {
+      bench.cluster.requestBytesMax = LIMIT / 2;
+      await add();
+      void queue.work((job) => job.id === id && fail(), options);
+      await bench.pass(500);
+      expect(await done(queue.counts())).toEqual({ waiting: 1, delayed: 1, taken: 0, dead: 0 });
+      expect(warnings()).toEqual([expect.stringContaining("--max-request-bytes")]);
+    });
+  });
 });

@@ -3,6 +3,7 @@
 // Only the job's own failure may use up an attempt. But a worker that is cut off looks like one that has crashed, and nobody can wait
 // for it. So every take counts at first, and a worker that lives excuses its take afterwards: also when another worker has returned the
 // job meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its workers run for ever.
+import { compareBytes } from "@quorate/base";
 import { operation, type Operation } from "../kv/transaction";
 import type { KeyValue } from "../values/key-value";
 import { attemptsOf, causeOf, CRASH_SUSPECT, excusedOf, type Excused, type QueueKeys } from "./queue-keys";
@@ -104,7 +105,13 @@ export function writesFor(
     traceparent: traceparent ?? excused.traceparent,
     ...(ending.kind !== "given-up" && { excused }),
   };
-  return { then: keys.toDead(take.id, job.value, isFrugal ? undefined : cause), diesAfter: attempts };
+  const payload = isCopied(found) ? undefined : job.value;
+  return { then: keys.toDead(take.id, payload, isFrugal ? undefined : cause), diesAfter: attempts };
+}
+
+/** Returns whether a job is between the two transactions of a move: see `QueueKeys.copy`. Another producer may also have used a dead job's key again. */
+export function isCopied({ jobs, dead }: JobKeys): boolean {
+  return jobs !== undefined && dead !== undefined && compareBytes(jobs.value, dead.value) === 0;
 }
 
 /** Brings a job back that has run out of attempts only because this take was counted. It keeps its other attempts. */

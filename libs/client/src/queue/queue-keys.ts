@@ -143,10 +143,20 @@ export class QueueKeys {
     return [operation.put(this.of("taken", id), time), operation.put(this.delayedUntil(time, id), value)];
   }
 
-  toDead(id: string, payload: Uint8Array, cause?: Cause): Operation[] {
+  /**
+   * Copies a payload between `jobs` and `dead`. A job just below the size limit of requests can't move together with the other writes of its
+   * step, so it is copied first. This request is smaller than that of its `add`.
+   */
+  copy(from: KeyValue, part: "jobs" | "dead", id: string): TransactionPlan {
+    const conditions = [compare.modRevision(from.key, "=", from.modRevision)];
+    return { conditions, then: [operation.put(this.of(part, id), from.value)], otherwise: [] };
+  }
+
+  /** @param payload `undefined` if it is copied already. The key is still written, because a cause must have its revision. */
+  toDead(id: string, payload: Uint8Array | undefined, cause?: Cause): Operation[] {
     const steps = [
       ...(["taken", "ready", "jobs", "excused"] as const).map((part) => operation.delete(this.of(part, id))),
-      operation.put(this.of("dead", id), payload),
+      operation.put(this.of("dead", id), payload ?? "", { ignoreValue: payload === undefined }),
     ];
     if (cause === undefined) return steps;
     const reason = cause.reason.slice(0, REASON_CHARACTERS_MAX).toWellFormed();

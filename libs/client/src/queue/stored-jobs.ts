@@ -1,11 +1,13 @@
 import { checkOptions } from "../calls/options";
+import { isRefusal } from "../calls/refusals";
 import { invalidArgument } from "../errors";
 import { rangePages } from "../kv/range-pages";
 import { operation } from "../kv/transaction";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
+import { commit } from "../recipes/repeating-store";
 import type { Transaction } from "../transact/transaction-scope";
 import type { KeyValue } from "../values/key-value";
-import { ENDING_PARTS, type JobKeys } from "./ending";
+import { ENDING_PARTS, isCopied, type JobKeys } from "./ending";
 import { FoundJob, stateOf } from "./found-job";
 import { chosenPartOf, escapedId, shownIdOf } from "./chosen-ids";
 import { traceIn } from "./job-trace";
@@ -87,21 +89,34 @@ export class StoredJobs {
   }
 
   async retry(id: string, options: WaitOptions): Promise<boolean> {
+    const { client, keys } = this.context;
+    let moved: Stored | undefined;
+    const revive = (tx: Transaction, stored: Stored): Promise<boolean> => this.#revive(tx, (moved = stored));
+    try {
+      return (await this.#withJob("retry", id, options, revive)) === true;
+    } catch (error) {
+      if (!isRefusal(error, "too-large") || moved?.dead === undefined) throw error;
+    }
+    const { signal, timeoutMs } = options;
+    if (!(await commit(client, keys.copy(moved.dead, "jobs", moved.id), { signal, timeoutMs })).succeeded)
+      return false;
+    // Workers find the copy abandoned. So they complete this step if it fails, and may also be faster.
+    await this.#withJob("retry", moved.id, options, (tx, stored) => stored.jobs && this.#revive(tx, stored));
+    return true;
+  }
+
+  async #revive(tx: Transaction, stored: Stored): Promise<boolean> {
+    const { id, ready, taken, dead, causes, excused } = stored;
+    if (dead === undefined) return false;
     const { keys, spans } = this.context;
-    const revive = async (
-      tx: Transaction,
-      { id: storedId, dead, causes, excused }: Stored,
-    ): Promise<boolean> => {
-      if (dead === undefined) return false;
-      const name = keys.nameOf(storedId);
-      // A newer job with the same id keeps the name.
-      if (name !== undefined && !(await this.#leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, storedId);
-      for (const old of [dead, causes, excused]) if (old !== undefined) tx.delete(old.key);
-      tx.put(keys.of("jobs", storedId), dead.value);
-      this.#letWait(tx, storedId, 0, traceIn(causeOf(dead, causes)?.traceparent) ?? spans.context() ?? "");
-      return true;
-    };
-    return (await this.#withJob("retry", id, options, revive)) === true;
+    const name = keys.nameOf(id);
+    // A newer job with the same id keeps the name.
+    if (name !== undefined && !(await this.#leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, id);
+    for (const old of [dead, causes, excused]) if (old !== undefined) tx.delete(old.key);
+    if (!isCopied(stored)) tx.put(keys.of("jobs", id), dead.value);
+    if ((ready ?? taken) === undefined)
+      this.#letWait(tx, id, 0, traceIn(causeOf(dead, causes)?.traceparent) ?? spans.context() ?? "");
+    return true;
   }
 
   /** A name stays when its job dies, and when a worker of an earlier release finishes it. */

@@ -14,6 +14,7 @@ const TEXTS = {
   "no-leader": "etcdserver: no leader",
   "no-space": "space exceeded",
   "too-many-operations": "too many operations in txn request",
+  "too-large": "etcdserver: request is too large",
   "auth-not-enabled": "etcdserver: authentication is not enabled",
 } as const;
 
