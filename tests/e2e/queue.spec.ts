@@ -60,6 +60,13 @@ describe("a queue on a cluster of real processes", () => {
     );
   }
 
+  function quorate(...args: readonly string[]): Promise<Finished> {
+    const at = ["--nats-url", cluster.brokerUrl, "--cluster", cluster.name];
+    return run(nodeExecutable, [serviceMain("quorate"), "queue", ...args, ...at], {
+      timeoutMs: RECOVERY_MS,
+    });
+  }
+
   function startWorker(program: string): ChildProcess {
     const args = ["-e", program, cluster.brokerUrl, cluster.name, QUEUE.name];
     const worker = spawn(nodeExecutable, args, { cwd: repositoryRoot, stdio: ["ignore", "pipe", "inherit"] });
@@ -125,12 +132,6 @@ describe("a queue on a cluster of real processes", () => {
   }, 240_000);
 
   it("is listed by the command, which tells why a job is dead and puts it back", async () => {
-    const quorate = (...args: readonly string[]): Promise<Finished> => {
-      const at = ["--nats-url", cluster.brokerUrl, "--cluster", cluster.name];
-      return run(nodeExecutable, [serviceMain("quorate"), "queue", ...args, ...at], {
-        timeoutMs: RECOVERY_MS,
-      });
-    };
     const stop = new AbortController();
     const queue = client.queue("shop/mails", { attemptsMax: 1, onDead: () => stop.abort() });
     await queue.add("to ann", { id: "order-7" });
@@ -159,6 +160,36 @@ describe("a queue on a cluster of real processes", () => {
     await using job = await queue.take();
     expect(job).toMatchObject({ id: "order-7", attempt: 1 });
     await job.finish();
+  }, 120_000);
+
+  it("shows dead jobs that share an id, so that each can be deleted alone", async () => {
+    const queue = client.queue("nightly", { onDead: () => undefined });
+    for (const night of ["monday", "tuesday"]) {
+      await queue.add(night, { id: "sync", reuseId: true });
+      await (await queue.take()).giveUp();
+    }
+    const listed = await quorate("dead", "nightly", "-w", "json");
+    const [first, second] = (JSON.parse(listed.stdout) as { jobs: { id: string }[] }).jobs;
+    expect(first!.id).toBe("sync");
+    await quorate("delete-dead", "nightly", second!.id);
+    expect((await queue.dead().next()).value).toMatchObject({ text: "monday" });
+  }, 120_000);
+
+  it("gives up and retries a job just below the size limit", async () => {
+    await using large = await QuorateCluster.start({ members: 1 });
+    await using own = await QuorateClient.connect({ servers: large.brokerUrl, cluster: large.name });
+    const stop = new AbortController();
+    const queue = own.queue("large", { attemptsMax: 1, onDead: () => stop.abort() });
+    let id: string | undefined;
+    for (let bytes = 1.5 * 2 ** 20; id === undefined && bytes > 0; bytes -= 64)
+      id = await queue.add(new Uint8Array(bytes)).catch(() => undefined);
+    await queue.work(() => Promise.reject(new Error("no")), {
+      signal: stop.signal,
+      onError: () => undefined,
+    });
+    expect(await queue.get(id!)).toMatchObject({ state: "dead", reason: "no" });
+    expect(await queue.retry(id!)).toBe(true);
+    expect(await queue.counts()).toEqual({ waiting: 1, taken: 0, dead: 0 });
   }, 120_000);
 
   it("lets workers empty a queue that is at its quota", async () => {
