@@ -114,11 +114,6 @@ export const EXCUSES: readonly Excuse[] = [
     },
   },
   {
-    reason:
-      "The test contradicts 71829f28, where a job that makes its program throw and close the client dies in the end",
-    items: { c79b34b0: ["is not used by closing the client"] },
-  },
-  {
     reason: "The test contradicts 71829f28, where a nightly job runs again after it has died once",
     items: { c79b34b0: ["keeps its id as long as it exists, also when it is dead"] },
   },
