@@ -86,7 +86,6 @@ export const EXCUSES: readonly Excuse[] = [
     reason: "These refusals are now warnings",
     items: {
       "4edbb2b1": ["refuses options that don't exist, and values that they can't have"],
-      c79b34b0: ["never ignores a condition: it holds, or the call is refused"],
       "10c51d1d": [
         "is refused by list if it finds nothing, but its prefix would",
         "refuses options that don't exist, and values that they can't have",

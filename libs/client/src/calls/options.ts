@@ -163,10 +163,7 @@ const PLAIN_WRITES: ReadonlySet<string> = new Set([
   "bucket.delete",
 ]);
 
-/**
- * The conditions of etcd v2, of NATS and of HTTP. A name doesn't belong here if it may be a field of a result or of a program's settings,
- * such as `version`, because programs pass those objects as options.
- */
+/** The conditions of etcd v2, of NATS and of HTTP. */
 const CONDITIONS: ReadonlySet<string> = new Set([
   "prevValue",
   "prevIndex",
@@ -174,6 +171,15 @@ const CONDITIONS: ReadonlySet<string> = new Set([
   "previousSeq",
   "ifMatch",
   "ifNoneMatch",
+]);
+
+/**
+ * These mean a condition on a number only if the options were written for the call. Programs also pass a key-value, a result or their
+ * settings as options, and there they are data. Such an object has further fields that the call doesn't know.
+ */
+const CONDITIONS_OR_DATA: ReadonlySet<string> = new Set([
+  ...["revision", "modRevision", "mod_revision", "createRevision", "create_revision", "version"],
+  ...["ifRevision", "ifVersion", "expectedRevision", "expectedVersion", "rev", "cas"],
 ]);
 
 /** Names that other clients have for an option, and ours. */
@@ -205,13 +211,13 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
   if (typeof options === "number" && TAKE_AN_INDEX.has(call)) return options;
   mustBeObject(call, options);
   const names = namesOf(call, options);
+  refuseConditions(call, options, names);
   let hasUnknown = false;
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined) continue;
     if ((call === "queue.add" || call === "queue.in.add") && name === "id") checkJobId(value);
     else if (names.includes(name)) checkValue(name as OptionName, value);
     else {
-      refuseCondition(call, name, value);
       warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
       hasUnknown = true;
     }
@@ -257,7 +263,7 @@ export function checkNames(
 /** Warns of options for a call that has none. Its other arguments may be anything, such as the index that `map` adds. */
 export function checkNoOptions(call: string, extra: unknown): void {
   if (typeof extra !== "object" || extra === null) return;
-  for (const [name, value] of Object.entries(extra)) refuseCondition(call, name, value);
+  refuseConditions(call, extra, []);
   const name = Object.entries(extra).find(([, value]) => value !== undefined)?.[0];
   if (name !== undefined)
     warnOnce(
@@ -267,8 +273,18 @@ export function checkNoOptions(call: string, extra: unknown): void {
 }
 
 /** Without its condition, a write would destroy what the caller has meant to protect. */
-function refuseCondition(call: string, name: string, value: unknown): void {
-  if (value === undefined || value === null || !CONDITIONS.has(name) || !PLAIN_WRITES.has(call)) return;
+function refuseConditions(call: string, options: object, names: readonly string[]): void {
+  if (!PLAIN_WRITES.has(call)) return;
+  const unknown = Object.entries(options).filter(([name, value]) => value != null && !names.includes(name));
+  const mayBeCondition = ([name, value]: [string, unknown]): boolean =>
+    name === "value"
+      ? call.includes("delete")
+      : CONDITIONS_OR_DATA.has(name) && typeof value !== "object" && /^\d+$/.test(String(value as string));
+  const [name] =
+    unknown.find(([one]) => CONDITIONS.has(one)) ??
+    (unknown.every(mayBeCondition) ? unknown[0] : undefined) ??
+    [];
+  if (name === undefined) return;
   throw invalidArgument(
     `${call} can't check the condition "${name}". Use create, update, delete(key, { revision }), or the conditions of txn()`,
   );

@@ -33,7 +33,7 @@ describe("a conditional write", () => {
     expect((await bench.settled(client.get("k")))?.version).toBe(1);
   });
 
-  it("is refused if it has another client's condition that the call can't check", async () => {
+  it("never ignores a condition: it holds, or the call is refused", async () => {
     const { revision } = await bench.settled(client.put("c", "1"));
     await expect(bench.settled(client.delete("c", { modRevision: revision - 1 }))).rejects.toBeInstanceOf(
       KeyConflictError,
@@ -54,7 +54,14 @@ describe("a conditional write", () => {
           }),
       ),
     ];
-    for (const condition of [{ previousSeq: 7 }, { prevValue: "0" }, { ifMatch: "x" }])
+    await expect(bench.settled(client.delete("c", { value: "0" } as never))).rejects.toThrow("condition");
+    for (const condition of [
+      { version: 7 },
+      { mod_revision: "7" },
+      { previousSeq: 7, color: "red" },
+      { prevValue: "0" },
+      { ifMatch: "x" },
+    ])
       for (const write of writes)
         await expect(bench.settled<unknown>(write(condition as never))).rejects.toThrow(
           "can't check the condition",
