@@ -1,11 +1,17 @@
 import { VirtualTime } from "@quorate/base";
-import { etcdserverpb } from "@quorate/protocol";
+import { encodeBatchRequest, etcdserverpb } from "@quorate/protocol";
 import { LameDuck, needsQuorum } from "./lame-duck";
 
 const range = (serializable: boolean) =>
   Buffer.from(etcdserverpb.RangeRequest.encode({ key: Buffer.from("k"), serializable }).finish());
 
+const batch = (...ranges: Buffer[]) =>
+  Buffer.from(encodeBatchRequest(ranges.map((bytes) => ({ kind: "range", bytes }))));
+
 it.each([
+  ["quorate.c.kv.batch", batch(range(true), range(false)), true],
+  ["quorate.c.kv.batch", batch(range(true)), false],
+  ["quorate.c.kv.batch", batch(), false],
   ["quorate.c.kv.put", Buffer.from("{}"), true],
   ["quorate.c.lease.keepalive", Buffer.from(""), true],
   ["quorate.c.event.>", undefined, true],
@@ -24,7 +30,7 @@ describe("a member that is cut off", () => {
     const time = new VirtualTime();
     const duck = new LameDuck(time);
     const come = (usesQuorum: boolean) => {
-      const guest = { usesQuorum, notify: jest.fn(() => true), close: jest.fn(() => left()) };
+      const guest = { host: "app", usesQuorum, notify: jest.fn(() => true), close: jest.fn(() => left()) };
       const left = duck.add(guest);
       return guest;
     };
@@ -37,16 +43,19 @@ describe("a member that is cut off", () => {
   it("sends away those who use the quorum, and names the brokers that it has lost", () => {
     const { duck, come, pass } = start();
     const [writer, reader] = [come(true), come(false)];
+    duck.announced(["a:1", "b:1", "removed:1"]);
     duck.announced(["a:1", "b:1"]);
+    pass(61_000, false);
     duck.announced(["a:1"]);
     pass(5000, false);
     expect(writer.notify).not.toHaveBeenCalled();
 
     pass(1000, true);
 
-    expect(writer.notify.mock.calls).toEqual([[{ ldm: true, connect_urls: ["b:1", "a:1"] }]]);
+    expect(writer.notify.mock.calls).toEqual([[{ ldm: true, connect_urls: ["a:1", "b:1"] }]]);
     expect(writer.close).toHaveBeenCalled();
     expect([reader.notify.mock.calls, reader.close.mock.calls]).toEqual([[], []]);
+    expect(["other", "app", "app"].map((host) => duck.refuses(host))).toEqual([false, true, false]);
   });
 
   it("lets a client stay for a while that comes during the outage", () => {

@@ -87,7 +87,8 @@ export class NatsEntrance {
         logger: logger.child({ natsUrl: options.url }),
       });
     this.#server = createServer({ noDelay: true }, (client) => {
-      if (PROCESS_FILES.admit(client, "client", 2)) this.#contain(client, this.#greet(client));
+      const isRefused = this.lameDuck.refuses(withoutMapping(client.remoteAddress ?? ""));
+      if (!isRefused && PROCESS_FILES.admit(client, "client", 2)) this.#contain(client, this.#greet(client));
       else client.destroy();
     });
   }
@@ -183,6 +184,7 @@ export class NatsEntrance {
 
   #maySendAway(client: Socket, connection: ApplicationConnection): void {
     const left = this.lameDuck.add({
+      host: withoutMapping(client.remoteAddress ?? ""),
       get usesQuorum() {
         return connection.usesQuorum;
       },
