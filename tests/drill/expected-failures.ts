@@ -1,4 +1,4 @@
-import { TOPOLOGIES, type Cell, type EventName, type Topology } from "./table";
+import type { Cell, EventName, Topology } from "./table";
 
 /** A known fault of the product, and the findings that it explains. Any other finding in the same cell still fails the drill. */
 export interface ExpectedFailure {
@@ -10,15 +10,7 @@ export interface ExpectedFailure {
   readonly dependsOn?: string;
 }
 
-export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
-  {
-    fault: "The client library stays at a broker that is cut off from the quorum.",
-    topologies: TOPOLOGIES,
-    events: ["partition"],
-    findings: /^stalled: \w+ of [ab] .* during the event$/,
-    dependsOn: "the brokers that the instances have chosen",
-  },
-];
+export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [];
 
 /** Returns the findings that no entry explains, and the entries whose fault has not shown. */
 export function surprisesIn(cell: Cell, list = EXPECTED_FAILURES): string[] {

@@ -84,6 +84,18 @@ export function invalidArgument(message: string): QuorateError {
   return new QuorateError("INVALID_ARGUMENT", message, "definite");
 }
 
+/**
+ * Returns the error of a call that has timed out before it was sent. Under overload there are thousands a second. Their stack traces would
+ * cost more CPU time than the calls that succeed, and would show only this library.
+ */
+export function timedOutUnsent(message: string): QuorateError {
+  const { stackTraceLimit } = Error;
+  Reflect.set(Error, "stackTraceLimit", 0); // it fails quietly if the application has frozen `Error`
+  const error = new QuorateError("DEADLINE_EXCEEDED", message, "definite");
+  Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  return error;
+}
+
 /** Returns the error for work that ends, or can't begin, because its client was closed. */
 export function clientClosed(): QuorateError {
   return new QuorateError("CANCELLED", "the client was closed", "definite");

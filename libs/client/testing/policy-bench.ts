@@ -89,8 +89,12 @@ export class PolicyBench {
     this.members = [newMember(), ...Array.from({ length: memberCount - 1 }, newMember)];
     const brokers = {
       addresses: () => this.members.map((_, at) => `${at}`),
-      dial: (address: string) =>
-        new Promise<BrokerConnection>((resolve) => resolve(this.#connect(Number(address)))),
+      dial: (address: string, isOtherWanted: boolean) =>
+        new Promise<BrokerConnection>((resolve) => {
+          if (isOtherWanted && address === this.choice.current.transport.broker?.()?.address)
+            throw new Error("the same broker");
+          resolve(this.#connect(Number(address)));
+        }),
     };
     this.choice = new BrokerChoice(this.#connect(0), brokers, time);
     const { transport } = this.choice;

@@ -5,6 +5,7 @@ import { readGreeting } from "./read-greeting";
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {
   readonly id: string;
+  readonly name: string;
   readonly version: string;
   /** The name of the broker's cluster; `undefined` if it has none. */
   readonly cluster: string | undefined;
@@ -25,12 +26,12 @@ export interface BrokerInfo {
 export async function askBroker(
   url: string,
   timeoutMs: number,
-  settings: BrokerTlsSettings = {},
+  settings: BrokerTlsSettings | BrokerTls = {},
 ): Promise<BrokerInfo> {
   const server = withoutLogin(url);
   const done = new AbortController();
   try {
-    const tls = BrokerTls.of([server], settings);
+    const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
     const plain = readGreeting(server, { timeoutMs, signal: done.signal });
     const encrypted = tls?.greetingAfterSilence(server, timeoutMs, done.signal).catch(() => plain);
     return infoOf(await Promise.race([plain, encrypted ?? plain]));
@@ -67,6 +68,7 @@ function infoOf(line: string): BrokerInfo {
   const { server_id: id, version, cluster, connect_urls: others, max_payload: payloadBytesMax } = info;
   return {
     id: typeof id === "string" ? id : "",
+    name: typeof info.server_name === "string" ? info.server_name : "",
     version: typeof version === "string" ? version : "",
     cluster: typeof cluster === "string" ? cluster : undefined,
     others: Array.isArray(others) ? others.map(String) : [],

@@ -26,6 +26,8 @@ export interface ClientInternals {
   destroyAbandonedSocket(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
+  /** Gives the announced brokers the name that their certificates must have. The library knows it only if it has connected by that name. */
+  nameServers(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
   /**
@@ -69,9 +71,11 @@ interface Protocol {
     getServers(): readonly {
       readonly src: string;
       readonly listen: string;
-      readonly tlsName: string;
+      readonly gossiped: boolean;
+      tlsName: string;
       lastConnect: number;
     }[];
+    tlsName: string;
     addServer(url: string, gossiped: boolean): void;
   };
   /** Called before each attempt to reconnect. */
@@ -113,6 +117,11 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
     restoreServers: (servers) => {
       const known = new Set(protocol.servers.getServers().map(({ src }) => src));
       for (const server of servers) if (!known.has(server)) protocol.servers.addServer(server, false);
+    },
+    nameServers: ({ url, tlsName }) => {
+      protocol.servers.tlsName ||= tlsName;
+      for (const server of protocol.servers.getServers())
+        if (server.gossiped || server.src === url) server.tlsName ||= tlsName;
     },
     ignoreClockChanges: () => {
       const delayMs = protocol.options.reconnectDelayHandler;

@@ -249,7 +249,10 @@ export class NatsLink implements BrokerLink {
       await Promise.race([drained, timeLimit]);
       late?.cancel();
     }
-    await this.#connection.close(); // harmless if the drain has already closed it
+    const closed = this.#connection.close(); // harmless if the drain has already closed it
+    // The library would wait for a broker that is paused, and nothing else ends such a connection.
+    if (this.options.onSilent !== undefined) this.#internals.destroySocket();
+    await closed;
     this.#change("closed");
   }
 

@@ -42,6 +42,7 @@ export const NatsTransport = {
       checkPayloadLimit(options, connection.info?.max_payload ?? 0);
       const internals = internalsOf(connection);
       internals.restoreServers(options.servers);
+      if (options.first !== undefined) internals.nameServers(options.first);
       internals.retryRefusedLogins();
       internals.ignoreClockChanges();
       internals.reserveSplitPayloads();

@@ -8,17 +8,12 @@ import { cancelled } from "./repeat";
  */
 export class FirstAbort implements Disposable {
   readonly #controller = new AbortController();
-  readonly #removed = new AbortController();
+  readonly #abort = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
 
-  constructor(signals: readonly AbortSignal[]) {
-    for (const signal of signals) {
-      const abort = (): void => this.#controller.abort(signal.reason);
-      if (signal.aborted) {
-        abort();
-        return;
-      }
-      signal.addEventListener("abort", abort, { once: true, signal: this.#removed.signal });
-    }
+  constructor(private readonly signals: readonly AbortSignal[]) {
+    const aborted = signals.find((signal) => signal.aborted);
+    if (aborted !== undefined) this.#controller.abort(aborted.reason);
+    else for (const signal of signals) signal.addEventListener("abort", this.#abort, { once: true });
   }
 
   get signal(): AbortSignal {
@@ -26,7 +21,7 @@ export class FirstAbort implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#removed.abort();
+    for (const signal of this.signals) signal.removeEventListener("abort", this.#abort);
   }
 }
 

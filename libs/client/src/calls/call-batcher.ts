@@ -45,7 +45,7 @@ export class CallBatcher {
     private readonly subject: string,
     private readonly transport: Pick<Transport, "request">,
     private readonly scheduler: Scheduler,
-    /** Gets one of the answers in each message. */
+    /** Gets one answer of each batch, which tells the id and the revision of the store. */
     private readonly answered: (response: Uint8Array) => void,
     /** `undefined`: the client has no credentials. */
     private readonly login?: RequestLogin,

@@ -40,7 +40,7 @@ export interface CallSenderDependencies {
   readonly login?: RequestLogin | undefined;
   readonly spans: ClientSpans;
   readonly policy: CallPolicy;
-  /** Gets some of the answers to batched calls. */
+  /** Gets one answer of each batch, which tells the id and the revision of the store. */
   readonly answered: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
   /** Returns what a write that begins now must wait for, if anything. */
@@ -49,7 +49,7 @@ export interface CallSenderDependencies {
 
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
   readonly isHeaderless?: boolean;
-  /** Like a step, it doesn't wait behind all other calls. Without a lane it is also never refused for their number. Locks depend on such calls. */
+  /** It doesn't wait behind the application's calls, because locks depend on it. If it has no lane, `pendingCallsMax` doesn't apply either. */
   readonly isUrgent?: boolean;
 }
 

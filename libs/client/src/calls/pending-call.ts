@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@quorate/base";
 import { refusalOf } from "@quorate/protocol";
-import type { QuorateError, QuorateErrorCode } from "../errors";
+import { timedOutUnsent, type QuorateError, type QuorateErrorCode } from "../errors";
 import { callError, needsLogin } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
 import type { CallKind, CallPolicy } from "../policy/call-policy";
@@ -38,7 +38,7 @@ export interface PendingCallOptions<T> extends CallKind {
   /** Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a failure. */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /** Set for a step: see `step`. */
+  /** Set for a step: see `step` in policy/retries.ts. */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
@@ -55,6 +55,8 @@ export interface PendingCallDependencies {
   readonly policy?: CallPolicy;
 }
 
+/** Only a member that has carried out the call gives these. */
+const REFUSALS_OF_THE_STORE: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
 /** How often a step asks again whether it is lost. */
 const LOST_CHECK_MS = 250;
 
@@ -169,6 +171,7 @@ export class PendingCall<T> {
     const { code, message, name, unknownOutcome } = result;
     if (code === "DEADLINE_EXCEEDED") return "overloaded";
     if (unknownOutcome) return "other";
+    if (REFUSALS_OF_THE_STORE.has(code)) return "answered";
     const refusal = refusalOf(name, message);
     if (refusal === "too-many-requests") return "overloaded";
     const waits = refusal === "no-leader" && this.#dependencies.policy?.waitsHereForLeader(this.#options);
@@ -227,8 +230,15 @@ export class PendingCall<T> {
       return;
     }
     policy?.attemptEnded(this, this.#options, isEarly ? "other" : "overloaded");
-    if (this.#whyUnsent !== undefined) this.#fail("UNAVAILABLE", this.#whyUnsent);
-    else this.#fail("DEADLINE_EXCEEDED", `context deadline exceeded${this.whyRepeated}`);
+    this.expire();
+  }
+
+  expire(): void {
+    if (this.#whyUnsent !== undefined) return this.#fail("UNAVAILABLE", this.#whyUnsent);
+    const message = `context deadline exceeded${this.whyRepeated}`;
+    if (this.#sent || this.#done) return this.#fail("DEADLINE_EXCEEDED", message);
+    this.#finish();
+    this.#reject(timedOutUnsent(message));
   }
 
   #retryLater(why: string): void {
@@ -241,6 +251,7 @@ export class PendingCall<T> {
   }
 
   readonly #abort = (): void => {
+    this.#dependencies.policy?.attemptEnded(this, this.#options, "aborted");
     this.#fail("CANCELLED", "context canceled", this.#sent, { cause: this.#options.signal?.reason });
   };
 

@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { DEFAULT_FRAGMENT_BYTES, TransportCore, type Transport } from "@quorate/transport";
-import { brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
+import { askBroker, brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
 import { BrokerChoice, type BrokerConnection } from "../policy/broker-choice";
 import type { LeaderSearch } from "../policy/call-policy";
 import { warnOnce } from "../warnings";
@@ -101,8 +101,11 @@ function isShared(options: AnyConnectOptions): options is SharedConnectionOption
 
 interface GreetedConnection extends BrokerConnection {
   readonly greeting: () => BrokerGreeting | undefined;
+  readonly addresses: () => readonly BrokerAddress[];
   readonly secrecy: PrivacyCheck;
 }
+
+const GREETING_MS = 2000;
 
 /** Connects to one of the brokers. */
 async function connectToBroker(
@@ -121,9 +124,10 @@ async function connectToBroker(
   const inboxPrefixIn = (cluster: string | undefined): string =>
     inboxOf(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
   const inboxPrefix = inboxPrefixIn(options.cluster);
-  const known = new KnownBrokers();
+  const known = new KnownBrokers(clock);
   const dial = async (first?: BrokerAddress): Promise<GreetedConnection> => {
     let greeting: BrokerGreeting | undefined;
+    let addresses: readonly BrokerAddress[] = [];
     let connection: GreetedConnection | undefined = undefined;
     const isCurrent = (): boolean =>
       connection === undefined ? first === undefined : connection === choice.current;
@@ -133,12 +137,12 @@ async function connectToBroker(
         first,
         inboxPrefix,
         name: options.name ?? "quorate-client",
-        onAddresses: (addresses) => known.add(addresses),
-        onSilent: () => choice.silent(connection!),
-        onBroker: (info) => {
-          greeting = info;
-          if (isCurrent()) denials.whyLoginFails = undefined;
+        onAddresses: (announced) => {
+          addresses = announced;
+          if (isCurrent()) known.update(addresses);
         },
+        onSilent: () => choice.silent(connection!),
+        onBroker: (info) => (greeting = info),
         onNotice: (notice) => {
           if (!isCurrent()) return;
           if (notice.kind === "permission-denied") denials.notice(notice.subject);
@@ -155,13 +159,32 @@ async function connectToBroker(
       secrecy,
       isPrivate: () => secrecy() === undefined,
       greeting: () => greeting,
+      addresses: () => addresses,
     });
   };
   const brokers = {
     addresses: (): string[] => known.inOrder(choice.current.transport.broker?.()?.address),
-    dial: (address: string) => dial(known.get(address)),
+    dial: async (address: string, isOtherWanted: boolean): Promise<GreetedConnection> => {
+      const broker = known.get(address)!;
+      // The greeting is read apart, before a secret is sent. And `nats` would leave its socket open at a broker that is paused.
+      const { name, cluster } = await askBroker(broker.url, GREETING_MS, access.tls);
+      const present = choice.current.greeting();
+      if (isOtherWanted && name === present?.server_name) throw new Error("it is the same broker");
+      if (broker.withdrawnAt < Infinity && cluster !== present?.cluster)
+        throw new Error("the address belongs to another cluster now");
+      const connection = await dial(broker);
+      if (options.credentials === undefined || connection.isPrivate() || !choice.current.isPrivate())
+        return connection;
+      await connection.transport[Symbol.asyncDispose]();
+      throw new Error("others could hear a password there");
+    },
   };
   const choice: BrokerChoice<GreetedConnection> = new BrokerChoice(await dial(), brokers, clock);
+  choice.transport.onStatus((status) => {
+    if (status !== "connected") return;
+    denials.whyLoginFails = undefined;
+    known.update(choice.current.addresses());
+  });
   return {
     transport: choice.transport,
     choice,

@@ -1,39 +1,58 @@
+import type { Clock } from "@quorate/base";
 import type { BrokerAddress } from "@quorate/transport-nats";
 
-/** Pods get new addresses, so the oldest are forgotten. */
-const ADDRESSES_MAX = 32;
+/** An address that is no longer announced may soon be that of another pod. */
+const WITHDRAWN_MS = 10 * 60_000;
+
+export interface KnownBroker extends BrokerAddress {
+  /** `Infinity` if it was given, or is still announced. */
+  readonly withdrawnAt: number;
+  /** Random, so that clients spread over the brokers. */
+  readonly rank: number;
+}
 
 /**
- * The brokers that the client may move to. It keeps those that are no longer announced: a broker that is cut off takes back its
- * announcement of the others just when the client needs them.
+ * The brokers that the client may move to. For a while it keeps those that are no longer announced: a broker that is cut off withdraws
+ * the addresses of the others just when the client needs them.
  */
 export class KnownBrokers {
-  /** By address. The last ones were announced last. `rank` is random, so that clients spread over the brokers. */
-  readonly #brokers = new Map<string, BrokerAddress & { readonly rank: number }>();
-  #announced = new Set<string>();
+  /** By address. */
+  readonly #brokers = new Map<string, KnownBroker>();
+
+  constructor(private readonly clock: Clock) {}
 
   /** @param brokers All that were given, and all that are announced now. */
-  add(brokers: readonly BrokerAddress[]): void {
-    this.#announced = new Set(brokers.map(({ address }) => address));
+  update(brokers: readonly BrokerAddress[]): void {
+    const now = this.clock.now();
+    for (const known of this.#recent())
+      this.#brokers.set(known.address, { ...known, withdrawnAt: Math.min(known.withdrawnAt, now) });
     for (const broker of brokers) {
-      this.#brokers.delete(broker.address);
-      this.#brokers.set(broker.address, { ...broker, rank: Math.random() });
+      const { tlsName = "", rank = Math.random() } = this.#brokers.get(broker.address) ?? {};
+      this.#brokers.set(broker.address, {
+        ...broker,
+        tlsName: broker.tlsName || tlsName,
+        withdrawnAt: Infinity,
+        rank,
+      });
     }
-    for (const address of this.#brokers.keys())
-      if (this.#brokers.size > ADDRESSES_MAX && !this.#announced.has(address)) this.#brokers.delete(address);
   }
 
-  get(address: string): BrokerAddress | undefined {
+  get(address: string): KnownBroker | undefined {
     return this.#brokers.get(address);
   }
 
-  /** Returns the addresses in the order in which to try them. Those that were announced most recently come first, and the present one last. */
+  /** Returns the addresses in the order in which to try them, with the present one last. */
   inOrder(present: string | undefined): string[] {
-    const newestFirst = [...this.#brokers.values()].reverse();
-    const announced = newestFirst.filter(({ address }) => this.#announced.has(address));
-    const addresses = [...announced.sort((one, other) => one.rank - other.rank), ...newestFirst].map(
-      ({ address }) => address,
-    );
-    return [...new Set(addresses)].sort((one, other) => Number(one === present) - Number(other === present));
+    const placeOf = ({ address, withdrawnAt, rank }: KnownBroker): number =>
+      rank + (address === present ? 2 : withdrawnAt < Infinity ? 1 : 0);
+    return this.#recent()
+      .sort((one, other) => placeOf(one) - placeOf(other))
+      .map(({ address }) => address);
+  }
+
+  #recent(): KnownBroker[] {
+    for (const { address, withdrawnAt } of this.#brokers.values())
+      if (this.clock.now() - withdrawnAt >= WITHDRAWN_MS) this.#brokers.delete(address);
+    return [...this.#brokers.values()];
   }
 }

@@ -123,7 +123,7 @@ export class Informer<T> implements AsyncDisposable {
     return this.#closing.signal.aborted;
   }
 
-  /** The revision of the cached state. 0 before the range was read. */
+  /** The revision of the cached state. 0 until the range was read, also after a restore. */
   get revision(): number {
     return this.#revision;
   }
@@ -211,6 +211,7 @@ export class Informer<T> implements AsyncDisposable {
       failed: (error) => this.#finish(error),
       restored: () => {
         this.#restores += 1;
+        this.#revision = 0;
         this.#cache.distrust();
         this.#connection = this.#connect();
         this.#listAgain();
@@ -247,7 +248,6 @@ export class Informer<T> implements AsyncDisposable {
       if (listed.size > keysMax) throw new InformerFullError(keysMax);
     }
     if (this.isEnded || restores !== this.#restores) return;
-    this.#revision = Math.min(this.#revision, revision);
     this.#notify(this.#cache.replace(listed, revision));
     this.#watch((revision + 1) as Revision);
     this.#reached(revision);

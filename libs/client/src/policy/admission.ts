@@ -9,8 +9,11 @@
  */
 import type { Clock, Timer } from "@quorate/base";
 import { cancelled } from "../calls/repeat";
-import { QuorateError } from "../errors";
+import { QuorateError, timedOutUnsent } from "../errors";
 import type { Lane } from "./lane";
+
+/** Gives `transact` a place that its caller has taken. A symbol, because it is no option for applications. */
+export const PLACE = Symbol("place");
 
 export interface AdmissionRequest {
   readonly timeoutMs: number;
@@ -21,8 +24,10 @@ interface Waiter {
   readonly timeoutMs: number;
   readonly deadline: number;
   readonly admit: (place: Disposable) => void;
+  readonly expire: () => void;
 }
 
+/** A transaction keeps its place for at least this long. */
 const PLACE_MS = 50;
 /** The round trips of a usual transaction, with a margin. */
 const ROUND_TRIPS = 4;
@@ -59,14 +64,13 @@ export class Admission {
         signal?.removeEventListener("abort", abort);
       };
       const abort = (): void => (leave(), reject(cancelled(signal!)));
-      const timer = this.clock.setTimer(timeoutMs, () => {
+      const expire = (): void => {
         leave();
-        reject(
-          new QuorateError("DEADLINE_EXCEEDED", `context deadline exceeded: ${BEHIND_OTHERS}`, "definite"),
-        );
-      });
+        reject(timedOutUnsent(`context deadline exceeded: ${BEHIND_OTHERS}`));
+      };
+      const timer = this.clock.setTimer(timeoutMs, expire);
       const admit = (place: Disposable): void => (leave(), resolve(place));
-      const waiter = { timeoutMs, deadline: this.clock.now() + timeoutMs, admit };
+      const waiter = { timeoutMs, deadline: this.clock.now() + timeoutMs, admit, expire };
       signal?.addEventListener("abort", abort, { once: true });
       this.#waiters.add(waiter);
       this.#tickLater();
@@ -88,11 +92,13 @@ export class Admission {
     const { reads, writes } = this.lanes;
     const limit = Math.min(reads.limit, writes.limit) / 2;
     if (this.#isOpen) return true;
-    if (reads.steps + writes.steps >= 2 * limit) return false;
+    const steps = reads.steps + writes.steps;
+    if (steps >= 2 * limit) return false;
     if (this.#places.size < limit) return true;
     const [oldest, takenAt] = this.#places.entries().next().value!;
-    const isIdle = 2 * (reads.steps + writes.steps) < limit && this.clock.now() - takenAt >= PLACE_MS;
-    return isIdle && this.#places.delete(oldest);
+    // Many transactions may wait for one step, such as the grant of a lease that they share.
+    const keptMs = Math.max(PLACE_MS, steps === 0 ? 0 : this.#usualMs);
+    return 2 * steps < limit && this.clock.now() - takenAt >= keptMs && this.#places.delete(oldest);
   }
 
   #takePlace(): Disposable {
@@ -105,11 +111,11 @@ export class Admission {
     return place;
   }
 
-  /** Skips those that have too little time left, for the same reason as a lane does. They end at their deadlines. */
+  /** Ends those that have too little time left, for the same reason as a lane does. */
   #admitWaiting(): void {
     for (const waiter of this.#waiters) {
-      const neededMs = Math.min(this.#usualMs, waiter.timeoutMs / 3);
-      if (waiter.deadline - this.clock.now() < neededMs) this.#waiters.delete(waiter);
+      const neededMs = Math.min(this.#usualMs, waiter.timeoutMs / 2);
+      if (waiter.deadline - this.clock.now() < neededMs) waiter.expire();
       else if (this.#hasRoom()) waiter.admit(this.#takePlace());
       else return;
     }

@@ -98,6 +98,16 @@ describe("a client of a cluster without quorum", () => {
     expect([bench.choice.transport.moves, bench.openConnections]).toEqual([0, 1]);
   });
 
+  it("writes at once when the quorum has come back long after its last call", async () => {
+    const bench = new PolicyBench();
+    bench.members[0].state = "leaderless";
+    await bench.settled(puts(bench, 1));
+    await bench.pass(15_000);
+    bench.members[0].recover();
+
+    expect(outcomes(await bench.settled(puts(bench, 5, 100)))).toEqual(["ok"]);
+  });
+
   it("closes all its connections when it is closed during the search", async () => {
     const bench = new PolicyBench(3);
     for (const member of bench.members) member.state = "leaderless";

@@ -25,8 +25,12 @@ export interface BrokerConnection {
 export interface Brokers<Connection extends BrokerConnection> {
   /** The addresses that are worth a try. One may lead to several brokers, as that of a load balancer does. */
   readonly addresses: () => readonly string[];
-  /** Rejects if no broker answers there. */
-  readonly dial: (address: string) => Promise<Connection>;
+  /**
+   * Rejects if no suitable broker answers there.
+   *
+   * @param isOtherWanted The present broker is of no use. A second connection to it helps only if the first one is dead.
+   */
+  readonly dial: (address: string, isOtherWanted: boolean) => Promise<Connection>;
 }
 
 /** What the client's health checks need. */
@@ -69,8 +73,8 @@ const CHECK_MS = 1500;
 const TICK_MS = 250;
 /** After an outage, all brokers answer at about the same time. This head start keeps the clients from all moving to the fastest. */
 const STAY_MS = 100;
-/** A candidate is dialled anew after this time, because its address may lead to a better broker. */
-const CANDIDATE_MS = 5000;
+/** A candidate is dialled anew after these times, because its address may lead to a better broker. */
+const CANDIDATE = { firstMs: 5000, maxMs: 60_000 };
 const REDIAL = { firstMs: 250, maxMs: 5000 };
 /** Longer than a gateway works on a call, so that a call which still waits has renewed the doubt. */
 const UNWANTED_MS = 10_000;
@@ -117,8 +121,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   /** Called when a leader has answered through the present broker. */
   served(): void {
     this.#waitingSince = undefined;
-    if (this.#search === undefined) return;
-    this.#endSearch();
+    if (this.#search !== undefined) this.#endSearch();
     this.healthCheck?.served();
   }
 
@@ -180,7 +183,8 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (search.pongAt === undefined || search.isSilent) this.#ping(search);
     for (const [address, { connection, since }] of search.candidates) {
       if (connection === undefined) continue;
-      if (now - since >= CANDIDATE_MS) this.#drop(search, address);
+      if (now - since >= backOffMs(CANDIDATE, 1 + (search.failures.get(address)?.count ?? 0)))
+        this.#drop(search, address);
       else this.#examine(search, address, connection);
     }
     const isStalled = search.isSilent || now - (search.pongAt ?? now) >= SEARCH_AFTER_MS;
@@ -207,13 +211,11 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (address === undefined) return;
     const candidate: Candidate<Connection> = { since: now };
     search.candidates.set(address, candidate);
-    this.brokers.dial(address).then(
+    this.brokers.dial(address, !search.isSilent).then(
       (connection) => {
         if (search !== this.#search) return void connection.transport[Symbol.asyncDispose]();
         candidate.connection = connection;
-        // Another connection to the same broker helps only if the first one is dead.
-        if (!search.isSilent && isSameBroker(connection, this.#current)) this.#drop(search, address);
-        else this.#examine(search, address, connection);
+        this.#examine(search, address, connection);
       },
       () => this.#drop(search, address),
     );
@@ -281,9 +283,4 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
       ),
     );
   }
-}
-
-function isSameBroker(one: BrokerConnection, other: BrokerConnection): boolean {
-  const name = one.transport.broker?.()?.name;
-  return name !== undefined && name === other.transport.broker?.()?.name;
 }

@@ -10,24 +10,27 @@
  * hardly any more requests.
  */
 import { Deque, type Clock, type Timer } from "@quorate/base";
+import { LOST_MS } from "./retries";
 
 /** What a lane knows of a call. */
 export interface LaneCall {
   readonly isDone: boolean;
   readonly timeoutMs: number;
   readonly remainingMs: number;
+  /** Ends it as timed out. It has not been sent. */
+  expire(): void;
 }
 
 export interface LaneEntry {
   readonly call: LaneCall;
   readonly bytes: number;
-  /** See `step`. */
+  /** See `step` in retries.ts. */
   readonly isStep: boolean;
   readonly send: () => void;
 }
 
-/** How an attempt has ended. "overloaded": it has timed out, or the cluster has refused it for its load. */
-export type AttemptEnd = "answered" | "overloaded" | "no-leader" | "other";
+/** How an attempt has ended. "overloaded": it has timed out, or the cluster has refused it for its load. "aborted": by its signal, which may stand for a deadline. */
+export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "other";
 
 interface Flight {
   readonly number: number;
@@ -37,17 +40,18 @@ interface Flight {
 }
 
 const CALLS_MAX = 2048;
-const CALLS_MIN = 64;
+const CALLS_MIN = 128;
 const BYTES_MAX = 16 * 1024 * 1024;
-/** Answers count as slow above this time, and above twice the best time. */
-const SLOW_MS = 250;
+/** Answers count as slow above this time, and above twice the best time. A third of the call's timeout is slow in any case. */
+const SLOW_MS = 500;
+/** No link is slower. A longer time comes from the load of other clients. */
 const BEST_MS_MAX = 400;
+/** So few calls in flight cause no queue. */
 const LIGHT_CALLS = 8;
-/** The limit rises by an eighth for each round of answers. */
-const GROWTH = 1 / 8;
+/** The limit rises by a quarter for each round of answers. */
+const GROWTH = 1 / 4;
 /** The weight of one answer in the average latency. */
 const LATENCY_WEIGHT = 1 / 8;
-const LOST_MS = 1000;
 const PATIENCE_MS_MAX = 5000;
 /** The interval of the calls that find out whether a stalled lane works again. */
 const TRIAL_MS = 1000;
@@ -102,7 +106,7 @@ export class Lane {
 
   /** Sends a call now, or when it is its turn. Returns true if it has to wait. `ended` must follow. */
   add(entry: LaneEntry): boolean {
-    if (this.#waiting === 0 && this.#hasRoom) {
+    if (this.#waiting === 0 && (this.#hasRoom || this.#isTrialDue)) {
       this.#send(entry);
       return false;
     }
@@ -118,7 +122,8 @@ export class Lane {
     this.#waitingSteps.delete(call);
     const flight = this.#flights.get(call);
     if (flight === undefined) return;
-    if (end === "answered" || end === "overloaded") this.#adapt(flight, end === "overloaded");
+    const isLate = end === "overloaded" || (end === "aborted" && this.clock.now() - flight.sentAt > SLOW_MS);
+    if (end === "answered" || isLate) this.#adapt(call, flight, isLate);
     if (end === "answered") this.#newestAnswered = Math.max(this.#newestAnswered, flight.number);
     if (end === "answered" || end === "no-leader") this.#isPaused = end === "no-leader";
     this.#forget(call, flight);
@@ -135,6 +140,8 @@ export class Lane {
     if (flight.number < this.#newestAnswered) return true;
     if (now - this.#gaveUpAt < TRIAL_MS) return false;
     this.#gaveUpAt = now;
+    // If the cluster is only slow, no answer would ever come in time to tell the lane so.
+    this.#latencyMs = Math.max(this.latencyMs, (now - flight.sentAt) / 2);
     return true;
   }
 
@@ -157,6 +164,10 @@ export class Lane {
 
   get #hasRoom(): boolean {
     return this.#isOpen || (!this.#isPaused && this.#flights.size < this.#limit && this.#bytes < BYTES_MAX);
+  }
+
+  get #isTrialDue(): boolean {
+    return this.clock.now() - this.#sentAt >= TRIAL_MS;
   }
 
   #send({ call, bytes, isStep, send }: LaneEntry): void {
@@ -186,8 +197,8 @@ export class Lane {
   }
 
   /**
-   * Skips calls whose answer would come too late. Under lasting overload the oldest call is always about to time out, so without this
-   * rule none would succeed. A skipped call ends at its deadline.
+   * Ends the calls whose answer would come too late. Under lasting overload the oldest call is always about to time out, so without this
+   * rule none would succeed.
    */
   #sendNext(): boolean {
     const [first, second] = this.#isTurnOfSteps ? [this.#steps, this.#others] : [this.#others, this.#steps];
@@ -195,14 +206,17 @@ export class Lane {
     for (let entry; (entry = first.shift() ?? second.shift()) !== undefined;) {
       const { call } = entry;
       this.#waitingSteps.delete(call);
-      if (call.isDone || call.remainingMs < Math.min(3 * this.latencyMs, call.timeoutMs / 3)) continue;
-      this.#send(entry);
-      return true;
+      if (call.isDone) continue;
+      if (call.remainingMs >= Math.min(3 * this.latencyMs, call.timeoutMs / 2)) {
+        this.#send(entry);
+        return true;
+      }
+      call.expire();
     }
     return false;
   }
 
-  #adapt({ number, sentAt }: Flight, isOverloaded: boolean): void {
+  #adapt({ timeoutMs }: LaneCall, { number, sentAt }: Flight, isOverloaded: boolean): void {
     const ms = this.clock.now() - sentAt;
     this.#latencyMs =
       this.#latencyMs === undefined ? ms : this.#latencyMs + (ms - this.#latencyMs) * LATENCY_WEIGHT;
@@ -210,13 +224,13 @@ export class Lane {
     const isLight = inFlight <= LIGHT_CALLS;
     // What is slow with so few calls isn't slow because of them: the cluster is far away, or has slow disks.
     if (!isOverloaded && (isLight || ms < this.#bestMs)) this.#bestMs = Math.min(ms, BEST_MS_MAX);
-    const slowMs = Math.max(SLOW_MS, 2 * this.#bestMs);
+    const slowMs = Math.min(Math.max(SLOW_MS, 2 * this.#bestMs), timeoutMs / 3);
     if (!isOverloaded && ms <= slowMs) this.#limit = Math.min(CALLS_MAX, this.#limit + GROWTH);
     else if (number > this.#reducedAfter && !isLight) {
-      const factor = isOverloaded ? 0.5 : Math.max(0.25, (0.9 * slowMs) / ms);
+      const factor = isOverloaded ? 0.5 : Math.max(0.5, (0.9 * slowMs) / ms);
       this.#limit = Math.max(CALLS_MIN, Math.min(this.#limit, 2 * inFlight) * factor);
       this.#reducedAfter = this.#sent;
-    }
+    } else if (isOverloaded) this.#limit = Math.max(CALLS_MIN, this.#limit - 1); // the cluster may still work on it
   }
 
   #tickLater(): void {
@@ -228,7 +242,7 @@ export class Lane {
         if (flight.number > this.#newestAnswered || now - flight.sentAt < LOST_MS) break;
         this.#forget(call, flight);
       }
-      if (now - this.#sentAt >= TRIAL_MS) this.#sendNext();
+      if (this.#isTrialDue) this.#sendNext();
       this.#sendWaiting();
       if (this.#waiting > 0) this.#tickLater();
     });

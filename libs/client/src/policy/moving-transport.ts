@@ -20,7 +20,7 @@ interface Pending {
 }
 
 /** One connection with its requests in flight. */
-class Leg {
+class TrackedConnection {
   readonly #pending = new Set<Pending>();
   #isLeft = false;
   isClosed = false;
@@ -56,7 +56,7 @@ class Leg {
 }
 
 /** A connection that the client has left. It stays open for the answers to its writes. */
-export type LeftConnection = Readonly<Pick<Leg, "isClosed" | "giveUp">>;
+export type LeftConnection = Readonly<Pick<TrackedConnection, "isClosed" | "giveUp">>;
 
 const BROKEN: RequestResult = { kind: "no-answer", why: "disconnected" };
 
@@ -67,15 +67,15 @@ const BROKEN: RequestResult = { kind: "no-answer", why: "disconnected" };
 export class MovingTransport implements Transport {
   /** Counts the moves. */
   moves = 0;
-  #leg: Leg;
-  #left: Leg[] = [];
+  #tracked: TrackedConnection;
+  #left: TrackedConnection[] = [];
   #following: Subscription;
   /** Set while the listeners are told of a move. */
   #isMoving = false;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
 
   constructor(first: Transport) {
-    this.#leg = new Leg(first);
+    this.#tracked = new TrackedConnection(first);
     this.#following = first.onStatus(this.#tell);
   }
 
@@ -93,12 +93,12 @@ export class MovingTransport implements Transport {
 
   /** Sends all further messages to `next`. Reads in flight end at once, so that their callers repeat them there. */
   moveTo(next: Transport): LeftConnection {
-    const old = this.#leg;
+    const old = this.#tracked;
     this.#following.unsubscribe();
     this.#isMoving = true;
     if (old.transport.status === "connected") this.#tell("disconnected");
     this.#isMoving = false;
-    this.#leg = new Leg(next);
+    this.#tracked = new TrackedConnection(next);
     this.#left = [...this.#left.filter(({ isClosed }) => !isClosed), old];
     this.#following = next.onStatus(this.#tell);
     this.moves += 1;
@@ -113,7 +113,7 @@ export class MovingTransport implements Transport {
     options: CallRequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
-    const end = this.#leg.track(options.isWrite === true, callback);
+    const end = this.#tracked.track(options.isWrite === true, callback);
     try {
       this.#current.request(subject, payload, options, end);
     } catch (error) {
@@ -124,7 +124,7 @@ export class MovingTransport implements Transport {
 
   flush(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const end = this.#leg.track(false, () => reject(new NotConnectedError("flush")));
+      const end = this.#tracked.track(false, () => reject(new NotConnectedError("flush")));
       this.#current
         .flush()
         .then(resolve, reject)
@@ -164,7 +164,7 @@ export class MovingTransport implements Transport {
   }
 
   get #current(): Transport {
-    return this.#leg.transport;
+    return this.#tracked.transport;
   }
 
   readonly #tell = (status: TransportStatus): void => {

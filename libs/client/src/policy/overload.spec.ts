@@ -1,5 +1,6 @@
 import { PolicyBench } from "../../testing/policy-bench";
 import type { QuorateClient } from "../quorate-client";
+import type { Queue } from "../queue/queue";
 import type { QuorateError } from "../errors";
 
 /** One call takes 2 ms, so the member serves 500 a second. */
@@ -12,6 +13,10 @@ function slowBench(options?: { readonly pendingCallsMax?: number }) {
 const increment = (client: QuorateClient, key: string, timeoutMs?: number) =>
   client.transact(async (tx) => tx.put(key, `${Number((await tx.get(key))?.text ?? 0) + 1}`), { timeoutMs });
 
+const queues = new WeakMap<QuorateClient, Queue>();
+const queueOf = (client: QuorateClient) =>
+  queues.get(client) ?? queues.set(client, client.queue("mails")).get(client)!;
+
 describe("a client that offers more than the cluster takes", () => {
   it.each([
     [
@@ -20,11 +25,16 @@ describe("a client that offers more than the cluster takes", () => {
       (client: QuorateClient, at: number) => client.put(`k${at % 100}`, "v", { timeoutMs: 2000 }),
     ],
     ["transactions", 250, (client: QuorateClient, at: number) => increment(client, `k${at}`, 2000)],
+    [
+      "jobs",
+      100,
+      (client: QuorateClient, at: number) => queueOf(client).add("mail", { id: `${at}`, timeoutMs: 3000 }),
+    ],
   ])("still gets most of its capacity for %s, and fails the rest as definite", async (_, capacity, call) => {
     const bench = slowBench();
     let [made, succeeded, unknown] = [0, 0, 0];
     const offer = (): void => {
-      for (let more = 0; more < capacity / 50; more += 1)
+      for (let more = 0; more < capacity / 25; more += 1)
         call(bench.client, (made += 1)).then(
           () => (succeeded += 1),
           ({ outcome }: QuorateError) => (unknown += Number(outcome === "unknown")),
@@ -74,6 +84,15 @@ describe("a client that offers more than the cluster takes", () => {
 
     expect(bench.time.now()).toBeLessThan(1000);
   });
+});
+
+it("takes a job although each call to the cluster takes longer than a lost one", async () => {
+  const bench = new PolicyBench();
+  const queue = bench.client.queue("jobs", { ttlSeconds: 30 });
+  await bench.settled(queue.add("one"));
+  bench.members[0].network.faults.setEverywhere({ delayMs: { min: 650, max: 650 } });
+
+  expect((await bench.settled(queue.take())).text).toBe("one");
 });
 
 describe("a cluster that pauses", () => {

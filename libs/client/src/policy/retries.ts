@@ -15,7 +15,8 @@ export interface StepOptions {
   readonly [LOST_AFTER_MS]?: number | undefined;
 }
 
-const LOST_MS = 1000;
+/** No call counts as lost before this time. */
+export const LOST_MS = 1000;
 const LOST_MS_MAX = 5000;
 /** Longer than a gateway works on a call. */
 const STEP_MS = 10_000;

@@ -1,4 +1,3 @@
-import { untilAborted } from "../calls/abort";
 import { repeat } from "../calls/repeat";
 import { step } from "../policy/retries";
 import { exactly } from "../values/key-range";
@@ -23,12 +22,12 @@ export class JobIds {
   constructor(private readonly context: QueueContext) {}
 
   /** The ids are in the order of the calls, also if those aren't awaited. */
-  async next(signal?: AbortSignal): Promise<string> {
+  async next(): Promise<string> {
     this.#count += 1;
     const count = this.#count.toString(36).padStart(COUNT_DIGITS, "0");
     this.#producer ??= this.context.randomId().toString(36);
     this.#read ??= this.#readRevision();
-    const revision = await untilAborted(this.#read, signal);
+    const revision = await this.#read;
     return `${`${revision}`.padStart(REVISION_DIGITS, "0")}-${this.#producer}-${count}`;
   }
 

@@ -1,6 +1,7 @@
 import type { Clock } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
 import type { ExpiringLeases } from "../kv/expiring-leases";
+import type { Admission } from "../policy/admission";
 import type { RecipeClient } from "../recipes/recipe-dependencies";
 import type { CommitDependencies } from "../transact/commit-with-known-outcome";
 import type { TransactOptions } from "../transact/transact";
@@ -9,6 +10,7 @@ import type { LooseEnds } from "./loose-ends";
 import type { QueueKeys } from "./queue-keys";
 
 export interface QueueDependencies extends CommitDependencies {
+  readonly admission?: Admission | undefined;
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
   };

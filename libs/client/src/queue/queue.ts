@@ -1,10 +1,11 @@
-import { withDeadline } from "../calls/abort";
+import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
 import { checkOptions } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
 import { isExhausted } from "../calls/refusals";
 import { invalidArgument, QuorateError } from "../errors";
 import { rangePages } from "../kv/range-pages";
+import { PLACE } from "../policy/admission";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
 import { during, hasWritten, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
@@ -133,27 +134,33 @@ export class Queue {
   async add(payload: Payload, options: AddOptions & WaitOptions = {}): Promise<string | AddResult> {
     checkOptions("queue.add", options);
     const value = payloadBytes(payload);
-    const { client, expiring, spans, keys } = this.#context;
+    const { client, clock, admission, expiring, spans, keys } = this.#context;
     const span = spans.startAdd(keys.name);
     const { timeoutMs = ADD_MS, id } = options;
+    const deadline = clock.now() + timeoutMs;
     let storedId = "";
-    const add = async (signal: AbortSignal | undefined): Promise<boolean> => {
-      storedId = withChosenId(await this.#ids.next(signal), id);
-      const write = (lease?: bigint): Promise<boolean> =>
-        client.transact((tx) => this.#write(tx, storedId, value, { ...options, lease, span }), {
-          timeoutMs,
-          signal,
-        });
-      if (!isRemembered(options)) return write();
+    const write = (place: Disposable | undefined, signal: AbortSignal | undefined): Promise<boolean> => {
+      const limits = { timeoutMs, signal, [PLACE]: place };
+      const commit = (lease?: bigint): Promise<boolean> =>
+        client.transact((tx) => this.#write(tx, storedId, value, { ...options, lease, span }), limits);
+      if (!isRemembered(options)) return commit();
       return expiring.write({ ttlSeconds: idSecondsOf(options), timeoutMs, signal }, ({ lease }) =>
-        write(lease),
+        commit(lease),
       );
     };
-    const limits = { ...options, timeoutMs };
+    // Under overload most calls never get a place. So all that costs time comes after the wait, except what fixes the order of the jobs.
+    const add = async (): Promise<boolean> => {
+      const nextId = this.#ids.next();
+      nextId.catch(() => undefined);
+      using place = await admission?.enter({ timeoutMs, signal: options.signal });
+      const limits = { timeoutMs: Math.max(0, deadline - clock.now()), signal: options.signal };
+      return await withDeadline(limits, this.#context, async (signal) => {
+        storedId = withChosenId(await untilAborted(nextId, signal), id);
+        return write(place, signal);
+      });
+    };
     try {
-      const added = await (span === undefined
-        ? withDeadline(limits, this.#context, add)
-        : span.cover(() => withDeadline(limits, this.#context, add)));
+      const added = await (span === undefined ? add() : span.cover(add));
       return resultOf({ id: id ?? storedId, added }, options);
     } catch (error) {
       const isUnknown = error instanceof QuorateError && error.outcome === "unknown";

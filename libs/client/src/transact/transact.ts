@@ -1,5 +1,6 @@
 import { invalidArgument, QuorateError } from "../errors";
 import { cancelled, delay } from "../calls/repeat";
+import { PLACE } from "../policy/admission";
 import type { ResponseHeader } from "../values/results";
 import {
   Attempts,
@@ -34,7 +35,7 @@ const NAMED_KEYS = 3;
  */
 export async function transact<T>(
   run: TransactionFunction<T>,
-  options: TransactOptions,
+  options: TransactOptions & { readonly [PLACE]?: Disposable | undefined },
   dependencies: TransactDependencies,
 ): Promise<T> {
   if (typeof run !== "function")
@@ -44,7 +45,7 @@ export async function transact<T>(
   const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
   const leavePlace = (): void => place?.[Symbol.dispose]();
   using turn = new Turn({ timeoutMs, timeoutMsMax, signal, waits: leavePlace }, dependencies);
-  const entered = admission?.enter({ timeoutMs, signal });
+  const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
   using place = entered instanceof Promise ? await entered : entered;
   const attempts = new Attempts(run, { signal, turn }, dependencies);
   for (let attempt = 1; ; attempt += 1) {

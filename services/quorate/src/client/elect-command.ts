@@ -30,12 +30,14 @@ export function electCommand(): Command {
       if ((value === undefined) !== (flags.listen === true)) {
         throw usageError("elect takes either a value to campaign with, or --listen.");
       }
-      process.exitCode = await withClient({ ...flags, isOverviewOptional: true }, (client) =>
-        interruptible((signal) =>
-          value === undefined
-            ? listen(client, name, format, signal)
-            : campaign(client, client.election(name, { ttlSeconds }), value, format, signal),
-        ),
+      process.exitCode = await withClient(
+        { ...flags, isOverviewOptional: true, followsQuorum: true },
+        (client) =>
+          interruptible((signal) =>
+            value === undefined
+              ? listen(client, name, format, signal)
+              : campaign(client, client.election(name, { ttlSeconds }), value, format, signal),
+          ),
       );
     });
 }

@@ -59,7 +59,7 @@ function keepAliveCommand(): Command {
     .action(async (lease: string, flags: OutputFlags & { readonly once?: boolean }) => {
       const format = parseOutputFormat(flags.writeOut);
       const id = leaseIdOf("lease", lease);
-      await withClient(flags, async (client) => {
+      await withClient({ ...flags, followsQuorum: true }, async (client) => {
         // As etcdctl does, the command outlasts an outage for as long as the lease may live.
         let aliveUntil = -Infinity;
         for (;;) {

@@ -27,7 +27,7 @@ export function lockCommand(): Command {
     .action(async (name: Uint8Array, words: readonly string[], flags: LockFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
-      process.exitCode = await withClient(flags, (client) =>
+      process.exitCode = await withClient({ ...flags, followsQuorum: true }, (client) =>
         interruptible(async (signal) => {
           await using lock = await client.mutex(name, { ttlSeconds }).lock({ signal });
           const [program, ...args] = words;

@@ -43,7 +43,7 @@ export async function printEvents(range: KeyRange, flags: WatchFlags): Promise<v
   const shown = resultEscaper(flags, format);
   const fromRevision = wholeNumber("--rev", flags.rev?.trim() || "0");
   const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted: warnOfInterruption };
-  await withClient({ ...flags, isOverviewOptional: true }, async (client) => {
+  await withClient({ ...flags, isOverviewOptional: true, followsQuorum: true }, async (client) => {
     await requireReachable(client);
     try {
       for await (const event of client.watch(range, options)) {

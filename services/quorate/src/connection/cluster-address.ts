@@ -14,6 +14,8 @@ export interface ConnectionFlags extends EndpointFlags {
   readonly password?: string;
   /** Set by commands that must also log in while there is no leader. */
   readonly healthIsEnough?: boolean;
+  /** The command runs for long, and leaves a broker whose member has no quorum. Others stay, so that they show what that member sees. */
+  readonly followsQuorum?: boolean;
   /** Set by commands that use the overview only for advice. They go on if the broker keeps it from this user. */
   readonly isOverviewOptional?: boolean;
 }

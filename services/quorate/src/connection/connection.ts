@@ -221,7 +221,7 @@ async function connect(
             if (!isOptional) denied.notice(subject);
           },
         },
-        { staysWithoutLeader: true },
+        { staysWithoutLeader: flags.followsQuorum !== true },
       );
     });
   } catch (cause) {
