@@ -96,6 +96,11 @@ export function timedOutUnsent(message: string): QuorateError {
   return error;
 }
 
+/** Returns the error for a call that was ended by its caller. */
+export function cancelled(signal: AbortSignal): QuorateError {
+  return new QuorateError("CANCELLED", "context canceled", "definite", { cause: signal.reason });
+}
+
 /** Returns the error for work that ends, or can't begin, because its client was closed. */
 export function clientClosed(): QuorateError {
   return new QuorateError("CANCELLED", "the client was closed", "definite");

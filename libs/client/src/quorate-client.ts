@@ -21,6 +21,7 @@ import type { Schema } from "./bucket/schema";
 import { ClientSpans } from "./calls/client-spans";
 import { CallSender, type Call, type CallSenderOptions } from "./calls/call-sender";
 import type { ClientTransport } from "./calls/client-transport";
+import { healthCheckOf } from "./calls/health-check";
 import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
 import { writeIf, type ConditionalWrite } from "./kv/conditional-write";
@@ -980,7 +981,7 @@ export class QuorateClient implements AsyncDisposable {
       named: serviceHeaders(name),
     };
     const policy = new CallPolicy(
-      { ...options, session: () => login?.session },
+      { pendingCallsMax, healthCheck: healthCheckOf(options, login) },
       staysWithoutLeader ? undefined : choice,
       this.#clock,
     );

@@ -35,7 +35,10 @@ describe("a member that is cut off", () => {
       return guest;
     };
     const pass = (ms: number, isCutOff: boolean) => {
-      for (let passed = 0; passed < ms; passed += 500) (duck.check(isCutOff), time.advance(500));
+      for (let passed = 0; passed < ms; passed += 500) {
+        duck.check(isCutOff);
+        time.advance(500);
+      }
     };
     return { duck, come, pass };
   }

@@ -1,6 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { QuorateError } from "../errors";
-import { cancelled } from "./repeat";
+import { cancelled, QuorateError } from "../errors";
 
 /**
  * A signal that is aborted with the first of several, and for the same reason. Unlike `AbortSignal.any`, it exists in every

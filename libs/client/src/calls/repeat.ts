@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { QuorateError } from "../errors";
+import { cancelled, QuorateError } from "../errors";
 import { OutageWarning } from "./outage-warning";
 import { retryDelayMs } from "../policy/retries";
 
@@ -43,11 +43,6 @@ export function isTemporary(error: unknown): boolean {
   return (
     error instanceof QuorateError && (error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED")
   );
-}
-
-/** Returns the error for a call that was ended by its caller. */
-export function cancelled(signal: AbortSignal): QuorateError {
-  return new QuorateError("CANCELLED", "context canceled", "definite", { cause: signal.reason });
 }
 
 /** Waits. Rejects with CANCELLED when the signal is aborted. */

@@ -8,8 +8,7 @@
  * holders leave the lanes unused.
  */
 import type { Clock, Timer } from "@quorate/base";
-import { cancelled } from "../calls/repeat";
-import { QuorateError, timedOutUnsent } from "../errors";
+import { cancelled, QuorateError, timedOutUnsent } from "../errors";
 import type { Lane } from "./lane";
 
 /** Gives `transact` a place that its caller has taken. A symbol, because it is no option for applications. */

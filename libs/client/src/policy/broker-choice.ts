@@ -5,14 +5,11 @@
  * that a reconnect would turn calls that are about to succeed into unknown outcomes. Neither can be told from this one connection. So the
  * client never gives a connection up on suspicion. It opens others beside it, and moves only to one that proves to be better.
  *
- * The proof is a health check from end to end: the renewal of a lease that doesn't exist, which only a leader with a quorum answers. Checks
+ * The proof is a health check from end to end, which only a leader with a quorum answers. Checks
  * are sent only while calls wait in vain, and one at a time on each connection. So their number doesn't depend on the load.
  */
 import { backOffMs, type Clock, type Timer } from "@quorate/base";
-import { etcdserverpb, type PublicSubjects } from "@quorate/protocol";
-import type { Headers, Transport } from "@quorate/transport";
-import { ANONYMOUS, headersOf, NEEDS_LEADER, type LoginSession } from "../calls/login-session";
-import { attempt } from "../calls/transport-failure";
+import type { Transport } from "@quorate/transport";
 import { MovingTransport } from "./moving-transport";
 
 /** A connection to one broker. It reconnects by itself when its socket breaks. */
@@ -33,13 +30,16 @@ export interface Brokers<Connection extends BrokerConnection> {
   readonly dial: (address: string, isOtherWanted: boolean) => Promise<Connection>;
 }
 
-/** What the client's health checks need. */
-export interface HealthCheckOptions {
-  readonly subjects: PublicSubjects;
-  readonly session: () => LoginSession | undefined;
-  /** The header with the name of the client. */
-  readonly named?: Headers | undefined;
-  /** Called when a leader can be reached again. */
+/** Calls `done` once. Unless it `waitsForLeader`, it fails at once at a member that knows of none. */
+export type HealthCheck = (
+  connection: BrokerConnection,
+  options: { readonly timeoutMs: number; readonly waitsForLeader: boolean },
+  done: (isServing: boolean) => void,
+) => void;
+
+/** How to look for a leader, and whom to tell when one can be reached. */
+export interface Health {
+  readonly check: HealthCheck;
   readonly served: () => void;
 }
 
@@ -80,12 +80,11 @@ const REDIAL = { firstMs: 250, maxMs: 5000 };
 const UNWANTED_MS = 10_000;
 /** After a move, the former broker has this time to prove that its writes can still be answered. */
 const DRAIN_MS = 2000;
-const NO_LEASE = etcdserverpb.LeaseKeepAliveRequest.encode({}).finish();
 
 export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection> {
   readonly transport: MovingTransport;
   /** Without it, the client leaves only a broker that is silent. */
-  healthCheck: HealthCheckOptions | undefined;
+  health: Health | undefined;
   #current: Connection;
   #search: Search<Connection> | undefined;
   /** Since when calls have waited for a leader, without an answer to any of them. */
@@ -122,12 +121,12 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   served(): void {
     this.#waitingSince = undefined;
     if (this.#search !== undefined) this.#endSearch();
-    this.healthCheck?.served();
+    this.health?.served();
   }
 
   /** Called when the present broker may not reach a leader. */
   doubt(): void {
-    if (this.healthCheck !== undefined) this.#beginSearch();
+    if (this.health !== undefined) this.#beginSearch();
   }
 
   /** Called again and again while a broker answers no ping. */
@@ -245,42 +244,20 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     search.candidates.delete(address);
     this.#endSearch();
     const left = this.transport.moveTo(this.#current.transport);
-    this.healthCheck?.served();
-    if (left.isClosed) return;
+    this.health?.served();
+    if (left.isClosed || this.health === undefined) return left.giveUp();
     // If the former broker reaches a leader after all, its writes keep their connection until their own deadlines.
-    this.#check(former, { timeoutMs: DRAIN_MS, headers: NEEDS_LEADER }, (isServing) => {
+    this.health.check(former, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {
       if (!isServing) left.giveUp();
     });
   }
 
   #checkOnce(search: Search<Connection>, connection: Connection, serves: () => void): void {
-    if (search.checked.has(connection) || this.healthCheck === undefined) return;
+    if (search.checked.has(connection) || this.health === undefined) return;
     search.checked.add(connection);
-    this.#check(connection, { timeoutMs: CHECK_MS }, (isServing) => {
+    this.health.check(connection, { timeoutMs: CHECK_MS, waitsForLeader: true }, (isServing) => {
       search.checked.delete(connection);
       if (isServing && search === this.#search) serves();
     });
-  }
-
-  /** A refusal of the user counts as success, because a gateway asks the quorum before it refuses a user. */
-  #check(
-    { transport, isPrivate }: Connection,
-    { timeoutMs, headers }: { readonly timeoutMs: number; readonly headers?: Headers },
-    done: (isServing: boolean) => void,
-  ): void {
-    if (this.healthCheck === undefined) return done(false);
-    const { subjects, session, named } = this.healthCheck;
-    const request = {
-      subject: subjects.api("lease", "keepalive"),
-      payload: NO_LEASE,
-      timeoutMs,
-      headers: { ...headersOf((isPrivate() ? session() : undefined) ?? ANONYMOUS, named), ...headers },
-    };
-    attempt(transport, request, (result) =>
-      done(
-        result.kind === "ok" ||
-          ["UNAUTHENTICATED", "INVALID_ARGUMENT", "PERMISSION_DENIED"].includes(result.code),
-      ),
-    );
   }
 }

@@ -13,7 +13,7 @@
  */
 import type { Clock } from "@quorate/base";
 import { Admission } from "./admission";
-import type { BrokerChoice, HealthCheckOptions } from "./broker-choice";
+import type { BrokerChoice, HealthCheck } from "./broker-choice";
 import { Lane, type AttemptEnd, type LaneCall } from "./lane";
 import { RequestThrottle } from "./request-throttle";
 
@@ -31,9 +31,10 @@ export interface CallKind {
 }
 
 /** The part of a {@link BrokerChoice} that the policy uses. */
-export type LeaderSearch = Pick<BrokerChoice, "healthCheck" | "expectLeader" | "served" | "doubt">;
+export type LeaderSearch = Pick<BrokerChoice, "health" | "expectLeader" | "served" | "doubt">;
 
-export interface CallPolicyOptions extends Omit<HealthCheckOptions, "served"> {
+export interface CallPolicyOptions {
+  readonly healthCheck: HealthCheck;
   readonly pendingCallsMax: number;
 }
 
@@ -60,7 +61,7 @@ export class CallPolicy {
     this.#lanes = { log: writes, "read index": reads, "one member": new Lane(clock) };
     this.admission = new Admission(options.pendingCallsMax, { writes, reads }, clock);
     this.watchThrottles = newWatchThrottles(clock);
-    if (choice !== undefined) choice.healthCheck = { ...options, served: () => writes.resume() };
+    if (choice !== undefined) choice.health = { check: options.healthCheck, served: () => writes.resume() };
   }
 
   laneOf({ waitsFor }: CallKind): Lane | undefined {

@@ -1,10 +1,11 @@
 import { setMaxListeners } from "node:events";
 import { maxOf } from "@quorate/base";
+import { cancelled } from "../errors";
 import { untilAborted } from "../calls/abort";
 import { deferred, type Deferred } from "../calls/deferred";
 import { OutageWarning } from "../calls/outage-warning";
 import { isExhausted } from "../calls/refusals";
-import { cancelled, delay, isTemporary } from "../calls/repeat";
+import { delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
 import { retryDelayMs, step } from "../policy/retries";
 import { between } from "../values/key-range";

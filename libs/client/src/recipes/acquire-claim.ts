@@ -1,7 +1,8 @@
+import { cancelled } from "../errors";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { FirstAbort, withDeadline } from "../calls/abort";
 import { checkOptions } from "../calls/options";
-import { cancelled, repeat } from "../calls/repeat";
+import { repeat } from "../calls/repeat";
 import type { Lease } from "../kv/lease";
 import { ClaimLostError, type ClaimFields } from "./claim";
 import type { ClaimLease, ClaimOptions, ClaimSource, ClaimStart } from "./claim-source";

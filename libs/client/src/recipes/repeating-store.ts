@@ -1,7 +1,7 @@
-import { clientClosed } from "../errors";
+import { cancelled, clientClosed } from "../errors";
 import { exactly } from "../values/key-range";
 import type { CallOptions } from "../calls/pending-call";
-import { cancelled, repeat } from "../calls/repeat";
+import { repeat } from "../calls/repeat";
 import type { TransactionResult } from "../values/results";
 import type { TransactionPlan } from "../kv/transaction";
 import { WatchCompactedError } from "../watch/watch";

@@ -1,5 +1,5 @@
-import { invalidArgument, QuorateError } from "../errors";
-import { cancelled, delay } from "../calls/repeat";
+import { cancelled, invalidArgument, QuorateError } from "../errors";
+import { delay } from "../calls/repeat";
 import { PLACE } from "../policy/admission";
 import type { ResponseHeader } from "../values/results";
 import {
