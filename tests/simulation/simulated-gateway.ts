@@ -5,7 +5,9 @@ import type { Transport } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead, Subjects } from "@quorate/wire";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";
 import type { ApiMethod } from "../../services/kv-gateway/src/call/api-method";
-import { Gateway } from "../../services/kv-gateway/src/gateway";
+import { natsMethods } from "../../services/kv-gateway/src/front/nats/api-methods";
+import { NatsApi } from "../../services/kv-gateway/src/front/nats/nats-api";
+import { Gateway, type GatewayOptions } from "../../services/kv-gateway/src/gateway";
 import { parseGatewayOptions } from "../../services/kv-gateway/src/options";
 import { LARGE_LIMITS, type SmallLimits } from "./small-limits";
 
@@ -25,8 +27,9 @@ export class SimulatedGateway {
       readonly id: bigint;
       readonly timeoutMs: number;
       readonly limits?: SmallLimits["gateway"];
+      readonly routing?: Pick<GatewayOptions, "homeMember" | "readPreference">;
     },
-    dependencies: {
+    private readonly dependencies: {
       readonly time: Clock & Scheduler;
       readonly transport: Transport;
       readonly subjects: Subjects;
@@ -56,6 +59,7 @@ export class SimulatedGateway {
         authToken: "simple",
         tokenTtlMs: 300_000,
         bcryptCost: 4,
+        ...options.routing,
       },
       {
         ...dependencies,
@@ -77,6 +81,16 @@ export class SimulatedGateway {
 
   get name(): string {
     return this.options.id.toString(16);
+  }
+
+  /** Serves the API on NATS subjects, as the client library calls it. */
+  async serveNats(): Promise<void> {
+    const gateway = this.#gateway;
+    const { transport, subjects } = this.dependencies;
+    const methods = natsMethods(gateway, gateway.login, DEFAULTS.maxRequestBytes);
+    const takesOwnClients = (): boolean => !gateway.needsHelp;
+    gateway.start();
+    await new NatsApi(transport, {}, subjects, methods, () => undefined, takesOwnClients).start();
   }
 
   write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {

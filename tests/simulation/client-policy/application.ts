@@ -1,0 +1,179 @@
+import { binaryString, randomInteger, textOf } from "@quorate/base";
+import { decodeBatchRequest } from "@quorate/protocol";
+import type { Transport } from "@quorate/transport";
+import { BrokerPings } from "@quorate/transport-nats";
+import { PingAfterSilence } from "../../../libs/client/src/connection/ping-after-silence";
+import { QuorateError } from "../../../libs/client/src/errors";
+import { BrokerChoice, type BrokerConnection } from "../../../libs/client/src/policy/broker-choice";
+import { QuorateClient } from "../../../libs/client/src/quorate-client";
+import { prefix } from "../../../libs/client/src/values/key-range";
+import type { Change, Outcome, StoreRequest } from "../../checkers/history";
+import type { HistoryRecorder } from "../../checkers/history-recorder";
+import type { Machine } from "./machine";
+import type { World } from "./world";
+
+/** Puts and reads use these keys, and transactions use the counters. */
+export const [KEYS, COUNTERS] = ["keys/", "counters/"];
+/** With fewer keys, so many calls overlap on one that the search for a linearization takes minutes. */
+const KEY_COUNT = 50;
+const TURN_MS = 250;
+
+/** A program with the real client library. It begins calls at a fixed rate, whether or not the earlier ones have ended. */
+export class Application {
+  readonly client: QuorateClient;
+  readonly events: Change[] = [];
+  /** The outcome of each transaction, by its name. */
+  readonly increments = new Map<string, Outcome["kind"]>();
+  /** Errors that no fault excuses. */
+  readonly errors: unknown[] = [];
+  /** The acknowledged put that was called last. */
+  lastPut = { calledAt: 0, revision: 0 };
+  waitingCalls = 0;
+  /** Counts the calls in batches that equal an earlier one, and all other requests. */
+  furtherRequests = 0;
+  readonly #sent = new Set<string>();
+  readonly #connections: Transport[] = [];
+  readonly #choice: BrokerChoice;
+  #names = 0;
+
+  constructor(
+    readonly name: string,
+    first: Machine,
+    private readonly world: World,
+    private readonly history: HistoryRecorder,
+  ) {
+    const { prng, machines, cluster } = world;
+    const clock = cluster.time;
+    const start = randomInteger(prng, 0, machines.length - 1);
+    const order = machines.map((_, at) => machines[(start + at) % machines.length]!.name);
+    const brokers = {
+      // As in `KnownBrokers`, the present broker comes last.
+      addresses: () => [...order.filter((one) => one !== this.broker), this.broker],
+      dial: async (address: string) => this.#adopt(await world.dial(address)),
+    };
+    const choice = (this.#choice = new BrokerChoice(this.#adopt(world.connect(first)), brokers, clock));
+    const { transport } = choice;
+    const requests = new PingAfterSilence(transport, transport, clock);
+    const randomId = (): bigint => (BigInt(prng.next()) << 32n) | BigInt(prng.next());
+    this.client = new QuorateClient(
+      { cluster: "sim" },
+      { transport, requests, choice, clock, scheduler: clock, randomId },
+      async () => await transport[Symbol.asyncDispose](),
+    );
+    transport.onStatus((status) => world.note(`${name} is ${status} at ${this.broker}`));
+    this.client
+      .watch(prefix(KEYS), { fromRevision: 1 })
+      .forEach(({ revision, keyValue }) =>
+        this.events.push({ revision, key: keyValue.keyText, value: keyValue.text }),
+      )
+      .catch((error: unknown) => this.errors.push(error));
+  }
+
+  get broker(): string {
+    return this.#choice.current.transport.broker!()!.name;
+  }
+
+  get openConnections(): number {
+    return this.#connections.filter(({ status }) => status !== "closed").length;
+  }
+
+  work(isOver: () => boolean, turn = 0): void {
+    const { prng, cluster } = this.world;
+    if (isOver()) return;
+    const anyKey = (): string => `${KEYS}${randomInteger(prng, 1, KEY_COUNT)}`;
+    this.#put(anyKey());
+    if (turn % 2 === 0) this.#read(anyKey());
+    if (turn % 6 === 0) this.#increment(`${COUNTERS}shared`);
+    cluster.time.setTimer(TURN_MS, () => this.work(isOver, turn + 1));
+  }
+
+  burst(puts: number, transactions: number): void {
+    for (let at = 0; at < puts; at += 1) this.#put(`${KEYS}${this.name}/${at}`);
+    for (let at = 0; at < transactions; at += 1) this.#increment(`${COUNTERS}${this.name}/${at}`);
+  }
+
+  resetFurtherRequests(): void {
+    this.furtherRequests = 0;
+    this.#sent.clear();
+  }
+
+  #put(key: string): void {
+    const [value, calledAt] = [this.#newName(), this.world.now];
+    this.#record({ kind: "put", key, value }, async () => {
+      const { revision } = (await this.client.put(key, value)).header;
+      if (calledAt > this.lastPut.calledAt) this.lastPut = { calledAt, revision };
+      return { kind: "ok", revision, result: { kind: "put" } };
+    });
+  }
+
+  #read(key: string): void {
+    this.#record({ kind: "range", key }, async () => {
+      const { header, keyValues } = await this.client.range(key);
+      const kvs = keyValues.map(({ value, createRevision, modRevision, version }) => {
+        return { key, value: textOf(value), createRevision, modRevision, version };
+      });
+      return { kind: "ok", revision: header.revision, result: { kind: "range", kvs } };
+    });
+  }
+
+  /** The value of a counter is its count, and the name of the transaction that wrote it. */
+  #increment(key: string): void {
+    const name = this.#newName();
+    const done = this.client.transact(async (tx) => {
+      tx.put(key, `${Number.parseInt((await tx.get(key))?.text ?? "0") + 1} ${name}`);
+    });
+    void this.#outcomeOf(done.then(() => ({ kind: "ok" as const }))).then(({ kind }) =>
+      this.increments.set(name, kind),
+    );
+  }
+
+  /** The calls of a program overlap, so each is a client of its own in the history. */
+  #record(request: StoreRequest, call: () => Promise<Outcome>): void {
+    const end = this.history.call(this.history.operations.length, request);
+    void this.#outcomeOf(call()).then(end);
+  }
+
+  async #outcomeOf<T>(call: Promise<T>): Promise<T | Exclude<Outcome, { kind: "ok" }>> {
+    this.waitingCalls += 1;
+    try {
+      return await call;
+    } catch (error) {
+      const { code, outcome } = error as QuorateError;
+      const isExpected =
+        error instanceof QuorateError && ["UNAVAILABLE", "DEADLINE_EXCEEDED", "ABORTED"].includes(code);
+      if (!isExpected) this.errors.push(error);
+      return { kind: outcome === "definite" ? "refused" : "unknown", code };
+    } finally {
+      this.waitingCalls -= 1;
+    }
+  }
+
+  #newName(): string {
+    return `${this.name}-${(this.#names += 1)}`;
+  }
+
+  /** Counts the requests of a new connection, and pings its broker as `NatsTransport` does. */
+  #adopt(transport: Transport): BrokerConnection {
+    this.#connections.push(transport);
+    const request = transport.request.bind(transport);
+    transport.request = (subject, payload, ...rest) => {
+      if (!subject.endsWith(".batch")) this.furtherRequests += 1;
+      else
+        for (const call of decodeBatchRequest(payload).map(({ bytes }) => binaryString(bytes)))
+          if (this.#sent.has(call)) this.furtherRequests += 1;
+          else this.#sent.add(call);
+      request(subject, payload, ...rest);
+    };
+    const connection = { transport, isPrivate: () => true };
+    const pings = new BrokerPings({}, this.world.cluster.time);
+    const pinged = {
+      isConnected: () => transport.status === "connected",
+      ping: () => transport.flush(),
+      receivedBytes: () => 0,
+      stale: () => this.#choice.silent(connection),
+    };
+    pings.add(pinged);
+    transport.onStatus((status) => status === "closed" && pings.remove(pinged));
+    return connection;
+  }
+}

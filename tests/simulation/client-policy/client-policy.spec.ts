@@ -1,0 +1,17 @@
+// Goal: applications ride through whatever the cluster survives. Method: the real client library against real members, gateways and
+// fan-outs on virtual time, with partitions that the clients can see across.
+import { runClients } from "./run-clients";
+
+const { QUORATE_SEED: first, QUORATE_SEEDS: count } = process.env;
+/** Together they have every fault, and catch their share of `client.mutants.ts`. After a change to the draws, hunt those again. */
+const FIXED = [6, 9, 12, 25, 40];
+const SEEDS =
+  (first ?? count) === undefined
+    ? FIXED
+    : Array.from({ length: Number(count ?? 1) }, (_, at) => Number(first ?? 1) + at);
+
+describe("the client library in a cluster with faults", () => {
+  it.each(SEEDS)("writes again soon, reports true outcomes, and misses no event (seed %i)", async (seed) => {
+    await expect(runClients(seed)).resolves.toBeUndefined();
+  });
+});

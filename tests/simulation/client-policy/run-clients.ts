@@ -1,0 +1,237 @@
+import { randomChance, randomInteger, randomPick, textOf } from "@quorate/base";
+import { readEvents, type Revision } from "@quorate/mvcc";
+import { prefix } from "../../../libs/client/src/values/key-range";
+import { checkRun } from "../../checkers/check-run";
+import type { Change } from "../../checkers/history";
+import { HistoryRecorder } from "../../checkers/history-recorder";
+import { SEARCH_LIMITS } from "../../checkers/linearizability/check-linearizable";
+import { EMPTY_RUN } from "../../checkers/recorded-run";
+import { HistoryViolation } from "../../checkers/violation";
+import { Application, COUNTERS, KEYS } from "./application";
+import { GATEWAY_TIMEOUT_MS, type Machine } from "./machine";
+import { World } from "./world";
+
+/** The shortest and the longest time of each fault. A partition may outlast a lease. */
+const FAULT_MS = {
+  partition: [10_000, 14_000],
+  "short partition": [500, 4000],
+  crash: [6000, 10_000],
+  pause: [1000, 10_000],
+  "pause of all": [2000, 6000],
+  "quorum loss": [2000, 9000],
+  "message loss": [3000, 8000],
+} satisfies Record<string, [number, number]>;
+type Fault = keyof typeof FAULT_MS;
+const FAULTS = Object.keys(FAULT_MS) as Fault[];
+const FAULTS_OF_A_SEED = 3;
+const STALLED_CALLS = 200;
+const WRITES_AGAIN_MS = 3000;
+/** In each second of a stall: health checks, the heartbeats and opens of two watches, renewals, and the trials of the lanes. */
+const FURTHER_REQUESTS_MAX = 15;
+
+/** Plays a seed. @throws {Error} With all that has happened. */
+export async function runClients(seed: number): Promise<void> {
+  const world = new World(seed);
+  try {
+    await new Run(world).play();
+  } catch (cause) {
+    throw new Error(`${world.story.join("\n")}\nSeed ${seed}: ${String(cause)}`, { cause });
+  }
+}
+
+function check(isKept: boolean, what: string): void {
+  if (!isKept) throw new HistoryViolation(what);
+}
+
+function stopsAll(fault: Fault): boolean {
+  return fault === "pause of all" || fault === "quorum loss";
+}
+
+class Run {
+  readonly #history = new HistoryRecorder(() => this.world.now);
+  #applications: readonly Application[] = [];
+
+  constructor(private readonly world: World) {}
+
+  async play(): Promise<void> {
+    const { world } = this;
+    const { machines, prng } = world;
+    await world.until(() => machines.some(({ leads }) => leads), 10_000);
+    await world.pass(500);
+    const applications = (this.#applications = machines.map(
+      (first, at) => new Application(`c${at + 1}`, first, world, this.#history),
+    ));
+    const informers = applications.map(({ client }) =>
+      client.informer(prefix(COUNTERS), { decode: ({ text }) => text }),
+    );
+    let isOver = false;
+    for (const application of applications) application.work(() => isOver);
+    for (let count = 0; count < FAULTS_OF_A_SEED; count += 1)
+      await this.#withLeases(randomPick(prng, FAULTS));
+    isOver = true;
+    const haveEnded = await world.until(
+      () => applications.every(({ waitingCalls }) => waitingCalls === 0),
+      30_000,
+    );
+    check(haveEnded, "a call never ends");
+    await world.pass(5000);
+
+    const log = this.#log();
+    this.#checkHistory(log);
+    const counters = new Map(
+      log.filter(({ key }) => key.startsWith(COUNTERS)).map(({ key, value }) => [key, value]),
+    );
+    for (const [at, { name, events, errors, openConnections }] of applications.entries()) {
+      expect({ name, errors, openConnections }).toEqual({ name, errors: [], openConnections: 1 });
+      expect(events).toEqual(log.filter(({ key }) => key.startsWith(KEYS)));
+      expect(new Map([...informers[at]!.entries()].map(({ keyText, value }) => [keyText, value]))).toEqual(
+        counters,
+      );
+    }
+    await this.#settled(Promise.all(applications.map(({ client }) => client.close())));
+    check(
+      applications.every(({ openConnections }) => openConnections === 0),
+      "a closed client has a connection",
+    );
+  }
+
+  /** Plays a fault at any moment between two renewals. */
+  async #withLeases(fault: Fault): Promise<void> {
+    const { world } = this;
+    const leases = await this.#settled(Promise.all(this.#applications.map(({ client }) => client.lease(10))));
+    await world.pass(randomInteger(world.prng, 0, 3400));
+    const ms = randomInteger(world.prng, ...FAULT_MS[fault]);
+    await this.#play(fault, ms);
+    world.note("the fault is over");
+    await this.#expectWrites(() => false);
+    await world.pass(3000);
+    // A renewal may wait a third of the TTL, so two lost messages in a row can cost the lease.
+    const mayBeLost = fault === "message loss" || (stopsAll(fault) && ms > 3000);
+    for (const [at, { lost }] of leases.entries())
+      check(mayBeLost || !lost.aborted, `c${at + 1}: ${String(lost.reason)}`);
+    await this.#settled(Promise.all(leases.map((lease) => lease.revoke())));
+  }
+
+  async #play(fault: Fault, ms: number): Promise<void> {
+    const { world } = this;
+    const { machines, prng, cluster } = world;
+    const minority = this.#drawMinority();
+    const noticedAfterMs = randomPick(prng, [200, 6000]); // a reset of the route, or its unanswered pings
+    const isTotal = stopsAll(fault);
+    const names = minority.map(({ name, leads }) => (leads ? `${name} (leader)` : name)).join();
+    const where = isTotal || fault === "message loss" ? "" : ` of ${names}`;
+    world.note(`${fault}${where} for ${ms} ms; brokers notice a partition after ${noticedAfterMs} ms`);
+    if (!isTotal && randomChance(prng, 0.4)) {
+      world.note("burst");
+      randomPick(prng, this.#applications).burst(randomPick(prng, [300, 300, 2500]), 30);
+      await world.pass(randomInteger(prng, 0, 30));
+    }
+    const endsAt = world.now + ms;
+    let end = (): void => undefined;
+    if (fault === "partition" || fault === "short partition")
+      end = world.partition((one) => minority.includes(one), noticedAfterMs);
+    else if (fault === "quorum loss") end = world.partition((one) => one, noticedAfterMs);
+    else if (fault === "pause" || fault === "pause of all") world.pause(isTotal ? machines : minority, ms);
+    else if (fault === "crash") {
+      for (const machine of minority) world.crash(machine);
+      end = () => minority.forEach((machine) => machine.restart());
+    } else {
+      cluster.network.faults.setEverywhere({ lossChance: 0.03 });
+      end = () => cluster.network.faults.setEverywhere({ lossChance: 0 });
+    }
+    cluster.time.setTimer(ms, end);
+    const isCutOff = (one: Machine): boolean =>
+      fault !== "message loss" && minority.includes(one) && world.now < endsAt;
+    if (isTotal) await this.#expectFewRequests(ms);
+    else await this.#expectWrites(isCutOff);
+    const written = this.#applications.map(({ lastPut }) => lastPut.revision);
+    await world.pass(endsAt - world.now);
+    if (fault === "partition" || fault === "crash")
+      for (const [at, { name, events }] of this.#applications.entries())
+        check(events.at(-1)!.revision >= written[at]!, `the watch of ${name} has not moved along`);
+  }
+
+  #drawMinority(): Machine[] {
+    const { machines, prng } = this.world;
+    const leader = machines.findIndex(({ leads }) => leads);
+    const size = randomInteger(prng, 1, (machines.length - 1) / 2);
+    const first = leader + (randomChance(prng, 0.6) ? 0 : 1);
+    return Array.from({ length: size }, (_, at) => machines.at((first + at) % machines.length)!);
+  }
+
+  /** Each client must get an answer to a new put soon after the majority has a leader. */
+  async #expectWrites(isCutOff: (machine: Machine) => boolean): Promise<void> {
+    const { world } = this;
+    const since = world.now;
+    const serves = (one: Machine): boolean => one.leads && !isCutOff(one);
+    check(await world.until(() => world.machines.some(serves), 10_000), "no leader is elected");
+    world.note("the majority has a leader");
+    const late = (): Application[] => this.#applications.filter(({ lastPut }) => lastPut.calledAt <= since);
+    await world.until(() => late().length === 0, WRITES_AGAIN_MS);
+    check(
+      late().length === 0,
+      `${late()
+        .map(({ name, broker }) => `${name} at ${broker}`)
+        .join()} can't write`,
+    );
+    world.note("all clients write");
+  }
+
+  /** One client has many calls waiting, so that a repetition of each would exceed the limit. */
+  async #expectFewRequests(ms: number): Promise<void> {
+    const { world } = this;
+    for (const application of this.#applications) application.resetFurtherRequests();
+    const busy = randomPick(world.prng, this.#applications);
+    busy.burst(STALLED_CALLS, STALLED_CALLS);
+    await world.pass(ms - 1000);
+    busy.burst(STALLED_CALLS, 0); // by now, its gateway may know that it has no leader
+    await world.pass(1000);
+    world.note(
+      `further requests: ${this.#applications.map(({ furtherRequests }) => furtherRequests).join()}`,
+    );
+    // A gateway gives up on a read after its own timeout, and the client then repeats it.
+    const allowed = (FURTHER_REQUESTS_MAX * ms) / 1000 + Math.floor(ms / GATEWAY_TIMEOUT_MS) * STALLED_CALLS;
+    for (const { name, furtherRequests } of this.#applications)
+      check(furtherRequests <= allowed, `${name} sends too many requests`);
+  }
+
+  #log(): Change[] {
+    const { leader, fenced } = this.world.cluster;
+    check(fenced.size === 0, "the members differ");
+    return [...readEvents(leader.state!.store, 1 as Revision)].map(({ kv }) => {
+      return { revision: kv.modRevision, key: textOf(kv.key), value: textOf(kv.value) };
+    });
+  }
+
+  #checkHistory(log: readonly Change[]): void {
+    const { operations } = this.#history;
+    const own = log.filter(({ key }) => key.startsWith(KEYS));
+    const verdicts = checkRun(
+      { ...EMPTY_RUN, operations, logs: [log], prefixes: [KEYS] },
+      { ...SEARCH_LIMITS, clientsMax: Infinity, stepsMax: 5_000_000 },
+    );
+    expect(verdicts.filter(({ kind }) => kind !== "kept")).toEqual([]);
+    check(new Set(own.map(({ value }) => value)).size === own.length, "a put takes effect twice");
+    const [counts, applied] = [new Map<string, number>(), new Set<string>()];
+    for (const { key, value } of log.filter((change) => change.key.startsWith(COUNTERS))) {
+      const [count, name] = value!.split(" ") as [string, string];
+      check(Number(count) === (counts.get(key) ?? 0) + 1, `the transaction ${name} loses an update`);
+      check(!applied.has(name), `the transaction ${name} takes effect twice`);
+      counts.set(key, Number(count));
+      applied.add(name);
+    }
+    for (const [name, outcome] of this.#applications.flatMap(({ increments }) => [...increments]))
+      check(
+        outcome === "unknown" || applied.has(name) === (outcome === "ok"),
+        `${name} is wrongly reported as ${outcome}`,
+      );
+  }
+
+  async #settled<T>(promise: Promise<T>): Promise<T> {
+    let isDone = false;
+    const done = (): void => void (isDone = true);
+    promise.then(done, done);
+    check(await this.world.until(() => isDone, 30_000), "a call never ends");
+    return promise;
+  }
+}

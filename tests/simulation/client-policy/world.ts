@@ -1,0 +1,135 @@
+import { pause, randomInteger, randomPick, seededPrng, type Prng } from "@quorate/base";
+import type { MemberId } from "@quorate/raft";
+import type { Transport } from "@quorate/transport";
+import { SmallCluster } from "../small-cluster";
+import { Machine } from "./machine";
+
+/** Promises continue only between two steps, so each `await` of a client may cost this much. */
+const STEP_MS = 5;
+const DIAL_TIMEOUT_MS = 2000;
+
+interface Connection {
+  /** In the network. */
+  readonly name: string;
+  readonly transport: Transport;
+  home: Machine;
+}
+
+/** The machines of one seed, and their brokers. A client can dial every broker, but reaches only what its broker reaches. */
+export class World {
+  readonly prng: Prng;
+  readonly cluster: SmallCluster;
+  readonly machines: readonly Machine[];
+  /** All that has happened, for the report of a failure. */
+  readonly story: string[] = [];
+  readonly #connections: Connection[] = [];
+  #sideOf: (machine: Machine) => unknown = () => 0;
+  /** Until the brokers notice a partition, they send messages into it. */
+  #isNoticed = false;
+
+  constructor(seed: number) {
+    this.prng = seededPrng(seed * 0x1_0000 + 1);
+    const incoming = [11n, 12n, 13n, 14n, 15n].slice(0, randomPick(this.prng, [3, 5])) as MemberId[];
+    const configuration = { incoming, outgoing: [], learners: [] };
+    const sizes = { cacheBytesMax: 1_000_000, snapshotChunkBytes: 100_000, state: {} };
+    this.cluster = new SmallCluster(seed, { configuration, ...sizes });
+    this.cluster.network.faults.setEverywhere({ delayMs: { min: 0, max: 3 }, outliveChance: 0.5 });
+    this.machines = this.cluster.members.map((member) => new Machine(member, this.cluster, this.prng));
+  }
+
+  get now(): number {
+    return this.cluster.time.now();
+  }
+
+  note(text: string): void {
+    this.story.push(`${(this.now / 1000).toFixed(2)} ${text}`);
+  }
+
+  /** @returns Whether it was reached in time. */
+  async until(isReached: () => boolean, withinMs: number): Promise<boolean> {
+    for (let passed = 0; passed < withinMs && !isReached(); passed += STEP_MS) {
+      this.cluster.time.advance(STEP_MS);
+      await new Promise<void>((resolve) => setImmediate(resolve));
+    }
+    return isReached();
+  }
+
+  async pass(ms: number): Promise<void> {
+    await this.until(() => false, ms);
+  }
+
+  /** Machines reach each other only if they are on the same side. @returns The function that ends the partition. */
+  partition(sideOf: (machine: Machine) => unknown, noticedAfterMs: number): () => void {
+    const set = (sides: typeof sideOf, isNoticed: boolean): void => {
+      [this.#sideOf, this.#isNoticed] = [sides, isNoticed];
+      this.#updateRoutes();
+    };
+    set(sideOf, false);
+    const notice = this.cluster.time.setTimer(noticedAfterMs, () => set(sideOf, true));
+    return () => (notice.cancel(), set(() => 0, false));
+  }
+
+  pause(machines: readonly Machine[], ms: number): void {
+    for (const machine of machines) machine.pause(ms);
+    this.#updateRoutes();
+  }
+
+  /** Its clients reconnect to any other broker, as a NATS connection does by itself. */
+  crash(machine: Machine): void {
+    const { network, time } = this.cluster;
+    machine.crash();
+    for (const connection of this.#connections.filter(({ home }) => home === machine)) {
+      network.disconnect(connection.name);
+      connection.home = randomPick(
+        this.prng,
+        this.machines.filter(({ member }) => member.running),
+      );
+      time.setTimer(randomInteger(this.prng, 50, 100), () => network.reconnect(connection.name));
+    }
+  }
+
+  async dial(address: string): Promise<Transport> {
+    const machine = this.machines.find(({ name }) => name === address)!;
+    await pause(Math.min(DIAL_TIMEOUT_MS, Math.max(10, machine.pausedUntil - this.now)), this.cluster.time);
+    if (!machine.member.running || machine.member.isPaused) throw new Error(`${address} doesn't answer`);
+    return this.connect(machine);
+  }
+
+  connect(home: Machine): Transport {
+    const name = `connection ${this.#connections.length}`;
+    const transport = this.cluster.network.connect(name);
+    const connection = { name, transport, home };
+    this.#connections.push(connection);
+    this.#updateRoutes();
+    const [request, flush] = [transport.request.bind(transport), transport.flush.bind(transport)];
+    transport.request = (subject, ...rest) => request(this.#route(connection.home, subject), ...rest);
+    transport.flush = () => pause(connection.home.pausedUntil - this.now, this.cluster.time).then(flush);
+    const broker = () => ({ name: connection.home.name, address: connection.home.name, version: "" });
+    return Object.assign(transport, { broker });
+  }
+
+  /** A gateway takes the calls of its own broker's clients if it can. Otherwise any member of the queue group gets them. */
+  #route(home: Machine, subject: string): string {
+    if (home.endpointOf(subject)?.takesOwnClients?.() === true) return `${home.name}.${subject}`;
+    const group = this.machines.filter((one) => one.endpointOf(subject) && !this.#isHidden(home, one));
+    return group.length === 0 ? subject : `${randomPick(this.prng, group).name}.${subject}`;
+  }
+
+  #isHidden(one: Machine, other: Machine): boolean {
+    return this.#isNoticed && this.#sideOf(one) !== this.#sideOf(other);
+  }
+
+  #updateRoutes(): void {
+    const { faults } = this.cluster.network;
+    const services = this.machines.map((home) => ({ name: home.name, home }));
+    const ends = [...services, ...this.#connections.filter(({ transport }) => transport.status !== "closed")];
+    for (const from of ends)
+      for (const to of ends) {
+        const isCut = this.#sideOf(from.home) !== this.#sideOf(to.home);
+        faults[isCut ? "cutOneWay" : "mendOneWay"](from.name, to.name);
+        faults[this.#isHidden(from.home, to.home) ? "hideOneWay" : "showOneWay"](from.name, to.name);
+        const pausedUntil = Math.max(from.home.pausedUntil, to.home.pausedUntil);
+        if (pausedUntil > this.now) faults.clogOneWay(from.name, to.name, pausedUntil);
+      }
+  }
+}
