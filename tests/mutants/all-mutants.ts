@@ -1,4 +1,5 @@
 import { BACKUP_MUTANTS } from "./backup.mutants";
+import { CLIENT_MUTANTS } from "./client.mutants";
 import { GATEWAY_MUTANTS } from "./gateway.mutants";
 import { HEALING_MUTANTS } from "./healing.mutants";
 import { LEASE_MUTANTS } from "./lease.mutants";
@@ -24,4 +25,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...HEALING_MUTANTS,
   ...LIFECYCLE_MUTANTS,
   ...RECOVERY_MUTANTS,
+  ...CLIENT_MUTANTS,
 ];

@@ -130,6 +130,8 @@ function specsOf(suite: SpecSuite): string[] {
       return specs("tests/simulation", "life/");
     case "recovery":
       return specs("tests/simulation", "simulation/recovery/");
+    case "client-policy":
+      return specs("tests/simulation", "simulation/client-policy/");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {
