@@ -126,6 +126,22 @@ describe("Proposer", () => {
     expect(leader.proposals.map(({ commands }) => commands.length)).toEqual([1, 1, 3]);
   });
 
+  it("sends one more batch a second while none is answered, and goes on without the lost ones", () => {
+    const { bench, proposer, leader } = start();
+    const putEvery100Ms = (count: number): void => {
+      for (let at = 0; at < count; at += 1) {
+        proposer.tell(bench.put("a").call);
+        bench.time.advance(100);
+      }
+    };
+    leader.propose = () => undefined;
+    putEvery100Ms(20);
+    expect(leader.proposals).toHaveLength(3);
+    leader.propose = ({ commands }) => acceptAll(commands.length);
+    putEvery100Ms(4);
+    expect(leader.proposals.map(({ commands }) => commands.length)).toEqual([1, 1, 9, 10, 1, 1, 1]);
+  });
+
   it("limits a batch by calls and by bytes, and sends a larger call alone", () => {
     const { bench, proposer, leader } = start({ batchesInFlightMax: 10 });
     for (let at = 0; at < 12; at += 1) proposer.tell(bench.put(`k${at}`).call);

@@ -75,6 +75,11 @@ interface Batch {
  * are sent again. A former leader that still runs refuses sooner.
  */
 const REFUSAL_MS_MAX = 250;
+/**
+ * A route between brokers that breaks for a moment loses batches, which would then hold up all writes until their deadlines. So one more
+ * batch is sent after this many milliseconds without any. If it is answered, the older ones count as lost, and no longer towards the limit.
+ */
+const LOST_MS = 1000;
 
 /** The queue of writes, and the batches of them that are in flight. */
 export class Proposer extends BatchSender<WriteCall, Batch> {
@@ -83,6 +88,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #retryTimer: DeadlineTimer;
   readonly #deposedTimer: DeadlineTimer;
   readonly #refusalTimer: DeadlineTimer;
+  readonly #trialTimer: DeadlineTimer;
   readonly #leaderChange: Subscription;
   /** The leader that refused the last batch. It gets no batch before `#retryTimer` expires. */
   #refusedBy: LeaderAt | undefined;
@@ -91,6 +97,9 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
 
   #sequence = 0;
   #lastOrder = 0;
+  /** When the last batch was sent, and the last one that has got results. */
+  #sentAt: Instant = -Infinity;
+  #answeredSentAt: Instant = -Infinity;
   /** The limit that the leader has set for batches, if any. */
   #batchCostMax: number | undefined;
 
@@ -105,6 +114,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#retryTimer = new DeadlineTimer(clock, () => this.#tryAgain());
     this.#deposedTimer = new DeadlineTimer(clock, () => this.#giveUpDeposed());
     this.#refusalTimer = new DeadlineTimer(clock, () => this.postTurn());
+    this.#trialTimer = new DeadlineTimer(clock, () => this.postTurn());
     this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
   }
 
@@ -125,6 +135,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#retryTimer.cancel();
     this.#deposedTimer.cancel();
     this.#refusalTimer.cancel();
+    this.#trialTimer.cancel();
     super.close();
   }
 
@@ -142,7 +153,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       if (since + REFUSAL_MS_MAX > now) return this.#refusalTimer.setBy(since + REFUSAL_MS_MAX);
     }
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
-    while (!isSame(leader, this.#refusedBy) && this.#inFlightAt(leader) < this.options.batchesInFlightMax) {
+    while (!isSame(leader, this.#refusedBy) && this.queue.size > 0) {
+      const trialAt = this.#sentAt + LOST_MS;
+      const isFull = this.#inFlightAt(leader, now) >= this.options.batchesInFlightMax;
+      if (isFull && now < trialAt) return this.#trialTimer.setBy(trialAt, 1);
       const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
@@ -172,6 +186,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { subjects, clock } = this.dependencies;
     invariant(batch.calls.every(isUnsent), "a write is sent again only after a definite refusal");
     this.#sequence += 1;
+    this.#sentAt = batch.sentAt;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
     const payload = PROPOSALS.pack({
@@ -219,6 +234,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (answer.kind === "refused") return this.#refused(batch, answer.refusal);
     invariant(answer.results.length === batch.calls.length, "each write gets its own result");
     this.#backOff.reset();
+    this.#answeredSentAt = Math.max(this.#answeredSentAt, batch.sentAt);
     this.#overtake(batch);
     this.learn(batch, answer.results);
     this.dependencies.newest.noteAll(answer.results);
@@ -320,9 +336,11 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     }
   }
 
-  #inFlightAt(leader: LeaderAt): number {
+  #inFlightAt(leader: LeaderAt, now: Instant): number {
+    const lostBefore = Math.min(this.#answeredSentAt, now - LOST_MS);
     let count = 0;
-    for (const batch of this.inFlight) if (isSame(batch.leader, leader)) count += 1;
+    for (const batch of this.inFlight)
+      if (isSame(batch.leader, leader) && batch.sentAt >= lostBefore) count += 1;
     return count;
   }
 
