@@ -41,6 +41,15 @@ describe("a client whose member has lost the quorum", () => {
     expect(bench.openConnections).toBe(1);
   });
 
+  it("doesn't let new writes wait behind those that are stuck at the former member", async () => {
+    const bench = new PolicyBench(2);
+    bench.members[0].state = "stalled";
+    void puts(bench, 2048);
+    while (bench.choice.transport.moves === 0) await bench.pass(5);
+
+    expect(outcomes(await bench.settled(puts(bench, 100, 100)))).toEqual(["ok"]);
+  });
+
   it("keeps its lease, although it makes no other calls", async () => {
     const bench = new PolicyBench(2);
     const lease = await bench.settled(bench.client.lease(5));

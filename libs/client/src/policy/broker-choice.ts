@@ -37,10 +37,11 @@ export type HealthCheck = (
   done: (isServing: boolean) => void,
 ) => void;
 
-/** How to look for a leader, and whom to tell when one can be reached. */
+/** How to look for a leader, and whom to tell when one can be reached, or the client has moved. */
 export interface Health {
   readonly check: HealthCheck;
   readonly served: () => void;
+  readonly moved: () => void;
 }
 
 interface Candidate<Connection> {
@@ -244,7 +245,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     search.candidates.delete(address);
     this.#endSearch();
     const left = this.transport.moveTo(this.#current.transport);
-    this.health?.served();
+    this.health?.moved();
     if (left.isClosed || this.health === undefined) return left.giveUp();
     // If the former broker reaches a leader after all, its writes keep their connection until their own deadlines.
     this.health.check(former, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {

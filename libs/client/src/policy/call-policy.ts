@@ -61,7 +61,12 @@ export class CallPolicy {
     this.#lanes = { log: writes, "read index": reads, "one member": new Lane(clock) };
     this.admission = new Admission(options.pendingCallsMax, { writes, reads }, clock);
     this.watchThrottles = newWatchThrottles(clock);
-    if (choice !== undefined) choice.health = { check: options.healthCheck, served: () => writes.resume() };
+    if (choice !== undefined)
+      choice.health = {
+        check: options.healthCheck,
+        served: () => writes.resume(),
+        moved: () => Object.values(this.#lanes).forEach((lane) => lane.restart()),
+      };
   }
 
   laneOf({ waitsFor }: CallKind): Lane | undefined {

@@ -152,6 +152,13 @@ export class Lane {
     this.#sendWaiting();
   }
 
+  /** Called after a move. The calls that are in flight at the former broker are no load on the new one. */
+  restart(): void {
+    for (const [call, flight] of this.#flights) this.#forget(call, flight);
+    this.#isPaused = false;
+    this.#sendWaiting();
+  }
+
   /** Sends all calls that wait, and all later ones. The client is being closed, and they were made before. */
   open(): void {
     this.#isOpen = true;
