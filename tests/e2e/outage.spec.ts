@@ -130,8 +130,12 @@ describe("the command line without a majority", () => {
 
     const runs = leavesOf(quorateProgram()).flatMap(({ names, command }) =>
       Object.entries(ways)
-        .filter(([flag]) => command.options.some(({ long }) => long === flag))
-        .filter(() => command.options.some(({ long }) => long === "--timeout"))
+        // `recover` takes its cluster from a data directory, so neither way fits it.
+        .filter((way) =>
+          [...way.flat(), "--timeout"]
+            .filter((word) => word.startsWith("--"))
+            .every((flag) => command.options.some(({ long }) => long === flag)),
+        )
         .map(async ([flag, values]) => {
           const needed = command.registeredArguments.filter(({ required }) => required).map(() => "1");
           const words = [
