@@ -90,7 +90,7 @@ export class SimulatedGateway {
     const methods = natsMethods(gateway, gateway.login, DEFAULTS.maxRequestBytes);
     const takesOwnClients = (): boolean => !gateway.needsHelp;
     gateway.start();
-    await new NatsApi(transport, {}, subjects, methods, () => undefined, takesOwnClients).start();
+    await new NatsApi(transport, {}, subjects, methods, () => undefined, { takesOwnClients }).start();
   }
 
   write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {

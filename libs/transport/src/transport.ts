@@ -169,6 +169,8 @@ export interface ServiceEndpoint {
   readonly metadata?: Readonly<Record<string, string>>;
   /** True while clients that are connected to this process may bypass the queue group. Default: never. */
   readonly takesOwnClients?: (() => boolean) | undefined;
+  /** The same for their requests that need no quorum, such as serializable reads. */
+  readonly takesOwnReads?: (() => boolean) | undefined;
   /** @param failed Counts a failed request in the statistics of discovery. `why` is shown there as the last error. */
   readonly handler: (message: InboundMessage, failed: (why: string) => void) => void;
 }

@@ -324,6 +324,11 @@ export class Gateway {
     return (isLimited || tracker.leader === undefined) && directory.all.length > 1;
   }
 
+  /** False if the other members may be cut off. Their gateways then stay in the queue group for a while, but answer nothing. */
+  get knowsLeader(): boolean {
+    return this.#routing.tracker.leader !== undefined;
+  }
+
   /** True if no call is running. */
   get idle(): boolean {
     return this.recipeCalls.idle && this.#routing.idle;

@@ -324,7 +324,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       call: metered(entry.call, meters.ofNats(entry.service, entry.method, entry.rpc)),
     })),
     failed,
-    () => !gateway.needsHelp,
+    { takesOwnClients: () => !gateway.needsHelp, takesOwnReads: () => !gateway.knowsLeader },
   );
   await natsApi.start().catch(async (error: unknown) => {
     await ports.stop(0);

@@ -10,6 +10,7 @@ import {
   type LinkEndpoint,
 } from "@quorate/transport";
 import { brokerPermissions } from "@quorate/wire";
+import { needsQuorum } from "./lame-duck";
 
 /** Gives an answer to the client that asked. Returns false if the answer must go through the broker. */
 export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
@@ -23,23 +24,30 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   readonly #endpoints = new Map<string, LinkEndpoint>();
   /** By the subject of the answer. */
   readonly #callers = new Map<string, AnswerWriter>();
+  /** The subjects that every application may call. The broker checks who calls the others. */
+  readonly #open: ReadonlySet<string>;
 
   /** @param serving Called once the gateway serves requests on this link. */
   constructor(
     link: BrokerLink,
-    private readonly cluster: ClusterName,
+    cluster: ClusterName,
     private readonly serving: (link: GatewayLink) => void,
   ) {
     super(link);
+    this.#open = new Set(brokerPermissions(cluster, { roles: ["client"], user: undefined }).publish);
   }
 
+  /** Whether it may take the request. That can still depend on the payload. */
   takes(subject: string): boolean {
-    return this.#receiverOf(subject) !== undefined;
+    return this.#receiverOf(subject, () => false) !== undefined;
   }
 
   /** @returns False if the gateway doesn't take the request. */
   call(message: LinkMessage & { readonly reply: string }, answer: AnswerWriter): boolean {
-    const receive = this.#receiverOf(message.subject);
+    const { subject, payload } = message;
+    const receive = this.#receiverOf(subject, () =>
+      needsQuorum(subject, Buffer.from(payload.buffer, payload.byteOffset, payload.length)),
+    );
     if (receive === undefined) return false;
     if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
     this.#callers.set(message.reply, answer);
@@ -49,10 +57,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
 
   override async serve(definition: LinkServiceDefinition): Promise<LinkServiceHandle> {
     const handle = await this.link.serve(definition);
-    // Some services have methods for operators only. The broker checks who calls these.
-    const { publish: open } = brokerPermissions(this.cluster, { roles: ["client"], user: undefined });
     for (const endpoint of definition.endpoints) {
-      if (!open.includes(endpoint.subject)) continue;
       const receive: LinkReceiver = (message) =>
         handle.countRequest(endpoint.name, () => endpoint.receive(message));
       this.#endpoints.set(endpoint.subject, { ...endpoint, receive });
@@ -82,8 +87,12 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   }
 
   /** A gateway without its broker reaches no member, so it takes nothing. */
-  #receiverOf(subject: string): LinkReceiver | undefined {
+  #receiverOf(subject: string, isForQuorum: () => boolean): LinkReceiver | undefined {
     const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);
-    return this.connected && endpoint?.takesOwnClients?.() === true ? endpoint.receive : undefined;
+    if (!this.connected || endpoint === undefined) return undefined;
+    const isAllOpen = this.#open.has(endpoint.subject);
+    if (isAllOpen && endpoint.takesOwnClients?.() === true) return endpoint.receive;
+    const isOpen = isAllOpen || this.#open.has(subject);
+    return isOpen && endpoint.takesOwnReads?.() === true && !isForQuorum() ? endpoint.receive : undefined;
   }
 }

@@ -104,6 +104,7 @@ describe("NatsEntrance", () => {
           name: service,
           subject: `quorate.c.${service}.*`,
           takesOwnClients: () => !needsHelp,
+          takesOwnReads: () => needsHelp,
           handler: ({ reply, payload }) => {
             if (name === "own") received.push(payload[0]!);
             transport.publish(reply!, Buffer.concat([utf8(name), payload]));
@@ -114,9 +115,11 @@ describe("NatsEntrance", () => {
       return handle;
     }
 
-    async function answerers(client: Transport, subject: string): Promise<string[]> {
-      const asked = Array.from({ length: 50 }, () => answerTo(client, subject, EMPTY_BYTES, 10_000));
-      return [...new Set((await Promise.all(asked)).map((answer) => textOf(answer!)))].sort();
+    async function answerers(client: Transport, subject: string, payload = EMPTY_BYTES): Promise<string[]> {
+      const asked = Array.from({ length: 50 }, () => answerTo(client, subject, payload, 10_000));
+      const nameIn = (answer: Uint8Array): string =>
+        textOf(answer.subarray(0, answer.length - payload.length));
+      return [...new Set((await Promise.all(asked)).map((answer) => nameIn(answer!)))].sort();
     }
 
     beforeAll(async () => {
@@ -157,6 +160,21 @@ describe("NatsEntrance", () => {
       const helped = await answerers(client, "quorate.c.kv.put");
       needsHelp = false;
       expect([helped, await answerers(client, "quorate.c.kv.put")]).toEqual([["other", "own"], ["own"]]);
+    });
+
+    it("keeps serializable reads and the status at a gateway without a leader", async () => {
+      const client = await open(settings());
+      needsHelp = true;
+      try {
+        expect([
+          await answerers(client, "quorate.c.kv.range", utf8('{"serializable":true}')),
+          await answerers(client, "quorate.c.maintenance.status"),
+          await answerers(client, "quorate.c.kv.range", utf8("{}")),
+        ]).toEqual([["own"], ["own"], ["other", "own"]]);
+        expect(await answerTo(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
+      } finally {
+        needsHelp = false;
+      }
     });
 
     it("leaves it to the broker to refuse the methods for operators", async () => {

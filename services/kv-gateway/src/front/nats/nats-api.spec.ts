@@ -81,17 +81,15 @@ describe("NatsApi", () => {
 
   it("lets only calls for keys and leases bypass the queue group", async () => {
     const serve = jest.spyOn(parts.transport, "serve");
-    void new NatsApi(
-      parts.transport,
-      {},
-      parts.subjects,
-      [],
-      () => undefined,
-      () => true,
-    ).start();
+    void new NatsApi(parts.transport, {}, parts.subjects, [], () => undefined, {
+      takesOwnClients: () => true,
+      takesOwnReads: () => true,
+    }).start();
     await flushed();
     const bypassing = serve.mock.calls[0]![0].endpoints.filter((one) => one.takesOwnClients?.());
     expect(bypassing.map(({ name }) => name)).toEqual(["kv", "lease"]);
+    const reading = serve.mock.calls[0]![0].endpoints.filter((one) => one.takesOwnReads?.());
+    expect(reading.map(({ name }) => name)).toEqual(["kv", "cluster", "maintenance"]);
   });
 
   it("has a gateway that needs help long before its queue is full, and until it is empty again", async () => {
@@ -115,7 +113,7 @@ describe("NatsApi", () => {
     const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, options);
     if (hasLeader) nodes[0].leads(5);
     time.advance(1000);
-    expect(gateway.needsHelp).toBe(needsHelp);
+    expect([gateway.needsHelp, gateway.knowsLeader]).toEqual([needsHelp, hasLeader]);
   });
 
   it("starts although the connection to the broker breaks at that moment", async () => {

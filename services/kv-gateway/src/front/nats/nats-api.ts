@@ -47,6 +47,9 @@ const SERVICES: readonly ApiService[] = ["kv", "cluster", "maintenance", "lease"
 /** The calls of the other services are always spread: each gateway has limits of its own for locks, elections and logins. */
 const FREQUENT: readonly ApiService[] = ["kv", "lease"];
 
+/** These have methods that a member can answer without a quorum. */
+const WITH_LOCAL_READS: readonly ApiService[] = ["kv", "cluster", "maintenance"];
+
 /** What is different for the encodings in JSON. Mistakes that etcd ignores are refused. */
 const JSON_CALLS = {
   json: { options: { strict: true }, headers: { "Content-Type": "application/json" } },
@@ -75,7 +78,7 @@ export class NatsApi {
     /** Called for each call that failed. */
     private readonly failed: FailureListener,
     /** See `ServiceEndpoint`. */
-    private readonly takesOwnClients?: () => boolean,
+    private readonly own: Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> = {},
   ) {}
 
   /** Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes again once it is back. */
@@ -90,7 +93,8 @@ export class NatsApi {
         name: service,
         subject: this.subjects.api(service, "*"),
         metadata: requestFieldsOf(this.methods.filter((method) => method.service === service)),
-        takesOwnClients: FREQUENT.includes(service) ? this.takesOwnClients : undefined,
+        takesOwnClients: FREQUENT.includes(service) ? this.own.takesOwnClients : undefined,
+        takesOwnReads: WITH_LOCAL_READS.includes(service) ? this.own.takesOwnReads : undefined,
         handler: this.#dispatcherOf(service),
       })),
     });
