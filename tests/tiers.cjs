@@ -67,6 +67,7 @@ const PACKAGING = ["tests/release/", "tests/containers/"];
 /** These specs stand beside quick ones, but are slow. They belong to `system`, so that `npm test` and the gate stay short. */
 const NOT_QUICK = [
   "libs/backup/src/blobs/s3-blob-store.spec.ts",
+  "libs/client/src/policy/overload.spec.ts",
   "libs/client/src/queue/queue-cost.spec.ts",
   "libs/client/src/queue/queue-simulation.spec.ts",
   "libs/client/src/transact/busy-keys.spec.ts",
