@@ -8,7 +8,7 @@ import type { RequestLogin } from "../calls/login-session";
 import { OutageWarning } from "../calls/outage-warning";
 import type { KeySpace } from "../kv/key-space";
 import { WatchConnection } from "../calls/watch-connection";
-import type { CallPolicy } from "../policy/call-policy";
+import type { WatchThrottles } from "../policy/call-policy";
 import { MovingTransport } from "../policy/moving-transport";
 import { RestoreCheck, type KnownStore } from "./restore-check";
 
@@ -17,7 +17,9 @@ export interface WatchPorts {
   readonly transport: ClientTransport;
   /** Sends the requests to open a stream. Default: `transport`. */
   readonly requests?: Pick<ClientTransport, "request"> | undefined;
-  readonly policy?: Pick<CallPolicy, "watchThrottles" | "watchUnserved"> | undefined;
+  readonly pace?: WatchThrottles | undefined;
+  /** Hears that no fan-out has opened the stream, which may be a reason to move to another broker. */
+  readonly unserved?: (() => void) | undefined;
   /** Default: a restore isn't noticed. */
   readonly store?: KnownStore | undefined;
   readonly spans?: ClientSpans | undefined;
@@ -91,7 +93,7 @@ function connectIn(span: ClientSpan, ports: WatchPorts, listener: WatchListener)
 }
 
 function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
-  const { transport, subjects, inboxPrefix, randomId, policy, store } = ports;
+  const { transport, subjects, inboxPrefix, randomId, store } = ports;
   if ("openWatch" in transport) return transport.openWatch(listener, ports.login);
   const name = randomId().toString(36);
   const outage = new OutageWarning("A watch", ports.clock);
@@ -131,12 +133,11 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       interrupted: listener.interrupted,
       lost: () => check?.interrupted(),
       accepts: (origin, revision) => check?.accepts(origin, revision) ?? true,
-      pace: policy?.watchThrottles,
       outage: {
         succeeded: () => outage.succeeded(),
         failed: (why) => {
           outage.failed(why);
-          policy?.watchUnserved();
+          ports.unserved?.();
         },
       },
     },
