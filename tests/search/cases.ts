@@ -8,11 +8,17 @@ export interface Budget {
   readonly reads: number;
   readonly changes: number;
   readonly faults: number;
+  readonly notes: number;
 }
 
-/** "messages" are lost, overtaken or repeated. The store's "answers" are lost or late. A "stall" holds back the syncs of a disk. */
+/**
+ * "messages" are lost, overtaken or repeated. The store's "answers" are lost or late. A "stall" holds back the syncs of a disk.
+ * For "old-image", all members lose power, and one starts with its disk from the beginning of the case, which lacks a noted entry.
+ */
 type Fault =
   | Crash
+  | "old-image"
+  | "old-image-before-a-note"
   | "stall"
   | "apply-slowly"
   | "silence"
@@ -43,6 +49,7 @@ function searchCase(
     timeouts: 1,
     writes: 0,
     reads: 0,
+    notes: 0,
     changes: Math.min(1, changes.length),
     faults: Math.min(1, faults.length),
   };
@@ -58,6 +65,11 @@ export const CASES = {
   "store-faults": searchCase({ timeouts: 2, reads: 1 }, { faults: [...STORE, "silence"] }),
   crashes: searchCase({ writes: 1 }, { faults: CRASHES }),
   renewal: searchCase({ writes: 1 }, { changes: RENEW }),
+  "old-image": searchCase({ writes: 1, notes: 1 }, { faults: ["old-image"] }),
+  "old-image-of-the-claimer": searchCase(
+    { timeouts: 3, writes: 2, notes: 3, reads: 1 },
+    { faults: ["old-image"], cutOff: [1] },
+  ),
 
   "renewal-slow-apply": searchCase({ writes: 1 }, { changes: RENEW, faults: ["apply-slowly"] }),
   "renewal-messages": searchCase({}, { changes: RENEW, faults: ["messages"] }),
@@ -73,6 +85,8 @@ export const CASES = {
 
 export const LONG_CASES = {
   "renewal-crash": searchCase({}, { changes: RENEW, faults: CRASHES }),
+  "renewal-notes": searchCase({ notes: 1 }, { changes: RENEW }),
+  "old-image-twice-noted": searchCase({ writes: 1, notes: 2 }, { faults: ["old-image"] }),
   "renewal-read": searchCase({ reads: 1 }, { changes: RENEW }),
   "renewal-silence": searchCase({ timeouts: 2, faults: 0 }, { changes: RENEW, faults: ["silence"] }),
 
@@ -91,4 +105,5 @@ export const BROKEN_ASSUMPTIONS = {
   "store-ignores-the-condition": searchCase({ writes: 1 }, { faults: ["ignored-condition"] }),
   "object-opens-again": searchCase({ writes: 1 }, { faults: ["reopening"] }),
   "empty-member-keeps-its-id": searchCase({ writes: 1 }, { faults: ["lose-disk"] }),
+  "old-image-before-a-note": searchCase({ writes: 1 }, { faults: ["old-image-before-a-note"] }),
 };

@@ -1,5 +1,6 @@
 import { invariant } from "@quorate/base";
-import type { MemberId, ObjectState } from "@quorate/raft";
+import type { EntryId, MemberId, ObjectState } from "@quorate/raft";
+import { forbiddingEntry } from "../../libs/witness/src/notes";
 import type { Budget } from "./cases";
 import type { MemberState, NamedEvent } from "./member-state";
 
@@ -12,6 +13,10 @@ export interface ClusterState {
   readonly late: readonly { readonly to: number; readonly message: NamedEvent }[];
   /** The store. An object's address is its place here. */
   readonly objects: readonly ObjectState[];
+  /** The progress notes, each beside its object. `at` is the place of its writer. */
+  readonly notes: readonly { readonly object: string; readonly at: number; readonly committed: EntryId }[];
+  /** The members at the beginning of the case. */
+  readonly images: readonly MemberState[];
   readonly left: Budget;
   /** By term. */
   readonly leaders: readonly (number | undefined)[];
@@ -30,6 +35,7 @@ export function keyOf({
   links,
   late,
   objects,
+  notes,
   left,
   leaders,
   committed,
@@ -42,6 +48,10 @@ export function keyOf({
     left.reads,
     left.changes,
     left.faults,
+    left.notes,
+    ...notes
+      .map(({ object, at, committed }) => `${object} ${at} ${committed.term} ${committed.index}`)
+      .sort(),
   ];
   for (const { number } of members) parts.push(number);
   for (const link of links) {
@@ -55,6 +65,18 @@ export function keyOf({
   parts.push("", committed.at(-1)?.chain);
   for (const { term } of committed) parts.push(term);
   return parts.concat("|", leaders).join();
+}
+
+/** Whether a note keeps a member from using an object in this state. */
+export function isForbidden(
+  { notes }: ClusterState,
+  { status, log }: MemberState,
+  object: string,
+  found: ObjectState,
+): boolean {
+  const noted = notes.flatMap((note) => (note.object === object ? note.committed : []));
+  const lacks = ({ term, index }: EntryId): boolean => log[index - 1]?.term !== term;
+  return forbiddingEntry(found, noted, { id: status.memberId, lacks }) !== undefined;
 }
 
 export function nameOfState(state: ObjectState): string {
@@ -99,7 +121,8 @@ function checkLeader({ status, log }: MemberState, { committed }: ClusterState):
 }
 
 /** Checks the promise of a leader of two voters that either may be lost, unless a further change has begun. */
-export function checkReserve({ members, objects }: ClusterState): void {
+export function checkReserve(state: ClusterState): void {
+  const { members, objects } = state;
   const newest = String(objects.length - 1);
   for (const { status } of members) {
     const { incoming, incomingObject } = status.configuration;
@@ -112,7 +135,8 @@ export function checkReserve({ members, objects }: ClusterState): void {
       continue;
     for (const voter of incoming.map((id) => members[placeOf(id)]!))
       invariant(
-        voter.status.repairUntil !== undefined || voter.goesOnAlone(newest),
+        voter.status.repairUntil !== undefined ||
+          (voter.goesOnAlone(newest) && !isForbidden(state, voter, newest, { kind: "open" })),
         "either voter can go on alone once a change is finished",
       );
   }

@@ -6,8 +6,9 @@
  */
 import { utf8 } from "@quorate/base";
 import type { MemberId, ObjectState } from "@quorate/raft";
+import { entryToNote } from "../../services/raft-node/src/witness/witness-rules";
 import type { Budget, SearchCase } from "./cases";
-import { nameOfState, type ClusterState } from "./cluster-state";
+import { isForbidden, nameOfState, type ClusterState } from "./cluster-state";
 import type { NamedEvent } from "./member-state";
 import type { Event } from "./searched-member";
 
@@ -44,6 +45,12 @@ export function* movesFrom(state: ClusterState, searchCase: SearchCase): Generat
     for (const kind of MEMBER_FAULTS)
       if (faults.includes(kind)) yield { state: spend(state, "faults"), at, event: named({ kind }) };
     const { incoming, incomingObject, outgoing, outgoingObject } = status.configuration;
+    if (state.left.notes > 0) yield* noteMoves(spend(state, "notes"), at);
+    if (
+      faults.includes("old-image-before-a-note") ||
+      (faults.includes("old-image") && isImageNoted(state, at, searchCase))
+    )
+      yield oldImage(spend(state, "faults"), at);
     if (incomingObject !== undefined)
       yield* storeMoves(state, at, { object: incomingObject, voters: incoming }, faults);
     if (outgoingObject !== undefined)
@@ -112,6 +119,37 @@ function requests(state: ClusterState, at: number, { changes }: SearchCase): Mov
   return moves;
 }
 
+function noteMoves(state: ClusterState, at: number): Move[] {
+  const { status } = state.members[at]!;
+  const committed = entryToNote(status);
+  const { incomingObject, outgoingObject } = status.configuration;
+  return [incomingObject, outgoingObject].flatMap((object) => {
+    if (object === undefined || committed === undefined) return [];
+    const others = state.notes.filter((note) => note.object !== object || note.at !== at);
+    return { state: { ...state, notes: [...others, { object, at, committed }] }, at, fault: "writes a note" };
+  });
+}
+
+/** What a member has written alone is gone with its disk. Its peer would then elect it without those writes, so that must be cut off. */
+function isImageNoted(state: ClusterState, at: number, { cutOff }: SearchCase): boolean {
+  const [object] = state.objects;
+  const image = state.images[at]!;
+  const hasServedAlone = object!.kind === "claimed" && object!.half.includes(image.status.memberId);
+  const lacksNoted = state.notes.some(({ committed }) => committed.index > image.log.length);
+  return lacksNoted && (!hasServedAlone || cutOff !== undefined);
+}
+
+function oldImage(state: ClusterState, at: number): Move {
+  const members = state.members
+    .with(at, state.images[at]!)
+    .map((one) => one.after(named({ kind: "crash" })).to);
+  return {
+    state: { ...state, members, links: state.links.map(() => []) },
+    at,
+    fault: "starts from an old image",
+  };
+}
+
 function storeMoves(
   state: ClusterState,
   at: number,
@@ -129,6 +167,8 @@ function storeMoves(
     subsets(voters, voters.length >> 1)
       .filter((half) => half.includes(memberId))
       .map((half) => ({ kind: "claimed", half }));
+  if (isForbidden(state, state.members[at]!, object, stored))
+    return [move(state, stored, { kind: "missing" })];
   const results = stored.kind === "open" ? claims() : [stored];
   const moves = results.map((result) => move(state, result));
   if (faults.length === 0) return moves;

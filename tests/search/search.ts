@@ -20,12 +20,12 @@ function firstState({ voters, others, hasObject, budget }: SearchCase): ClusterS
   const links = ids.flatMap(() => ids.map(() => []));
   const past = { leaders: [], committed: [], readFloor: 0 };
   let state = afterEvent(
-    { members, links, late: [], objects: [{ kind: "open" }], left: budget, ...past },
+    { members, links, late: [], objects: [{ kind: "open" }], notes: [], images: [], left: budget, ...past },
     0,
     named({ kind: "time-out" }),
   );
   for (let [move] = deliveries(state); move !== undefined; [move] = deliveries(state)) state = after(move);
-  return state;
+  return { ...state, images: state.members };
 }
 
 function after({ state, at, event }: Move): ClusterState {

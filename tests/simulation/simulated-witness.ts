@@ -3,8 +3,11 @@ import { objectAddress, splitObjectAddress, type StoredObject } from "@quorate/w
 import { MemoryStore } from "../../libs/witness/testing/memory-store";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 
-/** "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the answers are lost. */
-export const STORE_FAULTS = ["down", "slow", "lossy"] as const;
+/**
+ * "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the answers are lost. "unmounted": the host
+ * finds a directory of its own at the address.
+ */
+export const STORE_FAULTS = ["down", "slow", "lossy", "read-only", "unmounted"] as const;
 export type StoreFault = (typeof STORE_FAULTS)[number];
 
 /** Members begin with the first one. */
@@ -20,6 +23,8 @@ export class SimulatedWitness {
   readonly #stores = new Map<string, Map<string, StoredObject>>();
   /** The first claim of each object, also of deleted ones. */
   readonly #claims = new Map<string, readonly bigint[]>();
+  /** What lies below the mount points, by host and address. */
+  readonly #ownDirectories = new Map<string, Map<string, StoredObject>>();
   #names = 0;
 
   constructor(
@@ -45,6 +50,11 @@ export class SimulatedWitness {
     return this.#stores.get(store)?.get(name)?.kind === "open";
   }
 
+  isOnOwnDisk(object: string): boolean {
+    const { name } = splitObjectAddress(object);
+    return [...this.#ownDirectories.values()].some((objects) => objects.has(name));
+  }
+
   empty(): void {
     for (const objects of this.#stores.values()) objects.clear();
   }
@@ -53,14 +63,27 @@ export class SimulatedWitness {
     return {
       drawName: () => `${(this.#names += 1)}`,
       open: async (address) => {
-        const objects = this.#stores.get(address) ?? new Map<string, StoredObject>();
-        this.#stores.set(address, objects);
-        return new MemoryStore(objects, (effect) => this.#request(this.faults.get(host), address, effect));
+        const [shared, own] = [
+          objectsIn(this.#stores, address),
+          objectsIn(this.#ownDirectories, `${host} ${address}`),
+        ].map(
+          (objects) =>
+            new MemoryStore(objects, (effect, isRead) => {
+              const noting = () => {
+                const result = effect();
+                this.#noteClaims(address, objects);
+                return result;
+              };
+              return this.#request(this.faults.get(host), isRead === true, noting);
+            }),
+        );
+        const mounted = (): MemoryStore => (this.faults.get(host) === "unmounted" ? own! : shared!);
+        return new Proxy(shared!, { get: (_, method: "read") => mounted()[method]?.bind(mounted()) });
       },
     };
   }
 
-  #request<T>(fault: StoreFault | undefined, address: string, effect: () => T): Promise<T> {
+  #request<T>(fault: StoreFault | undefined, isRead: boolean, effect: () => T): Promise<T> {
     const travel = (arrive: () => void): void =>
       void this.time.setTimer(randomInteger(this.prng, 1, fault === "slow" ? 6000 : 10), arrive);
     this.underWay += 1;
@@ -68,19 +91,23 @@ export class SimulatedWitness {
       travel(() => {
         this.underWay -= 1;
         if (fault === "down") return reject(new Error("the store is down"));
+        if (fault === "read-only" && !isRead) return reject(new Error("the store is read-only"));
         const result = effect();
-        this.#noteClaims(address);
         const isLost = fault === "lossy" && randomChance(this.prng, 0.5);
         travel(() => (isLost ? reject(new Error("the answer is lost")) : resolve(result)));
       }),
     );
   }
 
-  #noteClaims(address: string): void {
-    for (const [name, stored] of this.#stores.get(address)!) {
+  #noteClaims(address: string, objects: ReadonlyMap<string, StoredObject>): void {
+    for (const [name, stored] of objects) {
       if (stored.kind !== "claimed") continue;
       const object = objectAddress(address, name);
       if (!this.#claims.has(object)) this.#claims.set(object, stored.half);
     }
   }
+}
+
+function objectsIn(stores: Map<string, Map<string, StoredObject>>, key: string): Map<string, StoredObject> {
+  return stores.get(key) ?? stores.set(key, new Map()).get(key)!;
 }

@@ -55,6 +55,9 @@ export class WitnessChecker {
       if (object === undefined) continue;
       if (voters.length % 2 === 1 || this.#usedObjects.has(object))
         throw new HistoryViolation(`the change at ${index} gives ${object} to voters that must not have it`);
+      const isRenewal = before.some((old) => old.object?.split("#")[0] === object.split("#")[0]);
+      if (isRenewal && this.stores.isOnOwnDisk(object))
+        throw new HistoryViolation(`the change at ${index} moves the witness to the disk of one member`);
       this.#usedObjects.add(object);
     }
   }

@@ -59,6 +59,12 @@ groups:
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewitnessunavailable"
           summary: "{{ $labels.instance }} can't use the witness, so the cluster has no reserve."
+      - alert: QuorateWritesQuarantined
+        expr: quorate_writes_quarantined == 1
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewritesquarantined"
+          summary: "{{ $labels.instance }} has quarantined acknowledged writes that the cluster lacks."
       - alert: QuorateGatewayDown
         expr: up{job="quorate"} == 0
         for: 1m

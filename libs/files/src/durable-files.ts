@@ -41,6 +41,15 @@ export async function syncDirectoryAsync(path: string): Promise<void> {
   await directory.sync();
 }
 
+/** Makes the new name of a file durable on SMB, where syncing a directory does nothing. Only a file that is open for writing is flushed there. */
+export async function syncRenamedFile(path: string): Promise<void> {
+  await using file = await open(path, "r+").catch((error: unknown) => {
+    if (!["EACCES", "EPERM", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    return open(path, "r");
+  });
+  await file.sync();
+}
+
 /** Makes a directory and those above it. Node says "no such file" for most failures of that, so this asks the system again. */
 export async function makeDirectory(path: string, mode?: number): Promise<void> {
   try {

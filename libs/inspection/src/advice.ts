@@ -199,7 +199,7 @@ export function cutOffProblem(witnesses: readonly Pick<MemberOverview, "name" | 
 export function keptWritesProblem(name: string, kept: KeptWrites): Problem {
   return {
     subject: "kept writes",
-    state: "warning",
+    state: kept.isUnconfirmed === true ? "error" : "warning",
     text: `${name} has kept ${keptRevisionsText(kept)} in ${kept.path}, which the cluster may lack`,
     ...advised(
       { kind: "read-kept-writes", path: kept.path },

@@ -159,7 +159,7 @@ export interface WitnessFacts {
    * - "open": either half of the voters could claim the object.
    * - "claimed": one half has done so, and needs no other voter.
    * - "changing": the object is open, but not all voters know it yet.
-   * - "missing", "unknown": the store doesn't have the object, or doesn't answer.
+   * - "missing", "unknown": the store doesn't have the object, or a voter can't read or write there.
    * - "none": the voters have no object yet.
    * - "idle": an odd number of voters needs none.
    */
@@ -170,6 +170,8 @@ export interface WitnessFacts {
   readonly half?: readonly string[] | undefined;
   /** Why this voter can't use the store. */
   readonly failure?: string | undefined;
+  /** It has no leader, and lacks an entry that the witness calls committed. So it doesn't claim. */
+  readonly isBehind?: true | undefined;
 }
 
 /** How the store of a member fills. */

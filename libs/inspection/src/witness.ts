@@ -56,6 +56,17 @@ export function witnessText(
 
 export function witnessProblem(members: readonly MemberOverview[]): Problem | undefined {
   const witness = witnessOf(members);
+  const behind = members.flatMap(({ name, state }) =>
+    state?.machine?.witness?.isBehind === true ? name : [],
+  );
+  if (behind.length > 0 && !members.some(({ role }) => role === "leader"))
+    return {
+      subject: "witness",
+      state: "error",
+      text: `the cluster has committed writes that ${behind.join(" and ")} ${behind.length === 1 ? "lacks" : "lack"}, so the witness allows no failover`,
+      remedy:
+        "A disk may have been restored from an older image. Start the other voters. If their data are lost, `quorate recover` says what a recovery costs.",
+    };
   if (witness === undefined || witness.state === "open" || witness.state === "idle") return undefined;
   const { half, faults } = witness;
   const problem = { subject: "witness", state: "warning", text: witnessText(witness, members) } as const;

@@ -58,6 +58,8 @@ export interface KeptWrites {
   readonly fromRevision?: number | undefined;
   /** `undefined`: the data could not be read. */
   readonly toRevision?: number | undefined;
+  /** The cluster has lost them by itself. No operator has given them up with a recovery or a failover. */
+  readonly isUnconfirmed?: true | undefined;
 }
 
 /** What an operator can do about a member or a cluster. The simulation follows each kind, and checks that it helps. */

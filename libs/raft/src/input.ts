@@ -101,8 +101,17 @@ export type RaftInput =
   /** The answer to `fetch`: consecutive entries starting at `from`, or none if they can't be read. */
   | { readonly kind: "fetched"; readonly from: LogIndex; readonly entries: readonly Entry[] }
   /** The answer to `ask-witness`. Answers may be late, repeated or out of order. A claim is reported only once it is durable. */
-  | { readonly kind: "witness-answered"; readonly object: string; readonly state: ObjectState }
-  /** A follower is about to stop. If only half of the voters would be left, the leader claims for them now, so that no write waits. */
+  | {
+      readonly kind: "witness-answered";
+      readonly object: string;
+      readonly state: ObjectState;
+      /** How long a leader needs for a claim, by the store's latency. Other members leave it this time. Default: as before. */
+      readonly headStartTicks?: number;
+    }
+  /**
+   * A voter is about to stop. If only half of the voters would be left, the leader claims for them now, so that no write waits. A member
+   * that is told of its own stop claims nothing.
+   */
   | { readonly kind: "member-stops"; readonly member: MemberId }
   /** The transport lost the connection to a member and dropped messages to it. */
   | { readonly kind: "unreachable"; readonly member: MemberId }

@@ -137,9 +137,11 @@ export class Raft {
         this.#member.log.fetched(input.from, input.entries);
         break;
       case "witness-answered":
+        if (input.headStartTicks !== undefined) this.#member.witness.headStartTicks = input.headStartTicks;
         if (this.#member.witness.answered(input.object, input.state)) this.#role.claimConfirmed();
         break;
       case "member-stops":
+        if (input.member === this.#member.id) this.#member.witness.stops();
         this.#role.keeper?.stops(input.member);
         break;
       case "unreachable":
@@ -195,6 +197,7 @@ export class Raft {
       compacted: log.compacted.index,
       durable: log.durable,
       commit: log.commit,
+      committed: log.settledCommitId,
       applied: this.#applier.applied,
       stateIsWhole: this.#member.stateIsWhole,
       repairUntil: this.#member.repair.until,

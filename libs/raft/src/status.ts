@@ -15,6 +15,8 @@ export interface RaftStatus {
   readonly compacted: LogIndex;
   readonly durable: LogIndex;
   readonly commit: LogIndex;
+  /** The newest entry that this member may call committed to others. */
+  readonly committed: EntryId;
   readonly applied: LogIndex;
   /** False: the applied state is damaged or being replaced, and must not be read. */
   readonly stateIsWhole: boolean;
@@ -39,7 +41,7 @@ export interface WitnessStatus {
   readonly object: ObjectState["kind"] | undefined;
   /** The claims that count for this leader. */
   readonly claims: Claims<MemberId>;
-  /** The members that have announced their stop. They may still seem active. */
+  /** The members that have announced their stop. They may still seem active. The leader may be among them. */
   readonly stopping: readonly MemberId[];
   /**
    * Every voter would start with the current voters and object after a crash. So earlier objects can be deleted, and an open object

@@ -3,12 +3,12 @@
  *
  * An object is a folder with one empty file, whose name is its state. A claim renames the file `1.open` to `1.claimed-ID-ID`. The file
  * server does a rename whole or not at all, and only one rename finds the file. A lock file would be simpler, but its deletion would open the
- * object again. Here, deleting anything in any order only makes the object missing.
+ * object again. Here, deleting anything in any order only makes the object missing. The voters' notes are further files in the folder.
  */
-import { mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
-import { syncDirectoryAsync } from "@quorate/files";
+import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
 import { WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
 const OPEN = `${WITNESS_FORMAT}.open`;
@@ -26,9 +26,11 @@ export class DirectoryStore implements WitnessStore {
     const folder = join(this.directory, name);
     return this.#inTurn(signal, async () => {
       if (await failsWith("ENOENT", stat(this.directory)))
-        throw new Error(`the directory ${this.directory} doesn't exist`);
+        throw new Error(`the directory ${this.directory} doesn't exist. Is its share mounted?`);
       if (await failsWith("EEXIST", mkdir(folder))) return false;
+      await this.#share(folder, 0o777);
       await writeFile(join(folder, OPEN), "", { flag: "wx", flush: true });
+      await this.#share(join(folder, OPEN), 0o666);
       await syncDirectoryAsync(folder);
       await syncDirectoryAsync(this.directory);
       return true;
@@ -45,9 +47,9 @@ export class DirectoryStore implements WitnessStore {
       if (claims.length === 0 && files.includes(OPEN)) return { kind: "open", version: OPEN };
       if (claims.length !== 1) return { kind: "missing" };
       // The member that has renamed the file may have died before its own sync.
-      await syncDirectoryAsync(folder);
+      await syncName(folder, claims[0]!);
       const half = claims[0]!.split("-").slice(1).map(parseHexId);
-      return { kind: "claimed", half, claimedAt: Math.round((await stat(folder)).mtimeMs) };
+      return { kind: "claimed", half, claimedAt: Math.round((await stat(join(folder, claims[0]!))).ctimeMs) };
     });
   }
 
@@ -56,7 +58,7 @@ export class DirectoryStore implements WitnessStore {
     const claimed = [`${WITNESS_FORMAT}.claimed`, ...half.map(hexId)].join("-");
     return this.#inTurn(signal, async () => {
       if (await failsWith("ENOENT", rename(join(folder, version), join(folder, claimed)))) return false;
-      await syncDirectoryAsync(folder);
+      await syncName(folder, claimed);
       return true;
     });
   }
@@ -65,7 +67,39 @@ export class DirectoryStore implements WitnessStore {
     return this.#inTurn(signal, () => rm(join(this.directory, name), { recursive: true, force: true }));
   }
 
+  readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined> {
+    return this.#inTurn(signal, async () => {
+      const text = readFile(join(this.directory, name, noteOf(member)), "utf8");
+      return (await failsWith("ENOENT", text)) ? undefined : await text;
+    });
+  }
+
+  writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void> {
+    const folder = join(this.directory, name);
+    const unfinished = join(folder, `${noteOf(member)}.new`);
+    const write = async (): Promise<void> => {
+      await writeFile(unfinished, text, { flush: true });
+      await this.#share(unfinished, 0o666);
+      await rename(unfinished, join(folder, noteOf(member)));
+      await syncName(folder, noteOf(member));
+    };
+    return this.#inTurn(signal, async () => void (await failsWith("ENOENT", write())));
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {}
+
+  /**
+   * Gives a new file or folder the group and the permissions of the directory, whatever the umask. The voters may run under different
+   * user ids. Many shares have no owners and refuse this. If it was needed, the test of the store fails.
+   */
+  async #share(path: string, modeMax: number): Promise<void> {
+    const { mode, gid } = await stat(this.directory);
+    await chown(path, -1, gid).then(
+      () => chmod(path, mode & modeMax).catch(() => undefined),
+      // The file has another group, which gets no more than all users.
+      () => chmod(path, (mode & 0o707 & modeMax) | ((mode & 0o007 & modeMax) << 3)).catch(() => undefined),
+    );
+  }
 
   /** Runs one request at a time. A share that hangs then blocks only one of the few threads that Node has for all files. */
   async #inTurn<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
@@ -96,6 +130,15 @@ export class DirectoryStore implements WitnessStore {
       signal.addEventListener("abort", leave, { once: true });
     });
   }
+}
+
+function noteOf(member: bigint): string {
+  return `note-${hexId(member)}.json`;
+}
+
+async function syncName(folder: string, file: string): Promise<void> {
+  await syncRenamedFile(join(folder, file));
+  await syncDirectoryAsync(folder);
 }
 
 /** @throws Any other error. */

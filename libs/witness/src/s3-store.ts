@@ -4,18 +4,19 @@
  *
  * That would be enough with Amazon's S3. But many releases of MinIO ignore the condition if the key is missing, so a late claim could bring a
  * deleted object back for the wrong half. So each object has a *marker* beside it, which is written first and deleted first, and which no
- * claim writes. A claim counts only if the marker still exists afterwards.
+ * claim writes. A claim counts only if the marker still exists afterwards. The same holds for the voters' notes, which are further keys.
  */
 import {
   DeleteObjectCommand,
   GetObjectCommand,
+  ListObjectsV2Command,
   PutObjectCommand,
   type GetObjectCommandOutput,
 } from "@aws-sdk/client-s3";
 import { loadS3Bucket, type S3Bucket, type S3Failure } from "@quorate/backup";
-import { hexId, parseHexId } from "@quorate/base";
+import { hexId, parseHexId, pause } from "@quorate/base";
 import * as z from "zod";
-import { WITNESS_FORMAT, type WitnessStore } from "./witness-store";
+import { WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
 /** The name is part of the content, so no two objects have the same ETag, and a copy of another object is not taken for this one. */
 const CONTENT = z.object({
@@ -26,7 +27,7 @@ const CONTENT = z.object({
 const CONTENT_BYTES_MAX = 4096;
 
 type Content = z.infer<typeof CONTENT>;
-type Condition = { readonly IfMatch: string } | { readonly IfNoneMatch: "*" };
+type Condition = { readonly IfMatch?: string; readonly IfNoneMatch?: "*" };
 
 /** Writes wait for a claim, so pauses are short. */
 const LIMITS = { idleMs: 10_000, firstPauseMs: 20 };
@@ -35,60 +36,152 @@ const ATTEMPTS = 2;
 /** The answers to a condition that doesn't hold: the object is missing, another write is under way, or the object has changed. */
 const CONDITION_FAILED: readonly unknown[] = [404, 409, 412];
 
+/** Cloudflare R2 takes one write a second to each key, and answers the others with 429. Amazon answers "SlowDown". */
+const THROTTLED_MS = 1000;
+
 /** @throws The bucket can't be used now. */
 export async function openS3Store(address: URL, warn?: (text: string) => void): Promise<WitnessStore> {
   const { S3Bucket, bodyOf } = await loadS3Bucket();
-  const bucket = await (await S3Bucket.locate(address, LIMITS, warn)).open();
-  const put = async (
+  return new S3Store(await (await S3Bucket.locate(address, LIMITS, warn)).open(), bodyOf);
+}
+
+class S3Store implements WitnessStore {
+  /** Ceph and others send an ETag in quotes, but never find it equal in that form. */
+  #wantsUnquoted = false;
+
+  constructor(
+    private readonly bucket: S3Bucket,
+    private readonly bodyOf: (content: Buffer) => { Body: Buffer; ContentMD5: string },
+  ) {}
+
+  async create(name: string, signal: AbortSignal): Promise<boolean> {
+    const put = (key: string): Promise<unknown> =>
+      patiently(() => this.#put(key, textOf({ name }), { IfNoneMatch: "*" }, signal), signal);
+    await put(markerOf(name));
+    return (await put(keyOf(name))) === "written";
+  }
+
+  async read(name: string, signal: AbortSignal): Promise<StoredObject> {
+    const [found, wasMarked] = await Promise.all([
+      this.#get(keyOf(name), signal),
+      this.#isMarked(name, signal),
+    ]);
+    const { text, ETag, LastModified } = found ?? {};
+    const content = contentOf(text);
+    if (content?.name !== name || !wasMarked) return { kind: "missing" };
+    // A write with an empty condition would be unconditional.
+    if (!ETag || unquoted(ETag) === "") throw new Error(`${this.bucket.place} sends no ETag`);
+    if (content.half === undefined) return { kind: "open", version: ETag };
+    // The first look at the marker may have come before the claim.
+    if (!(await this.#isMarked(name, signal))) return { kind: "missing" };
+    return { kind: "claimed", half: content.half.map(parseHexId), claimedAt: LastModified?.getTime() };
+  }
+
+  async swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean> {
+    const isUnchanged = async (): Promise<boolean> =>
+      (await this.#get(keyOf(name), signal))?.ETag === version;
+    const put = (IfMatch: string): Promise<unknown> => {
+      let attempts = 0;
+      // Of many throttled swaps, only one needs its turn.
+      const attempt = async (): Promise<unknown> =>
+        ((attempts += 1) === 1 || (await isUnchanged())) &&
+        this.#put(keyOf(name), textOf({ name, half: half.map(hexId) }), { IfMatch }, signal);
+      return patiently(attempt, signal);
+    };
+    const sent = this.#wantsUnquoted ? unquoted(version) : version;
+    let outcome = await put(sent);
+    // Another server might ignore a condition without quotes. So that form is used only after a refusal that was wrong.
+    if (outcome === 412 && sent !== unquoted(version) && (await isUnchanged())) {
+      outcome = await put(unquoted(version));
+      this.#wantsUnquoted ||= outcome === "written";
+    }
+    return outcome === "written" && (await this.#isMarked(name, signal));
+  }
+
+  async delete(name: string, signal: AbortSignal): Promise<void> {
+    for (const key of [markerOf(name), keyOf(name)]) await this.#delete(key, signal);
+    const { Bucket, Key: Prefix } = this.bucket.object(notesOf(name));
+    const list = new ListObjectsV2Command({ Bucket, Prefix });
+    const { Contents = [] } = await patiently(() => this.bucket.send(list, ATTEMPTS, signal), signal);
+    for (const { Key = "" } of Contents) await this.#delete(notesOf(name) + Key.slice(Prefix.length), signal);
+  }
+
+  async readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined> {
+    return (await this.#get(noteOf(name, member), signal))?.text;
+  }
+
+  async writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void> {
+    const outcome = await patiently(() => this.#put(noteOf(name, member), text, {}, signal), signal);
+    if (outcome !== "written") throw new Error(`${this.bucket.place} answers a write with ${outcome}`);
+    if (!(await this.#isMarked(name, signal))) await this.#delete(noteOf(name, member), signal);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.bucket[Symbol.asyncDispose]();
+  }
+
+  /** @returns The status if the condition doesn't hold. */
+  async #put(
     key: string,
-    content: Omit<Content, "format">,
+    text: string,
     condition: Condition,
     signal: AbortSignal,
-  ): Promise<boolean> => {
-    const body = bodyOf(Buffer.from(JSON.stringify({ format: WITNESS_FORMAT, ...content })));
+  ): Promise<"written" | number> {
+    const { bucket } = this;
+    const input = { ...bucket.object(key), ...this.bodyOf(Buffer.from(text)), ...condition };
     try {
-      await bucket.send(
-        new PutObjectCommand({ ...bucket.object(key), ...body, ...condition }),
-        ATTEMPTS,
-        signal,
-      );
-      return true;
+      await bucket.send(new PutObjectCommand(input), ATTEMPTS, signal);
+      return "written";
     } catch (error) {
       const { name, $response } = (error as Error).cause as S3Failure;
-      if (CONDITION_FAILED.includes($response?.statusCode) && name !== "NoSuchBucket") return false;
+      if (CONDITION_FAILED.includes($response?.statusCode) && name !== "NoSuchBucket")
+        return $response!.statusCode;
       throw error;
     }
-  };
-  const isMarked = async (name: string, signal: AbortSignal): Promise<boolean> =>
-    (await get(bucket, markerOf(name), signal))?.content?.name === name;
-  return {
-    create: async (name, signal) => {
-      await put(markerOf(name), { name }, { IfNoneMatch: "*" }, signal);
-      return await put(keyOf(name), { name }, { IfNoneMatch: "*" }, signal);
-    },
-    read: async (name, signal) => {
-      const [found, wasMarked] = await Promise.all([
-        get(bucket, keyOf(name), signal),
-        isMarked(name, signal),
-      ]);
-      const { content, ETag, LastModified } = found ?? {};
-      if (content?.name !== name || !wasMarked) return { kind: "missing" };
-      // A write with an empty condition would be unconditional.
-      if (!ETag) throw new Error(`${bucket.place} sends no ETag`);
-      if (content.half === undefined) return { kind: "open", version: ETag };
-      // The first look at the marker may have come before the claim.
-      if (!(await isMarked(name, signal))) return { kind: "missing" };
-      return { kind: "claimed", half: content.half.map(parseHexId), claimedAt: LastModified?.getTime() };
-    },
-    swap: async (name, version, half, signal) =>
-      (await put(keyOf(name), { name, half: half.map(hexId) }, { IfMatch: version }, signal)) &&
-      (await isMarked(name, signal)),
-    delete: async (name, signal) => {
-      for (const key of [markerOf(name), keyOf(name)])
-        await bucket.send(new DeleteObjectCommand(bucket.object(key)), ATTEMPTS, signal);
-    },
-    [Symbol.asyncDispose]: () => bucket[Symbol.asyncDispose](),
-  };
+  }
+
+  /** @returns `undefined` if the key is missing. `text` is missing if it is too long to be ours. */
+  async #get(
+    key: string,
+    signal: AbortSignal,
+  ): Promise<(GetObjectCommandOutput & { readonly text?: string }) | undefined> {
+    const { bucket } = this;
+    const found = await patiently(
+      () => bucket.send(new GetObjectCommand(bucket.object(key)), ATTEMPTS, signal),
+      signal,
+    ).catch(async (error: unknown) => {
+      if (await bucket.meansMissing(error, key, ATTEMPTS)) return undefined;
+      throw error;
+    });
+    if (found === undefined) return undefined;
+    let text = "";
+    for await (const piece of found.Body as AsyncIterable<Buffer>)
+      if ((text += piece.toString()).length > CONTENT_BYTES_MAX) return found;
+    return { ...found, text };
+  }
+
+  async #delete(key: string, signal: AbortSignal): Promise<void> {
+    const { bucket } = this;
+    await patiently(() => bucket.send(new DeleteObjectCommand(bucket.object(key)), ATTEMPTS, signal), signal);
+  }
+
+  async #isMarked(name: string, signal: AbortSignal): Promise<boolean> {
+    return contentOf((await this.#get(markerOf(name), signal))?.text)?.name === name;
+  }
+}
+
+/** Repeats a request while the server throttles it, until `signal` ends the wait. */
+async function patiently<T>(request: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  for (;;) {
+    try {
+      return await request();
+    } catch (error) {
+      const { name, $response } = ((error as Error).cause ?? {}) as Partial<S3Failure>;
+      if ($response?.statusCode !== 429 && name !== "SlowDown") throw error;
+      await pause(THROTTLED_MS);
+      if (signal.aborted) throw error;
+    }
+  }
 }
 
 /** It sorts before the object's key, so a tool that empties the bucket deletes it first, too. */
@@ -100,24 +193,23 @@ function keyOf(name: string): string {
   return `${name}.json`;
 }
 
-/** @returns `undefined` if the key is missing. `content` is missing if it isn't that of an object. */
-async function get(
-  bucket: S3Bucket,
-  key: string,
-  signal: AbortSignal,
-): Promise<(GetObjectCommandOutput & { readonly content: Content | undefined }) | undefined> {
-  const found = await bucket
-    .send(new GetObjectCommand(bucket.object(key)), ATTEMPTS, signal)
-    .catch(async (error: unknown) => {
-      if (await bucket.meansMissing(error, key, ATTEMPTS)) return undefined;
-      throw error;
-    });
-  return found && { ...found, content: await contentOf(found.Body as AsyncIterable<Buffer>) };
+function notesOf(name: string): string {
+  return `${name}.note-`;
 }
 
-async function contentOf(body: AsyncIterable<Buffer>): Promise<Content | undefined> {
-  let text = "";
-  for await (const piece of body) if ((text += piece.toString()).length > CONTENT_BYTES_MAX) return undefined;
+function noteOf(name: string, member: bigint): string {
+  return `${notesOf(name)}${hexId(member)}.json`;
+}
+
+function unquoted(etag: string): string {
+  return etag.replace(/^"(.*)"$/, "$1");
+}
+
+function textOf(content: Omit<Content, "format">): string {
+  return JSON.stringify({ format: WITNESS_FORMAT, ...content });
+}
+
+function contentOf(text = ""): Content | undefined {
   try {
     return CONTENT.parse(JSON.parse(text));
   } catch {

@@ -20,18 +20,27 @@ export interface WitnessStore extends AsyncDisposable {
   read(name: string, signal: AbortSignal): Promise<StoredObject>;
   /** Stores the claim if the object is still open. A missing object stays missing. @returns False proves nothing: only a read tells who has won. */
   swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean>;
-  /** Succeeds also if there is no such object. */
+  /** Also deletes its notes. Succeeds also if there is no such object. */
   delete(name: string, signal: AbortSignal): Promise<void>;
+  readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined>;
+  /** Replaces a voter's note, with the permissions that a claim needs. Leaves nothing behind if the object is missing. */
+  writeNote(name: string, member: bigint, text: string, signal: AbortSignal): Promise<void>;
 }
 
-/** Claims an object for `half` if it is open. @returns The object afterwards, which another half may have claimed. */
+/**
+ * Claims an object for `half` if it is open.
+ *
+ * @param found What a read has just returned.
+ * @returns The object afterwards, which another half may have claimed.
+ */
 export async function claimObject(
   store: WitnessStore,
   name: string,
   half: readonly bigint[],
   signal: AbortSignal,
+  found?: StoredObject,
 ): Promise<StoredObject> {
-  const found = await store.read(name, signal);
+  found ??= await store.read(name, signal);
   if (found.kind !== "open") return found;
   const hasWon = await store.swap(name, found.version, half, signal);
   return hasWon ? { kind: "claimed", half } : await store.read(name, signal);

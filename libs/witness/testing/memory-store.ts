@@ -1,12 +1,19 @@
 import type { StoredObject, WitnessStore } from "../src/witness-store";
 
+/** The notes of each map of objects. Names are never used twice, so those of deleted objects may stay. */
+const NOTES = new WeakMap<object, Map<string, string>>();
+
 /** A store in memory. Several of them may share `objects`, each with its own way there. */
 export class MemoryStore implements WitnessStore {
+  readonly #notes: Map<string, string>;
+
   /** @param travel Runs the effect of a request at some time, or never, and may lose its answer. */
   constructor(
     readonly objects = new Map<string, StoredObject>(),
-    private readonly travel: <T>(effect: () => T) => Promise<T> = async (effect) => effect(),
-  ) {}
+    private readonly travel: <T>(effect: () => T, isRead?: true) => Promise<T> = async (effect) => effect(),
+  ) {
+    NOTES.set(objects, (this.#notes = NOTES.get(objects) ?? new Map<string, string>()));
+  }
 
   create(name: string): Promise<boolean> {
     return this.travel(() => {
@@ -17,7 +24,7 @@ export class MemoryStore implements WitnessStore {
   }
 
   read(name: string): Promise<StoredObject> {
-    return this.travel(() => this.objects.get(name) ?? { kind: "missing" });
+    return this.travel(() => this.objects.get(name) ?? { kind: "missing" }, true);
   }
 
   swap(name: string, _version: string, half: readonly bigint[]): Promise<boolean> {
@@ -30,6 +37,14 @@ export class MemoryStore implements WitnessStore {
 
   delete(name: string): Promise<void> {
     return this.travel(() => void this.objects.delete(name));
+  }
+
+  readNote(name: string, member: bigint): Promise<string | undefined> {
+    return this.travel(() => this.objects.get(name) && this.#notes.get(`${name} ${member}`), true);
+  }
+
+  writeNote(name: string, member: bigint, text: string): Promise<void> {
+    return this.travel(() => void this.#notes.set(`${name} ${member}`, text));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {}

@@ -262,7 +262,7 @@ export class Gateway {
       renewal,
       audit?.method(renewal, guardedKeepAlive) ?? guardedKeepAlive,
     );
-    this.keepAliveStreams = new KeepAliveStreams(electionTimeoutMs, { keepAlive, tracker, clock });
+    this.keepAliveStreams = new KeepAliveStreams({ keepAlive, tracker });
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
     this.alarm = alarmMethod(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, directory, clock, drawId);

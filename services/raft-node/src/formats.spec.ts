@@ -43,6 +43,7 @@ describe("the formats of this build", () => {
       recovery: 1,
       timeline: 1,
       witness: 1,
+      witnessNote: 1,
       succession: 1,
       clusterVersion: 12,
     });

@@ -8,7 +8,7 @@ import {
 import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
-import { WITNESS_FORMAT } from "@quorate/witness";
+import { NOTE_FORMAT, WITNESS_FORMAT } from "@quorate/witness";
 import { TIMELINE_FORMAT } from "./timeline/timeline-file";
 
 /**
@@ -64,6 +64,8 @@ export const FORMATS = {
   succession: SUCCESSION_FORMAT,
   /** An object of the witness, outside the data directory. One of another format counts as missing. */
   witness: WITNESS_FORMAT,
+  /** A voter's progress note beside that object. Earlier builds write and read none, and one of another format is ignored. */
+  witnessNote: NOTE_FORMAT,
   /** The rules for applying entries. Replicated: see `cluster-version.ts` of the state machine. */
   clusterVersion: CLUSTER_VERSION_MAX,
 } as const;

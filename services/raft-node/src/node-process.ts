@@ -217,6 +217,7 @@ export class NodeProcess {
   }
 
   async #stopAll(): Promise<void> {
+    this.#running?.announceStop();
     await this.#above?.stop();
     await this.#scaleIn?.[Symbol.asyncDispose]();
     await this.#running?.stop();

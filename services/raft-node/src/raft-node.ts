@@ -87,6 +87,7 @@ export interface RaftNodeDependencies
       | "quota"
       | "snapshots"
       | "askWitness"
+      | "leaderLostAfterMs"
       | "toldRemoved"
       | "integrity"
       | "stateReplaced"
@@ -309,9 +310,10 @@ export class RaftNode {
         memberId,
         cluster: { clusterId, mark: options.lineage?.mark },
         electionTimeoutMs,
+        tickMs: options.tickMs,
         address: options.witness,
       },
-      { ...dependencies, raft, status: () => view().raft },
+      { ...dependencies, raft, status: () => view().raft, lacks: (entry) => this.lacks(entry) },
     );
     if (options.autoHeal) {
       const receivedBytesOf = (member: MemberId): number => peers.traffic.of(member).receivedBytes;
@@ -340,7 +342,15 @@ export class RaftNode {
     });
     this.#feed = new FeedServer(
       { clusterId, memberId },
-      { ...bulk, raft, view, logger, tracer, keepNote: (note) => this.#server.keepNote(note) },
+      {
+        ...bulk,
+        raft,
+        view,
+        logger,
+        tracer,
+        keepNote: (note) => this.#server.keepNote(note),
+        leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
+      },
     );
     this.#snapshots = snapshotServer({ clusterId, memberId }, bulk);
     this.#backups = backupServer(memberId, bulk);
@@ -409,7 +419,7 @@ export class RaftNode {
     return this.#witness.leave(() => this.handOver(handOverMs));
   }
 
-  get witness(): Pick<NodeWitness, "facts" | "awaitsRenewal"> {
+  get witness(): Pick<NodeWitness, "facts" | "awaitsRenewal" | "announceStop" | "stopped"> {
     return this.#witness;
   }
 
@@ -715,6 +725,7 @@ export class RaftNode {
       quota: this.#quota,
       snapshots: this.#fetcher,
       askWitness: (object, claim) => void this.#witness.answers.ask(object, claim),
+      leaderLostAfterMs: () => this.#witness.leaderLostAfterMs,
       toldRemoved: (by) => this.#removalHandshake.told(by),
       integrity: {
         note: () => {

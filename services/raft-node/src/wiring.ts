@@ -78,6 +78,8 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
   readonly threadCheck: HealthCheck;
   /** See {@link ThreadWatch.isBusy}. */
   isBusy(): boolean;
+  /** Call this as soon as the process is told to stop, since the services above this one may take a while. */
+  announceStop(): void;
   stop(): Promise<void>;
   /** Repeats a request to the leader until it is decided, or the time is over. */
   ask(request: HealRequest, withinMs: number): Promise<Verdict>;
@@ -220,6 +222,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     counts: () => node.counts,
     standbys: () => node.standbys,
     witness: () => node.witness.facts,
+    keptWrites: () => kept.writes,
     recovery: () => ({
       command: life.quorumLoss && recoveryCommand(life.quorumLoss),
       split: life.otherCluster?.split,
@@ -388,8 +391,10 @@ function runningNode(
     if (hasLed && isLeader()) logger.warn("nobody has taken the leadership over in time");
     else if (hasLed) logger.info("handed the leadership over", { term: node.status().term });
     await owned.disposeAsync();
+    await node.witness.stopped;
   };
   return {
+    announceStop: () => node.witness.announceStop(),
     incarnation: node.status().incarnation,
     readiness: nodeReadiness(
       { memberId, ...READY },

@@ -88,7 +88,10 @@ export function checkWitnessLines(
     return;
   if (witnessObjects.length === 0) return;
   const text = lossText(
-    witnessObjects.map((object) => objects.read(object)),
+    {
+      objects: witnessObjects.map((object) => objects.read(object)),
+      notes: witnessObjects.flatMap((object) => objects.notesOf(object)),
+    },
     chosen,
     members,
   );

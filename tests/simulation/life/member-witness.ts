@@ -1,21 +1,25 @@
 import type { WitnessFacts } from "@quorate/inspection";
-import { includesMajority, isQuorum, isVoter } from "@quorate/quorum";
+import { isSameCluster, type Lineage, type LogEnd } from "@quorate/lifecycle";
+import { includesMajority, isQuorum, isVoter, objectsOf } from "@quorate/quorum";
 import {
   isJoint,
   type Configuration,
+  type EntryId,
   type MemberId,
   type ObjectState,
   type RaftEffect,
   type RaftStatus,
 } from "@quorate/raft";
 import { SINCE, type MembershipChange } from "@quorate/state-machine";
+import { forbiddingEntry, NOTE_MS, type StoredObject } from "@quorate/witness";
 import { Witness } from "../../../libs/raft/src/member/witness";
 import type { Seen } from "../../../services/raft-node/src/witness/witness-answers";
 import { witnessFactsOf } from "../../../services/raft-node/src/witness/witness-facts";
 import { mayDeleteFormerObjects, planWitness } from "../../../services/raft-node/src/witness/witness-rules";
 import { STORES } from "../simulated-witness";
 import type { Chronicle } from "./chronicle";
-import { appliedOf, type Data } from "./data";
+import { appliedOf, includes, lastOf, type Data } from "./data";
+import { check } from "./violation";
 
 /** What the witness needs of a running node. */
 interface Member {
@@ -23,6 +27,8 @@ interface Member {
   readonly data: Data;
   readonly machine: { readonly name: string; readonly world: Chronicle };
   readonly leader: Member | undefined;
+  readonly lineage: Lineage;
+  lacks(entry: LogEnd): boolean;
 }
 
 const FAILURE = "the store is down";
@@ -31,7 +37,13 @@ const RENEWAL_SECONDS = 5;
 /** One node's use of the witness. The claims, the counting, the plans and the reports are the real ones. A tick is one election timeout. */
 export class MemberWitness {
   readonly #witness: Witness;
-  readonly #seen = new Map<string, Pick<Seen, "object" | "failure">>();
+  readonly #seen = new Map<string, Pick<Seen, "object" | "missed" | "failure">>();
+  /** When the last note for each object was written. */
+  readonly #notedAt = new Map<string, number>();
+  /** The committed writes at each of the last seconds in which this member has led with a working store, the newest first. */
+  #recentWrites: { readonly object: string; readonly writes: bigint }[] = [];
+  /** The protected writes when the store has last granted a claim. */
+  readonly #protectedAtClaim = new Map<string, bigint>();
   #known: Configuration | undefined;
   #secondsKeptUp = 0;
   /** The configuration that this leader has last found at all voters. */
@@ -57,6 +69,7 @@ export class MemberWitness {
     return witnessFactsOf({
       address,
       configuration,
+      hasLeader: member.leader !== undefined,
       leading,
       changeFailure: undefined,
       seen: (object) => this.#seen.get(object),
@@ -66,6 +79,49 @@ export class MemberWitness {
   tick(): void {
     if (this.member.leader !== undefined) this.#core.leaderSeen();
     this.#core.tick();
+    this.#writeNotes();
+  }
+
+  /** Called when this member is elected. The check holds also after disks have gone back in time. */
+  checkElection(electors: readonly Member[]): void {
+    const { data, machine } = this.member;
+    if (isQuorum(this.configuration, among(electors))) return;
+    for (const object of Object.values(objectsOf(this.configuration)))
+      check(
+        !this.#core.claims.has(object) ||
+          includes(lastOf(data).writes, this.#protectedAtClaim.get(object) ?? 0n),
+        () => `${machine.name} leads by a claim, without a write that is older than a note`,
+      );
+  }
+
+  #writeNotes(): void {
+    const { id, data, machine, leader, lineage } = this.member;
+    const { objects, now } = machine.world;
+    const { term, writes } = appliedOf(data);
+    const { incomingObject: newest } = this.configuration;
+    const isWriting = leader !== undefined && term === data.term && isVoter(this.configuration, id);
+    const leads = leader === this.member;
+    for (const object of isWriting ? Object.values(objectsOf(this.configuration)) : []) {
+      if (now - (this.#notedAt.get(object) ?? -Infinity) < NOTE_MS) continue;
+      const { clusterId, mark } = lineage;
+      const note = {
+        member: id,
+        clusterId,
+        mark,
+        committed: { term, index: data.commit },
+        writtenAt: now,
+        latencyMs: 0,
+        isStopped: false,
+      };
+      objects.writeNote(machine, object, note, writes, leads);
+      this.#notedAt.set(object, now);
+    }
+    if (!isWriting || !leads || newest === undefined || objects.faults.has(machine))
+      return void (this.#recentWrites = []);
+    this.#recentWrites = [{ object: newest, writes }, ...this.#recentWrites.slice(0, NOTE_MS / 1000)];
+    const old = this.#recentWrites[NOTE_MS / 1000];
+    if (old?.object === newest && objects.wroteLast(machine, newest, id))
+      objects.protectedWrites.set(newest, old.writes);
   }
 
   isQuorum(members: readonly Member[]): boolean {
@@ -99,10 +155,11 @@ export class MemberWitness {
     const { membership } = appliedOf(data);
     const { objects } = machine.world;
     const plan = planWitness(address, membership, this.#status);
-    if (
-      plan === undefined ||
-      (plan.needsTest ? up : [this.member]).some((one) => objects.faults.has(one.machine))
-    )
+    const isOrdered = address !== this.address;
+    const seeing = up.filter((one) => !objects.faults.has(one.machine));
+    if (plan === undefined || !seeing.includes(this.member) || (plan.needsTest && seeing.length < up.length))
+      return undefined;
+    if (plan.needsObject && !isOrdered && !includesMajority(this.configuration.incoming, among(seeing)))
       return undefined;
     if (membership.clusterVersion < SINCE.witness) return { kind: "raise-version", version: SINCE.witness };
     return { kind: "witness", address, ...(plan.needsObject && { object: objects.create(address) }) };
@@ -112,10 +169,30 @@ export class MemberWitness {
     if (effect.kind !== "ask-witness") return;
     const { object, claim } = effect;
     const { machine } = this.member;
-    machine.world.objects.ask(machine, object, claim, (found) => {
-      this.#seen.set(object, found ? { object: found } : { ...this.#seen.get(object), failure: FAILURE });
-      if (this.#core.answered(object, (found ?? { kind: "unknown" }) as ObjectState))
-        machine.world.note(`${machine.name} hears of the claim of ${object}`, found);
+    const { objects } = machine.world;
+    let missed: LogEnd | undefined;
+    let protectedWrites = 0n;
+    const isForbidden = (found: StoredObject): boolean => {
+      const notes = objects.notesOf(object).filter((note) => isSameCluster(note, this.member.lineage));
+      const lacks = (entry: LogEnd): boolean => this.member.lacks(entry);
+      protectedWrites = objects.protectedWrites.get(object) ?? 0n;
+      missed = forbiddingEntry(
+        found,
+        notes.map(({ committed }) => committed),
+        { id: this.member.id, lacks },
+      );
+      return missed !== undefined;
+    };
+    objects.ask(machine, object, claim, isForbidden, (found) => {
+      const seen = found
+        ? { object: found, missed: missed as EntryId | undefined }
+        : { ...this.#seen.get(object), failure: FAILURE };
+      this.#seen.set(object, seen);
+      const state = found && missed ? { kind: "missing" } : (found ?? { kind: "unknown" });
+      if (!this.#core.answered(object, state as ObjectState)) return;
+      if (found?.kind === "claimed" && found.half.includes(this.member.id))
+        this.#protectedAtClaim.set(object, protectedWrites);
+      machine.world.note(`${machine.name} hears of the claim of ${object}`, found);
     });
   }
 

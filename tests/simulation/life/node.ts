@@ -165,6 +165,7 @@ export class Node {
       if (!this.#lacksCommitted) this.witness.claimAsCandidate(granting);
     }
     if (!this.#isQuorum(granting)) return;
+    this.witness?.checkElection(granting);
     this.#lacksCommitted = false;
     const term = this.machine.world.nextTerm();
     const { origin } = data;

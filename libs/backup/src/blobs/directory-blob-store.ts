@@ -3,7 +3,7 @@ import { constants } from "node:fs";
 import { link, lstat, mkdir, open, readdir, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { messageOf } from "@quorate/base";
-import { syncDirectoryAsync } from "@quorate/files";
+import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
 
@@ -71,6 +71,7 @@ export class DirectoryBlobStore implements BlobStore {
     try {
       return await this.#withStoreError(async () => {
         await this.#publish(name, unfinished, path);
+        await syncRenamedFile(path);
         await syncDirectories(this.place, dirname(path));
         const { mtimeMs } = await lstat(path);
         return { name, bytes, modifiedAt: Math.floor(mtimeMs) };

@@ -154,6 +154,7 @@ export class RaftMember {
     return (
       this.mayCampaign &&
       !this.lacksCommitted &&
+      !this.witness.isStopping &&
       this.readAhead === undefined &&
       this.isDurable(this.#persistence.latestId)
     );

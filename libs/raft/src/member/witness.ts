@@ -18,8 +18,10 @@ import type { RaftEffect } from "../effect";
 import type { RaftOptions } from "../options";
 import type { Configuration, MemberId, ObjectState } from "../types";
 
-/** In election timeouts. A leader claims after one, so it wins a cut unless the store needs two for its answer. */
-const LEADERLESS_TIMEOUTS = 3;
+/** The longest head start of a leader, in election timeouts. It also holds until the store's latency is known. */
+const HEAD_START_TIMEOUTS = 2;
+/** A member that has announced its stop counts again after so many election timeouts, if it still runs. */
+export const STOP_TIMEOUTS = 10;
 /** How often a voter reads an object, in election timeouts. */
 const READ_TIMEOUTS = 10;
 /** A claim that has failed is repeated after this share of an election timeout, so that the leader gets several attempts. */
@@ -46,10 +48,13 @@ export class Witness {
   readonly #claims = new Map<string, readonly MemberId[]>();
   #now = 0;
   #leaderAt = 0;
+  #stoppingUntil = 0;
   /** The claims that have followed each other closely, and the last tick at which the newest of them was in use. */
   #recentClaims = { count: 0, object: "", at: 0 };
   /** True if a configuration has had an object since this member started. */
   wasInUse = false;
+  /** See the input `witness-answered`. */
+  headStartTicks = Infinity;
 
   constructor(
     private readonly options: Pick<RaftOptions, "memberId" | "electionTimeoutTicks">,
@@ -64,6 +69,22 @@ export class Witness {
 
   get claims(): Claims<MemberId> {
     return this.#claims;
+  }
+
+  /** A claim would then only lock out the other half, which may be the only one that comes back. */
+  get isStopping(): boolean {
+    return this.#now < this.#stoppingUntil;
+  }
+
+  /** True at the tick at which the leader's head start ends. */
+  get isClaimDue(): boolean {
+    return this.isInUse && this.#now - this.#leaderAt === this.#leaderlessTicks;
+  }
+
+  /** A leader claims at the first tick after an election timeout of silence. */
+  get #leaderlessTicks(): number {
+    const { electionTimeoutTicks: timeout } = this.options;
+    return timeout + Math.min(1 + this.headStartTicks, HEAD_START_TIMEOUTS * timeout);
   }
 
   get renewalTicks(): number {
@@ -92,6 +113,10 @@ export class Witness {
   /** There is a leader, so this member is not to claim as a candidate for a while. */
   leaderSeen(): void {
     this.#leaderAt = this.#now;
+  }
+
+  stops(): void {
+    this.#stoppingUntil = this.#now + STOP_TIMEOUTS * this.options.electionTimeoutTicks;
   }
 
   /** The objects are read at the next tick, because another member may just have claimed one. */
@@ -148,7 +173,7 @@ export class Witness {
     const { memberId, electionTimeoutTicks } = this.options;
     // If two members of a half heard of their claim at the same time, they would split its votes.
     const stagger = Math.max(0, claim.half.indexOf(memberId)) / claim.half.length;
-    if (this.#now - this.#leaderAt >= (LEADERLESS_TIMEOUTS + stagger) * electionTimeoutTicks)
+    if (this.#now - this.#leaderAt >= this.#leaderlessTicks + stagger * electionTimeoutTicks)
       this.claim(claim);
   }
 

@@ -128,6 +128,7 @@ export class CandidateRole implements RoleBehaviour {
   #count(from: MemberId, granted: boolean): void {
     if (this.#votes.has(from)) return;
     this.#votes.set(from, granted);
+    this.#claimIfDue();
     this.#decide();
   }
 

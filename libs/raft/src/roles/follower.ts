@@ -61,8 +61,9 @@ export class FollowerRole implements RoleBehaviour {
     timer.tick();
     if (this.#takeOverTicks > 0) this.#takeOverTicks -= 1;
     this.#member.failReads(this.#reads.tick(), "no-leader");
+    const isDue = timer.expired || this.#member.witness.isClaimDue;
+    if (isDue && this.#member.mayCampaign) return this.#transitions.preCampaign();
     if (!timer.expired) return;
-    if (this.#member.mayCampaign) return this.#transitions.preCampaign();
     timer.restart();
     // A learner or a removed member doesn't campaign. It must still forget a leader that is gone, because clients read
     // the leader from its status.

@@ -1,15 +1,14 @@
 import { includesMajority, votersOf } from "@quorate/quorum";
 import { isJoint } from "../configuration/change";
 import type { RaftMember } from "../member/member";
+import { STOP_TIMEOUTS } from "../member/witness";
 import type { WitnessStatus } from "../status";
 import type { LogIndex, MemberId } from "../types";
 
 /** All times are in election timeouts. A voter that answers is left out if it needs this long to store an entry. */
 const STORE_TIMEOUTS = 3;
-/** How long check-quorum waits for the answer to a claim. The leader has resigned before another member claims. */
+/** How long check-quorum waits for the answer to a claim. A leader without a quorum commits nothing, so it may stay. */
 const ANSWER_TIMEOUTS = 1;
-/** A member that has announced its stop counts again after this time, if it still runs. */
-const STOP_TIMEOUTS = 10;
 
 export interface WitnessKeeperDependencies {
   readonly member: RaftMember;
@@ -37,7 +36,9 @@ export class WitnessKeeper {
   #proof: LogIndex | undefined;
 
   constructor(private readonly dependencies: WitnessKeeperDependencies) {
-    dependencies.member.witness.readSoon();
+    const { id, witness } = dependencies.member;
+    witness.readSoon();
+    if (witness.isStopping) this.#stoppingUntil.set(id, this.#ticks(STOP_TIMEOUTS));
   }
 
   /** True if the leader should append an empty entry once no change is pending, and pass its index to `proofAppended`. */
@@ -99,10 +100,10 @@ export class WitnessKeeper {
     this.#countTowardsRenewal();
   }
 
-  /** A leader that can't store or apply entries leaves the object to the other half. */
+  /** A leader that stops, or can't store or apply entries, leaves the object to the other half. */
   claimIfNeeded(): void {
     const { id, witness, readAhead } = this.dependencies.member;
-    const isFit = readAhead === undefined && this.#keepsUp(id, 1);
+    const isFit = readAhead === undefined && !witness.isStopping && this.#keepsUp(id, 1);
     const claim = isFit
       ? witness.neededClaim((voter) => this.#keepsUp(voter, STORE_TIMEOUTS) || this.#isNew(voter))
       : undefined;

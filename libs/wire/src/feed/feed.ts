@@ -72,6 +72,8 @@ export interface FeedPosition extends AuthStamp {
   readonly isAuthEnabled: boolean;
   /** The feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all fan-outs. */
   readonly atOwnSubject: boolean;
+  /** See `leaderLostAfterMs`. Missing from earlier builds. */
+  readonly leaderLostAfterMs?: number | undefined;
 }
 
 export interface FeedRequest {
@@ -203,6 +205,7 @@ export function encodeFeedPosition(position: FeedPosition): Uint8Array {
     leader: wireId(leader ?? 0n),
     authEnabled: isAuthEnabled,
     ownSubject: atOwnSubject,
+    leaderLostAfterMs: position.leaderLostAfterMs ?? null,
   }).finish();
 }
 
@@ -218,6 +221,7 @@ export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     isAuthEnabled: message.authEnabled,
     atOwnSubject: message.ownSubject,
+    ...(message.leaderLostAfterMs > 0 && { leaderLostAfterMs: message.leaderLostAfterMs }),
     ...authStampOf(message),
   };
 }

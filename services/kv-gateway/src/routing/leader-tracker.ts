@@ -1,7 +1,7 @@
 import { type Clock, EMPTY_BYTES, type Instant, type Timer } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeLeaderNotice, type Room, type Subjects } from "@quorate/wire";
+import { decodeLeaderNotice, leaderLostAfterMs, type Room, type Subjects } from "@quorate/wire";
 import { LeaderView, type LeaderAt, type LeaderReport, type MemberId } from "./leader-view";
 
 export interface KnownLeader extends LeaderAt {
@@ -26,6 +26,7 @@ const FULL_OF_LEASES_MS = 5000;
 export class LeaderTracker {
   readonly #view = new LeaderView();
   readonly #listeners = new Set<() => void>();
+  readonly #lossListeners = new Set<() => void>();
   readonly #subscription: Subscription;
   readonly #statusSubscription: Subscription;
   readonly #startedAt: Instant;
@@ -36,6 +37,9 @@ export class LeaderTracker {
   #checkedLowerTermAt = -Infinity;
   #asking: Timer | undefined;
   #confirming: Timer | undefined;
+  #losing: Timer | undefined;
+  /** From the last notice. Only the nodes know whether they have a witness. */
+  #toldLostAfterMs = 0;
   #closed = false;
 
   constructor(
@@ -46,6 +50,7 @@ export class LeaderTracker {
     private readonly clock: Clock,
     /** How long after its start a gateway expects the first leader, in milliseconds. */
     private readonly firstElectionMs = 0,
+    private readonly electionTimeoutMs = 1000,
   ) {
     this.#startedAt = clock.now();
     this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#hear(payload));
@@ -53,6 +58,7 @@ export class LeaderTracker {
     this.#statusSubscription = transport.onStatus((status) => {
       if (status === "connected") this.#ask();
     });
+    this.#awaitLoss(this.#startedAt + firstElectionMs);
     this.#ask();
   }
 
@@ -96,6 +102,12 @@ export class LeaderTracker {
     return { unsubscribe: () => void this.#listeners.delete(listener) };
   }
 
+  /** Calls `listener` when there has been no leader for longer than a failover takes. Streams that require a leader end then. */
+  onLoss(listener: () => void): Subscription {
+    this.#lossListeners.add(listener);
+    return { unsubscribe: () => void this.#lossListeners.delete(listener) };
+  }
+
   /** Adds what a node said elsewhere, such as in a refusal. */
   learn(belief: LeaderReport): void {
     const followed = this.#view.follows(belief.sender);
@@ -116,6 +128,7 @@ export class LeaderTracker {
     this.#closed = true;
     this.#asking?.cancel();
     this.#confirming?.cancel();
+    this.#losing?.cancel();
     this.#subscription.unsubscribe();
     this.#statusSubscription.unsubscribe();
     this.#listeners.clear();
@@ -125,6 +138,7 @@ export class LeaderTracker {
     if (payload.length === 0) return; // a request of another gateway
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
+    this.#toldLostAfterMs = notice.leaderLostAfterMs ?? 0;
     this.learn(notice);
     if (notice.sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
     this.#fullOfLeasesUntil =
@@ -150,9 +164,18 @@ export class LeaderTracker {
   #changed(): void {
     this.#confirming?.cancel();
     this.#leader = this.#dated(this.#view.leader);
+    this.#losing?.cancel();
+    if (this.#leader === undefined && !this.#closed) this.#awaitLoss(this.clock.now());
     if (this.#leader === undefined) this.#ask();
     else this.#newest = this.#leader;
     for (const listener of [...this.#listeners]) listener();
+  }
+
+  #awaitLoss(since: Instant): void {
+    const afterMs = Math.max(leaderLostAfterMs(this.electionTimeoutMs, false), this.#toldLostAfterMs);
+    const leftMs = since + afterMs - this.clock.now();
+    if (leftMs > 0) this.#losing = this.clock.setTimer(leftMs, () => this.#awaitLoss(since));
+    else for (const listener of [...this.#lossListeners]) listener();
   }
 
   #dated(leader: LeaderAt | undefined): KnownLeader | undefined {

@@ -105,6 +105,7 @@ export class Routing {
       subjects,
       clock,
       firstElectionMs,
+      electionTimeoutMs,
     ));
     this.timeoutCause = new TimeoutCause(electionTimeoutMs, tracker, transport, clock);
     this.queries = new NodeQueries(transport, subjects);

@@ -1,20 +1,18 @@
 import { everyBeat, type Clock } from "@quorate/base";
 import type { NatsEntrance } from "@quorate/broker";
 import type { Logger } from "@quorate/service";
-import type { NodeStatus } from "@quorate/wire";
+import { leaderLostAfterMs, type NodeStatus } from "@quorate/wire";
 
 export interface QuorumLossDependencies {
   readonly lameDuck: Pick<NatsEntrance["lameDuck"], "check">;
-  readonly status: () => Pick<NodeStatus, "leader" | "members">;
+  readonly status: () => Pick<NodeStatus, "leader" | "members" | "witness">;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }
 
 const CHECK_MS = 500;
-/** After a split vote, the next election begins within two election timeouts. */
-const ELECTION_TIMEOUTS = 2;
 
-/** Sends NATS clients to other members while this one has known no leader for longer than an election takes. */
+/** Sends NATS clients to other members while this one has known no leader for longer than a failover takes. */
 export function sendClientsAwayWithoutQuorum(
   electionTimeoutMs: number,
   { lameDuck, status, clock, logger }: QuorumLossDependencies,
@@ -23,10 +21,12 @@ export function sendClientsAwayWithoutQuorum(
   let leaderlessChecks = 0;
   let hasLogged = false;
   const timer = everyBeat(clock, CHECK_MS, () => {
-    const { leader, members } = status();
+    const { leader, members, witness } = status();
     leaderlessChecks = leader === undefined && members.length > 1 ? leaderlessChecks + 1 : 0;
     hasLogged &&= leaderlessChecks > 0;
-    const clients = lameDuck.check(leaderlessChecks * CHECK_MS > ELECTION_TIMEOUTS * electionTimeoutMs);
+    // Clients move an election timeout before their streams would end, and don't wait for a claim that can't come.
+    const patienceMs = leaderLostAfterMs(electionTimeoutMs, witness === "open") - electionTimeoutMs;
+    const clients = lameDuck.check(leaderlessChecks * CHECK_MS > patienceMs);
     if (clients === 0 || hasLogged) return;
     hasLogged = true;
     logger.warn("no leader is known: NATS clients that need one are sent to other members", { clients });

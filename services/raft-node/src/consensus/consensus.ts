@@ -55,7 +55,7 @@ export interface ConsensusOptions {
 
 export interface ConsensusDependencies
   extends
-    Pick<LeaderNoticesDependencies, "surroundings">,
+    Pick<LeaderNoticesDependencies, "surroundings" | "leaderLostAfterMs">,
     Pick<PeerLinkDependencies, "toldRemoved" | "integrity" | "rolledBack">,
     Pick<
       RaftActorDependencies,

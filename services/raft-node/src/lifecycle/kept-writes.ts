@@ -37,7 +37,8 @@ export class KeptDirectories {
 /** Old data that can't be read must not keep a member from starting. */
 function keptIn(path: string): Omit<KeptWrites, "path"> | undefined {
   try {
-    return readRecord(path).retirement?.kept;
+    const { kept, cause } = readRecord(path).retirement ?? {};
+    return kept && { ...kept, ...(cause !== "replaced" && { isUnconfirmed: true }) };
   } catch {
     return undefined;
   }

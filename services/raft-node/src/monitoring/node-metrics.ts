@@ -1,5 +1,5 @@
 import type { WitnessFacts } from "@quorate/inspection";
-import type { OtherCluster } from "@quorate/lifecycle";
+import type { KeptWrites, OtherCluster } from "@quorate/lifecycle";
 import type { MetricRegistry, Sample } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { PeerCounts } from "../meters/peer-traffic";
@@ -16,6 +16,7 @@ export interface NodeMetricsDependencies {
   readonly counts: () => NodeCounts;
   readonly standbys: () => SiteOrders["standbys"];
   readonly witness: () => WitnessFacts | undefined;
+  readonly keptWrites: () => readonly KeptWrites[];
   /** `command` ends a quorum loss, if there is one. */
   readonly recovery: () => { readonly command: string | undefined } & Pick<OtherCluster, "split">;
   readonly roundTrips: RoundTrips;
@@ -28,7 +29,17 @@ export interface NodeMetricsDependencies {
 export function registerNodeMetrics(
   registry: MetricRegistry,
   { memberId }: { readonly memberId: MemberId },
-  { meters, counts, standbys, witness, recovery, roundTrips, waits, disk }: NodeMetricsDependencies,
+  {
+    meters,
+    counts,
+    standbys,
+    witness,
+    keptWrites,
+    recovery,
+    roundTrips,
+    waits,
+    disk,
+  }: NodeMetricsDependencies,
 ): void {
   for (const [step, histogram] of Object.entries(waits))
     registry.show(
@@ -189,10 +200,16 @@ export function registerNodeMetrics(
   registry.observe(
     "gauge",
     "quorate_witness_available",
-    "1 if this voter can read its object of the witness. Only with a witness.",
+    "1 if the voters can read and write their object of the witness. Only with a witness.",
     ofWitness(
       ({ state, failure }) => failure === undefined && ["open", "changing", "claimed"].includes(state),
     ),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_writes_quarantined",
+    "1 while this member keeps acknowledged writes that the cluster has lost, and that no operator has given up.",
+    () => Number(keptWrites().some(({ isUnconfirmed }) => isUnconfirmed)),
   );
   registry.observe(
     "gauge",

@@ -2,14 +2,16 @@ import { hexId, messageOf, pause, type ActorRef, type Clock } from "@quorate/bas
 import type { WitnessFacts } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lifecycle";
 import { isVoter, objectsOf } from "@quorate/quorum";
-import type { MemberId, RaftStatus } from "@quorate/raft";
+import type { EntryId, MemberId, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
-import type { Subjects } from "@quorate/wire";
+import { leaderLostAfterMs, type Subjects } from "@quorate/wire";
 import { contend, WitnessStores, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
+import { nameOf } from "../timeline/membership-events";
 import { FormerObjects } from "./former-objects";
+import { ProgressNotes } from "./progress-notes";
 import { WitnessAnswers } from "./witness-answers";
 import { WitnessChanges } from "./witness-changes";
 import { witnessFactsOf } from "./witness-facts";
@@ -20,6 +22,7 @@ export interface NodeWitnessOptions {
   readonly memberId: MemberId;
   readonly cluster: ClusterIdentity;
   readonly electionTimeoutMs: number;
+  readonly tickMs: number;
   /** From `--witness`. */
   readonly address: string | undefined;
 }
@@ -37,7 +40,9 @@ export interface NodeWitnessDependencies {
   readonly subjects: Subjects;
   readonly raft: ActorRef<RaftMessage>;
   readonly status: () => RaftStatus;
+  readonly lacks: (entry: EntryId) => boolean;
   readonly clock: Clock;
+  readonly wallClock: () => number;
   readonly logger: Logger;
   /** As of the applied state. */
   readonly membership: Membership;
@@ -48,6 +53,10 @@ const STOP_TIMEOUTS = 3;
 /** A little more than the longest wait for a renewal. */
 const RENEWAL_TIMEOUTS = 70;
 const POLL_MS = 20;
+/** A UPS stops all machines at about the same time. So a voter waits this long before it lets the others claim: they may stop too. */
+const STOP_TOGETHER_MS = 500;
+/** A voter that can't use the store tells the others this often, and they believe it for three times as long. */
+const FAULT_MS = 2000;
 
 /** The part of a raft-node that connects Raft's rules for the witness with the stores. It does nothing in a cluster without a witness. */
 export class NodeWitness {
@@ -56,7 +65,13 @@ export class NodeWitness {
   readonly #stores: WitnessStores;
   readonly #messages: WitnessMessages;
   readonly #formerObjects: FormerObjects;
+  readonly #notes: ProgressNotes;
+  /** Settles once this member has stopped, and has said so in its note if the stop was orderly. */
+  stopped = Promise.resolve();
   #membership: Membership;
+  #stopsSince: number | undefined;
+  #faultToldAt = -Infinity;
+  #heardFault: { readonly object: string; readonly why: string; readonly until: number } | undefined;
   #awaitsRenewalUntil: number | undefined;
 
   constructor(
@@ -70,7 +85,12 @@ export class NodeWitness {
       ...dependencies,
       answer: (question) => this.#answer(question),
     });
-    this.answers = new WitnessAnswers({ ...dependencies, stores });
+    this.answers = new WitnessAnswers(options, { ...dependencies, stores });
+    this.#notes = new ProgressNotes(options.cluster, {
+      ...dependencies,
+      stores,
+      latencyMs: () => this.answers.latencyMs,
+    });
     this.changes = new WitnessChanges(options.address, {
       ...dependencies,
       drawName: witness.drawName,
@@ -86,19 +106,30 @@ export class NodeWitness {
     const { address, failure: changeFailure } = this.changes;
     const { configuration } = this.#membership;
     if (address === "" || !isVoter(configuration, this.options.memberId)) return undefined;
-    const { witness: leading } = this.dependencies.status();
+    const { witness: leading, leader } = this.dependencies.status();
     return witnessFactsOf({
       address,
       configuration,
+      hasLeader: leader !== undefined,
       leading,
       changeFailure,
-      seen: (object) => this.answers.seen(object),
+      seen: (object) => {
+        const seen = this.answers.seen(object);
+        const heard = this.#heardFault;
+        const isHeard = heard?.object === object && this.dependencies.clock.now() < heard.until;
+        const otherFault = isHeard && seen?.object?.kind === "open" ? heard.why : undefined;
+        return { ...seen, failure: seen?.failure ?? this.#notes.failureAt(object) ?? otherFault };
+      },
     });
   }
 
   /** The addresses of the voters' objects. A joint configuration may have two. */
   get objects(): string[] {
     return Object.values(objectsOf(this.#membership.configuration));
+  }
+
+  get leaderLostAfterMs(): number {
+    return leaderLostAfterMs(this.options.electionTimeoutMs, this.objects.length > 0);
   }
 
   /** Whether this member has just started or joined, and couldn't serve alone yet. A rolling update must not stop the other half then. */
@@ -141,15 +172,38 @@ export class NodeWitness {
 
   stop(): void {
     this.#messages.close();
-    this.#stores[Symbol.dispose]();
+    const close = (): void => this.#stores[Symbol.dispose]();
+    if (this.#stopsSince === undefined) close();
+    else this.stopped = this.#notes.writeLast().then(close);
   }
 
   tick(): void {
     this.changes.tick();
     const { witness } = this.#membership;
     if (witness === undefined) return;
+    this.#notes.tick(witness.formerObjects.at(-1));
+    this.#tellFault();
     if (mayDeleteFormerObjects(witness, this.dependencies.status()))
       this.#formerObjects.delete(witness.formerObjects);
+  }
+
+  /** The cluster has no reserve if any voter can't claim, and each of them must report that. */
+  #tellFault(): void {
+    const { incoming, incomingObject: object } = this.#membership.configuration;
+    const { memberId } = this.options;
+    const now = this.dependencies.clock.now();
+    if (object === undefined || now - this.#faultToldAt < FAULT_MS) return;
+    const seen = this.answers.seen(object);
+    const fault =
+      seen?.failure ??
+      this.#notes.failureAt(object) ??
+      (seen?.object?.kind === "missing" ? "its object is missing" : undefined);
+    if (fault === undefined) return;
+    this.#faultToldAt = now;
+    const why = `${nameOf(this.#membership, memberId)} can't use the store (${fault})`;
+    for (const voter of incoming)
+      if (voter !== memberId)
+        void this.#messages.ask(voter, { kind: "witness-fault", object, why }, FAULT_MS);
   }
 
   membershipApplied(membership: Membership): void {
@@ -159,9 +213,18 @@ export class NodeWitness {
     this.answers.configured(membership.configuration);
   }
 
+  /** Called as soon as this member is told to stop. From then on it claims nothing. */
+  announceStop(): void {
+    this.#stopsSince ??= this.dependencies.clock.now();
+    this.dependencies.raft.tell({ kind: "member-stops", member: this.options.memberId });
+  }
+
   /** Runs `handOver`, and around it lets the other voters get ready to go on without this one. */
   async leave(handOver: () => Promise<void>): Promise<void> {
     const leads = (): boolean => this.dependencies.status().role === "leader";
+    const { clock } = this.dependencies;
+    this.announceStop();
+    if (this.#isInUse) await pause(Math.max(0, this.#stopsSince! + STOP_TOGETHER_MS - clock.now()), clock);
     await this.#awaitConsent();
     const hasLed = leads();
     await handOver();
@@ -183,6 +246,10 @@ export class NodeWitness {
 
   async #answer(question: WitnessQuestion): Promise<WitnessAnswer> {
     if (question.kind === "witness-stop") return { mayStop: this.#mayStop(question.member) };
+    if (question.kind === "witness-fault") {
+      this.#heardFault = { ...question, until: this.dependencies.clock.now() + 3 * FAULT_MS };
+      return {};
+    }
     return await this.#stores
       .at(question.object, (store, name, signal) => contend(store, name, question.halves, signal))
       .then(

@@ -1,31 +1,68 @@
-import { hexId, messageOf, type ActorRef } from "@quorate/base";
-import type { Configuration, MemberId, ObjectState } from "@quorate/raft";
+import { hexId, maxOf, messageOf, type ActorRef, type Clock } from "@quorate/base";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import type { Configuration, EntryId, MemberId, ObjectState, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import { claimObject, type StoredObject, type WitnessStores } from "@quorate/witness";
+import {
+  claimObject,
+  forbiddingEntry,
+  readNotes,
+  writeNote,
+  type StoredObject,
+  type WitnessStore,
+  type WitnessStores,
+} from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
+import { headStartMs } from "./witness-rules";
 
 /** What this member has last heard of an object. */
 export interface Seen {
   /** A failure leaves it as it was. */
   readonly object?: StoredObject | undefined;
+  /** An entry that a note calls committed, and that this member lacked. So it may not use the object. */
+  readonly missed?: EntryId | undefined;
   /** Why the last request has failed. */
   readonly failure?: string | undefined;
   /** Counts the requests, because answers may overtake each other. */
   readonly request: number;
 }
 
-/** Reads and claims objects for Raft, and remembers the answers for reports. */
+export interface WitnessAnswersOptions {
+  readonly memberId: MemberId;
+  readonly cluster: ClusterIdentity;
+  readonly tickMs: number;
+}
+
+export interface WitnessAnswersDependencies {
+  readonly stores: WitnessStores;
+  readonly raft: ActorRef<RaftMessage>;
+  readonly status: () => RaftStatus;
+  /** Whether the log certainly lacks an entry. */
+  readonly lacks: (entry: EntryId) => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+type Outcome = Omit<Seen, "request">;
+
+/** The latency of the store is the median of so many reads. */
+const LATENCY_READS = 5;
+
+/** Reads and claims objects for Raft, unless a note forbids it, and remembers the answers for reports. */
 export class WitnessAnswers {
   readonly #seen = new Map<string, Seen>();
+  readonly #readsMs: number[] = [];
+  /** The highest latency in the voters' notes. */
+  #notedLatencyMs = 0;
   #requests = 0;
 
   constructor(
-    private readonly dependencies: {
-      readonly stores: WitnessStores;
-      readonly raft: ActorRef<RaftMessage>;
-      readonly logger: Logger;
-    },
+    private readonly options: WitnessAnswersOptions,
+    private readonly dependencies: WitnessAnswersDependencies,
   ) {}
+
+  get latencyMs(): number {
+    return Math.round(this.#readsMs.toSorted((a, b) => a - b)[(this.#readsMs.length - 1) >> 1] ?? 0);
+  }
 
   seen(object: string): Seen | undefined {
     return this.#seen.get(object);
@@ -38,20 +75,22 @@ export class WitnessAnswers {
 
   /** Carries out the effect `ask-witness`. */
   async ask(object: string, half: readonly MemberId[] | undefined): Promise<void> {
-    const { stores, raft } = this.dependencies;
+    const { stores, raft, status } = this.dependencies;
     const request = (this.#requests += 1);
-    const outcome: Omit<Seen, "request"> = await stores
-      .at(object, (store, name, signal) =>
-        half ? claimObject(store, name, half, signal) : store.read(name, signal),
-      )
-      .then(
-        (found) => ({ object: found, failure: undefined }),
-        (error: unknown) => ({ failure: messageOf(error) }),
-      );
+    const { incoming, outgoing, outgoingObject } = status().configuration;
+    const voters = object === outgoingObject ? outgoing : incoming;
+    const outcome = await stores
+      .at(object, (store, name, signal) => this.#visit(store, name, { voters, half }, signal))
+      .catch((error: unknown): Outcome => ({ failure: messageOf(error) }));
+    // A missing object grants nothing. And a leader replaces it, which ends notes from before a rollback of all disks.
+    const state =
+      outcome.missed === undefined ? (outcome.object ?? { kind: "unknown" }) : { kind: "missing" };
+    const waitMs = headStartMs(maxOf([this.latencyMs, this.#notedLatencyMs]));
     raft.tell({
       kind: "witness-answered",
       object,
-      state: (outcome.object ?? { kind: "unknown" }) as ObjectState,
+      state: state as ObjectState,
+      ...(this.#readsMs.length > 0 && { headStartTicks: Math.ceil(waitMs / this.options.tickMs) }),
     });
     const before = this.#seen.get(object);
     const isOvertaken = request < (before?.request ?? 0) && outcome.object?.kind !== "claimed";
@@ -60,12 +99,55 @@ export class WitnessAnswers {
     this.#log(object, before, outcome);
   }
 
-  #log(object: string, before: Seen | undefined, { object: found, failure }: Omit<Seen, "request">): void {
-    const { logger } = this.dependencies;
+  async #visit(
+    store: WitnessStore,
+    name: string,
+    {
+      voters,
+      half,
+    }: { readonly voters: readonly MemberId[]; readonly half: readonly MemberId[] | undefined },
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    const { memberId: id, cluster } = this.options;
+    const { lacks, clock } = this.dependencies;
+    const began = clock.now();
+    const [found, all] = await Promise.all([
+      store.read(name, signal),
+      readNotes(store, name, voters, signal),
+    ]);
+    if (this.#readsMs.unshift(clock.now() - began) > LATENCY_READS) this.#readsMs.pop();
+    const notes = all.filter((note) => isSameCluster(note, cluster));
+    this.#notedLatencyMs = maxOf([0, ...notes.map(({ latencyMs }) => latencyMs)]);
+    const noted = notes.map(({ committed }) => committed as EntryId);
+    const missed = forbiddingEntry(found, noted, { id, lacks });
+    if (missed !== undefined) return { object: found, missed, failure: undefined };
+    // `quorate recover` relies on the note of a stop. So it is taken back before this member can serve by a claim.
+    const own = notes.find(({ member, isStopped }) => member === id && isStopped);
+    if (own !== undefined && (half !== undefined || found.kind === "claimed"))
+      await writeNote(store, name, { ...own, isStopped: false }, signal).catch(() => undefined);
+    const object = half === undefined ? found : await claimObject(store, name, half, signal, found);
+    return { object, missed: undefined, failure: undefined };
+  }
+
+  #log(object: string, before: Seen | undefined, { object: found, missed, failure }: Outcome): void {
+    const { logger, status } = this.dependencies;
     if (failure !== undefined && before?.failure === undefined)
       logger.warn("can't reach the witness", { object, why: failure });
     if (failure === undefined && before?.failure !== undefined)
       logger.info("the witness answers again", { object });
+    if (found?.kind === "missing" && before?.object?.kind !== "missing")
+      logger.warn("the object of the witness is missing", {
+        object,
+        ...(object.startsWith("file:") && { remedy: "Check that the share is mounted on this machine." }),
+      });
+    if (missed !== undefined && before?.missed === undefined && status().leader === undefined)
+      logger.warn(
+        "this member lacks an entry that the witness calls committed, so it waits for the other voters",
+        {
+          missed,
+          last: status().last,
+        },
+      );
     if (found?.kind === "claimed" && before?.object?.kind !== "claimed")
       logger.warn("half of the voters have claimed the witness, and serve without the others", {
         half: found.half.map(hexId).join(" "),

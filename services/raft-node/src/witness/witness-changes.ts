@@ -1,4 +1,5 @@
 import { backOffMs, hexId, messageOf, pause, utf8, type ActorRef, type Clock } from "@quorate/base";
+import { includesMajority } from "@quorate/quorum";
 import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
 import { SINCE, type Membership, type MembershipChange } from "@quorate/state-machine";
@@ -154,7 +155,8 @@ export class WitnessChanges {
       this.#tested = planned;
     }
     await this.#raiseVersion();
-    const object = needsObject ? await this.#create(address) : undefined;
+    // An operator may move the witness of a half that serves alone. That object is claimed at once, and so is never a reserve.
+    const object = needsObject ? await this.#create(address, address === this.address) : undefined;
     const change = { kind: "witness", address, ...(object && { object }) } as const;
     const outcome = use() === planned ? await this.#propose(change) : "refused";
     // After an unknown outcome the object stays. A joint configuration with a missing object would need a majority to end.
@@ -190,7 +192,7 @@ export class WitnessChanges {
         if (answer?.contest !== undefined) return answer.contest;
         throw new Error(
           answer === undefined
-            ? `${name} takes no part in the test of the store. It has stopped, is overloaded, or runs an earlier build`
+            ? `${name} doesn't answer about the store. It has stopped, is overloaded, or runs an earlier build`
             : `${name} can't use the store: ${answer.failure}`,
         );
       },
@@ -208,15 +210,34 @@ export class WitnessChanges {
     }
   }
 
-  async #create(address: string): Promise<string> {
+  /** @param needsMajority If a share isn't mounted at the leader, the object would otherwise lie on the leader's own disk. */
+  async #create(address: string, needsMajority: boolean): Promise<string> {
+    const { stores, status } = this.dependencies;
+    const isMajority = (voters: readonly MemberId[]): boolean =>
+      includesMajority(status().configuration.incoming, (id) => voters.includes(id));
+    const up = votersThatAreUp(status());
+    if (needsMajority && !isMajority(up))
+      throw new Error("a majority of the voters must be up to see a new object");
     const name = this.#newName();
-    await this.dependencies.stores.use(address, async (store, signal) => {
+    await stores.use(address, async (store, signal) => {
       // Only the read tells: a request that was repeated finds its own object.
       await store.create(name, signal);
       if ((await store.read(name, signal)).kind !== "open")
         throw new Error("the store doesn't return an object that was just created");
     });
-    return objectAddress(address, name);
+    const object = objectAddress(address, name);
+    if (!needsMajority) return object;
+    const faults = await Promise.all(
+      up.map((voter) => this.#whyUnseen(this.#contender(voter, address), name)),
+    );
+    if (isMajority(up.filter((_, at) => faults[at] === undefined))) return object;
+    stores.delete(object).catch(() => undefined);
+    throw new Error(faults.filter((why) => why !== undefined).join("; "));
+  }
+
+  #whyUnseen(voter: Contender, name: string): Promise<string | undefined> {
+    const unseen = `${voter.name} can't see the leader's new object. Check that the store is mounted and the same on all voters`;
+    return voter.contend(name, []).then(({ isMissing }) => (isMissing ? unseen : undefined), messageOf);
   }
 
   #newName(): string {

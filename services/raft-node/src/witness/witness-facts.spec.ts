@@ -20,7 +20,7 @@ describe("a voter in a change of the object", () => {
     ],
   ])("reports the claims %p as %j", (claims, expected) => {
     const facts = witnessFactsOf({
-      ...{ address: "s3://b", configuration, leading: undefined, changeFailure: undefined },
+      ...{ address: "s3://b", configuration, hasLeader: true, leading: undefined, changeFailure: undefined },
       seen: (object) => ({
         object: claims[object] ? { kind: "claimed", half: claims[object] } : { kind: "open", version: "" },
       }),

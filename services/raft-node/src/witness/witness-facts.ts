@@ -1,5 +1,6 @@
 import { hexId } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
+import { objectsOf } from "@quorate/quorum";
 import { isJoint, type Configuration, type RaftStatus } from "@quorate/raft";
 import type { Seen } from "./witness-answers";
 
@@ -7,21 +8,25 @@ import type { Seen } from "./witness-answers";
 export interface WitnessKnowledge {
   readonly address: string;
   readonly configuration: Configuration;
+  readonly hasLeader: boolean;
   /** Only at the leader. */
   readonly leading: RaftStatus["witness"];
   /** Why the leader can't give the voters a new object. */
   readonly changeFailure: string | undefined;
-  readonly seen: (object: string) => Pick<Seen, "object" | "failure"> | undefined;
+  readonly seen: (object: string) => Pick<Seen, "object" | "missed" | "failure"> | undefined;
 }
 
 /** Returns what a voter reports to health, `doctor` and the metrics. */
-export function witnessFactsOf({
-  address,
-  configuration,
-  leading,
-  changeFailure,
-  seen,
-}: WitnessKnowledge): WitnessFacts {
+export function witnessFactsOf(knowledge: WitnessKnowledge): WitnessFacts {
+  const { configuration, hasLeader, seen } = knowledge;
+  // A follower that lags is behind the notes for a moment, and then has a leader.
+  const isBehind =
+    !hasLeader &&
+    Object.values(objectsOf(configuration)).some((object) => seen(object)?.missed !== undefined);
+  return { ...stateOf(knowledge), ...(isBehind && { isBehind }) };
+}
+
+function stateOf({ address, configuration, leading, changeFailure, seen }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
   // A half that has claimed the outgoing object serves alone until the change has ended. But the change may have ended without this
   // voter, so a claim of the incoming object comes first.

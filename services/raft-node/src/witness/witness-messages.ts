@@ -7,10 +7,12 @@ import * as z from "zod";
 import { askFounding, serveFounding } from "../messages/founding-subject";
 
 const QUESTION = z.discriminatedUnion("kind", [
-  /** Asks a voter to race for an object of a test. */
+  /** Asks a voter to race for an object of a test. Without halves, it only looks for the object. */
   z.object({ kind: z.literal("witness-race"), object: z.string(), halves: z.array(ID).readonly() }),
   /** Tells the leader that a voter is about to stop. */
   z.object({ kind: z.literal("witness-stop"), member: ID.transform((id) => id as MemberId) }),
+  /** Tells another voter why the sender couldn't claim this object. It is repeated while that lasts. */
+  z.object({ kind: z.literal("witness-fault"), object: z.string(), why: z.string() }),
 ]);
 const ENVELOPE = z.object({
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),

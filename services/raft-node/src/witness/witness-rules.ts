@@ -1,13 +1,18 @@
 /**
- * Decides when the voters get a new object of the witness, and when a voter may stop without pausing writes. The rules are pure. None of them
+ * Decides when the voters get a new object of the witness, when a voter may stop without pausing writes, and when it writes a note. The rules are pure. None of them
  * can lose data, because Raft is safe with any new object and with none (`docs/internals/witness.md`). They only keep the cluster available.
  */
-import { couldBeQuorum, includesMajority, isQuorum } from "@quorate/quorum";
-import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
+import { couldBeQuorum, includesMajority, isQuorum, isVoter } from "@quorate/quorum";
+import { isJoint, type EntryId, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import { splitObjectAddress } from "@quorate/witness";
+import { NOTE_MS, splitObjectAddress } from "@quorate/witness";
 
 export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
+
+/** An idle voter's note only shows that the store still takes writes. */
+const IDLE_NOTE_MS = 3 * NOTE_MS;
+/** A claim takes three requests, one after the other. The rest is for a busy machine, and for a first attempt that fails. */
+const HEAD_START = { requests: 3, marginMs: 300 };
 
 export interface WitnessPlan {
   /** Empty: the witness is removed. */
@@ -76,10 +81,36 @@ export function mayRemoveWitness(status: LeaderStatus): boolean {
 export function judgeStop(stopping: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
   const { memberId, configuration, witness } = status;
   const up = votersThatAreUp(status);
-  const stays = (id: MemberId): boolean => id !== stopping && up.includes(id);
+  const stays = (id: MemberId): boolean =>
+    id !== stopping && up.includes(id) && witness?.stopping.includes(id) !== true;
   if (witness === undefined || !couldBeQuorum(configuration, stays)) return "go";
   if (isJoint(configuration)) return "wait";
   if (isQuorum(configuration, stays, witness.claims)) return "go";
   if (witness.object === "claimed" || witness.object === "missing") return "renew";
   return stopping === memberId && witness.isChangeFinished ? "go" : "wait";
+}
+
+/** Returns how long the other half leaves the object to the leader, so that the leader's side wins a partition. */
+export function headStartMs(latencyMs: number): number {
+  return HEAD_START.marginMs + HEAD_START.requests * latencyMs;
+}
+
+/** A voter writes only while it follows the present term. An old image of a disk would otherwise replace the note that forbids its claim. */
+export function entryToNote({
+  memberId,
+  configuration,
+  leader,
+  term,
+  committed,
+}: Pick<RaftStatus, "memberId" | "configuration" | "leader" | "term" | "committed">): EntryId | undefined {
+  return leader !== undefined && committed.term === term && isVoter(configuration, memberId)
+    ? committed
+    : undefined;
+}
+
+/** Somebody may run `quorate recover` at a voter that the leader doesn't hear. That command waits for the leader's next note. */
+export function noteIntervalMs(status: LeaderStatus, isUnchanged: boolean): number {
+  const missesVoter =
+    status.witness !== undefined && votersThatAreUp(status).length < status.configuration.incoming.length;
+  return isUnchanged && !missesVoter ? IDLE_NOTE_MS : NOTE_MS;
 }

@@ -30,8 +30,8 @@ const SEARCH_MS = 200;
 const AVOID_MS = 3000;
 /** After this long without any feed, "feed-lost" is reported. */
 const LOST_AFTER_MS = 5000;
-/** After this long without a leader, the fan-out is cut off. An election takes less. */
-const CUT_OFF_MS = 3000;
+/** The node says after how long without a leader the fan-out is cut off. But it is asked only once a second, and earlier builds don't say. */
+const CUT_OFF_MS_MIN = 3000;
 /** A node must name a leader for this long until its times without one are forgotten. One that flaps names a leader now and then. */
 const STEADY_MS = 3000;
 /** The near member is stuck if it applies nothing while the leader is ahead in so many answers. */
@@ -291,7 +291,8 @@ export class FeedFollower {
     this.#heardAt = this.#positionAt = this.dependencies.clock.now();
     if (position.atOwnSubject) this.#endShared();
     else if (this.#feed === undefined) return this.#share(followed);
-    this.dependencies.fanout.tell({ kind: "position", position, isCutOff: this.#leaderlessMs >= CUT_OFF_MS });
+    const isCutOff = this.#leaderlessMs >= Math.max(CUT_OFF_MS_MIN, position.leaderLostAfterMs ?? 0);
+    this.dependencies.fanout.tell({ kind: "position", position, isCutOff });
     if (position.leader === undefined) this.#leaderless += 1;
     const { leader } = this.#directory;
     // The node may be cut off from the others. Then the leader has newer events.

@@ -1,4 +1,3 @@
-import type { Clock, Timer } from "@quorate/base";
 import type { Subscription } from "@quorate/transport";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
@@ -8,11 +7,8 @@ import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-met
 export interface KeepAliveStreamsDependencies {
   readonly keepAlive: ApiMethod;
   readonly tracker: LeaderTracker;
-  readonly clock: Clock;
 }
 
-/** As in etcd, a stream that requires a leader ends after three election timeouts without one. */
-const ELECTION_TIMEOUTS_WITHOUT_LEADER = 3;
 /** Unanswered requests of one stream. The stream reads no more requests above it, which slows the client down. */
 const OUTSTANDING_MAX = 1000;
 
@@ -20,17 +16,12 @@ const OUTSTANDING_MAX = 1000;
 export class KeepAliveStreams {
   readonly #streams = new Set<KeepAliveStream>();
 
-  constructor(
-    /** The nodes' minimum election timeout, in milliseconds. */
-    private readonly electionTimeoutMs: number,
-    private readonly dependencies: KeepAliveStreamsDependencies,
-  ) {}
+  constructor(private readonly dependencies: KeepAliveStreamsDependencies) {}
 
   readonly open: StreamMethod = (context, sink) => {
     const stream = new KeepAliveStream(context, {
       ...this.dependencies,
       sink,
-      withoutLeaderMs: ELECTION_TIMEOUTS_WITHOUT_LEADER * this.electionTimeoutMs,
       ended: () => this.#streams.delete(stream),
     });
     this.#streams.add(stream);
@@ -53,8 +44,7 @@ interface Outstanding {
 /** One stream of renewals for any number of leases. Answers are sent in the order of the requests. */
 class KeepAliveStream implements StreamCall {
   readonly #outstanding: Outstanding[] = [];
-  #leaderChange: Subscription | undefined;
-  #withoutLeader: Timer | undefined;
+  #leaderLoss: Subscription | undefined;
   #isPaused = false;
   /** True while the client reads the answers too slowly. */
   #isBlocked = false;
@@ -65,7 +55,6 @@ class KeepAliveStream implements StreamCall {
     private readonly context: CallContext,
     private readonly dependencies: KeepAliveStreamsDependencies & {
       readonly sink: StreamSink;
-      readonly withoutLeaderMs: number;
       readonly ended: () => void;
     },
   ) {}
@@ -74,8 +63,7 @@ class KeepAliveStream implements StreamCall {
     const { tracker } = this.dependencies;
     if (!this.context.requireLeader) return;
     if (tracker.isLeaderless) return this.fail(definite("no-leader"));
-    this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
-    this.#leaderChanged();
+    this.#leaderLoss = tracker.onLoss(() => this.fail(definite("no-leader")));
   }
 
   receive(request: Uint8Array): void {
@@ -134,20 +122,9 @@ class KeepAliveStream implements StreamCall {
     else this.dependencies.sink.resume();
   }
 
-  #leaderChanged(): void {
-    const { tracker, clock, withoutLeaderMs } = this.dependencies;
-    if (tracker.leader !== undefined) {
-      this.#withoutLeader?.cancel();
-      this.#withoutLeader = undefined;
-    } else {
-      this.#withoutLeader ??= clock.setTimer(withoutLeaderMs, () => this.fail(definite("no-leader")));
-    }
-  }
-
   #end(): void {
     this.#ended = true;
-    this.#leaderChange?.unsubscribe();
-    this.#withoutLeader?.cancel();
+    this.#leaderLoss?.unsubscribe();
     for (const { call } of this.#outstanding) call?.abandon();
     this.#outstanding.length = 0;
     this.dependencies.ended();

@@ -24,7 +24,6 @@ class Bench {
     this.probe = new LeaderProbe(1000, {
       clock: this.time,
       tracker: this.tracker as unknown as LeaderTracker,
-      lost: () => undefined,
       queries: {
         status: (_member: bigint, _timeoutMs: number, answer: (status: NodeStatus | undefined) => void) =>
           void this.asked.push({ at: this.time.now(), answer }),

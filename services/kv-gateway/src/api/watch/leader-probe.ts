@@ -2,15 +2,10 @@ import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { NodeQueries } from "../../routing/node-queries";
 
-/** As in etcd, the leader counts as lost after this many checks in a row without one. */
-const LEADERLESS_CHECKS = 3;
-
 export interface LeaderProbeDependencies {
   readonly clock: Clock;
   readonly tracker: LeaderTracker;
   readonly queries: NodeQueries;
-  /** Ends the streams that require a leader. */
-  readonly lost: () => void;
 }
 
 /**
@@ -20,7 +15,6 @@ export interface LeaderProbeDependencies {
 export class LeaderProbe {
   #timer: Timer | undefined;
   #streams = 0;
-  #leaderlessChecks = 0;
 
   constructor(
     private readonly intervalMs: number,
@@ -31,7 +25,6 @@ export class LeaderProbe {
   acquire(): void {
     this.#streams += 1;
     if (this.#streams > 1) return;
-    this.#leaderlessChecks = 0;
     this.#timer = everyBeat(this.dependencies.clock, this.intervalMs, () => this.#probe());
   }
 
@@ -41,10 +34,8 @@ export class LeaderProbe {
   }
 
   #probe(): void {
-    const { tracker, queries, lost } = this.dependencies;
+    const { tracker, queries } = this.dependencies;
     const { leader } = tracker;
-    this.#leaderlessChecks = leader === undefined ? this.#leaderlessChecks + 1 : 0;
-    if (this.#leaderlessChecks >= LEADERLESS_CHECKS) lost();
     if (leader === undefined) return;
     queries.status(leader.member, this.intervalMs, (status) => {
       if (status === undefined) tracker.doubt(leader);

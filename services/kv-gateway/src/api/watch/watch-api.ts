@@ -98,14 +98,9 @@ export class WatchApi {
     });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
     this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
-    this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, {
-      clock,
-      tracker,
-      queries,
-      lost: () => {
-        for (const stream of [...this.#streams])
-          if (stream.requiresLeader) stream.fail(definite("no-leader"));
-      },
+    this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, { clock, tracker, queries });
+    tracker.onLoss(() => {
+      for (const stream of [...this.#streams]) if (stream.requiresLeader) stream.fail(definite("no-leader"));
     });
   }
 
@@ -144,7 +139,7 @@ export class WatchApi {
   }
 
   /**
-   * @param requireLeader Ends the stream if there is no leader now, or none for three election timeouts.
+   * @param requireLeader Ends the stream if there is no leader now, or none for longer than a failover takes.
    * @param startSpan Set if the watchers of this stream may be traced.
    * @param answerBytesMax The largest answer that the caller accepts.
    * @param watchable The ranges that the caller may watch. `undefined`: all.

@@ -2,7 +2,7 @@ import { Client, credentials, Metadata, type ClientDuplexStream, type ServiceErr
 import { systemClock, systemScheduler } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 import { testGateway, type TestGateway } from "../../../testing/test-gateway";
-import { KeepAliveStreams } from "../../api/lease/keep-alive-streams";
+import type { KeepAliveStreams } from "../../api/lease/keep-alive-streams";
 import type { ClientPort } from "../client-port/client-port";
 import { testPort } from "../../../testing/test-port";
 import { grpcServer } from "../../../testing/grpc-server";
@@ -20,13 +20,9 @@ describe("LeaseKeepAlive over gRPC", () => {
   let client: Client;
 
   beforeEach(async () => {
-    parts = testGateway({ clock: systemClock, scheduler: systemScheduler });
+    parts = testGateway({ clock: systemClock, scheduler: systemScheduler }, { electionTimeoutMs: 200 });
     const { gateway, nodes } = parts;
-    streams = new KeepAliveStreams(20, {
-      keepAlive: gateway.lease.keepAlive,
-      tracker: gateway.tracker,
-      clock: systemClock,
-    });
+    streams = gateway.keepAliveStreams;
     server = grpcServer({
       unary: {},
       streams: { "etcdserverpb.Lease/LeaseKeepAlive": streams.open },

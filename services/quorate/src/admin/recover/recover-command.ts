@@ -45,6 +45,14 @@ import {
 } from "./plan-recovery";
 import { holderOf, survey, surveyLines } from "./survey";
 import { deleteWitnessObjects, witnessLines } from "./witness-lines";
+import {
+  awaitNextNote,
+  mayBeAlive,
+  NOTE_WAIT_MS,
+  readWitness,
+  whoHasWritten,
+  type WitnessReading,
+} from "./witness-reading";
 import { shellWord } from "../../terminal/command-name";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
@@ -154,8 +162,14 @@ async function recover(flags: RecoverFlags): Promise<void> {
       "--keep needs the whole data of a member of this side. Run it on the machine of another member.",
     );
   const revision = revisionOf(choice, Date.now());
-  const witness = await witnessLines(chosen, found);
   const mayBeCopy = isCautious(place.read());
+  const reading = await readWitness(found);
+  // The notes beside a copy's object are those of its original, which a recovery of the copy leaves alone.
+  if (!mayBeCopy && mayBeAlive(reading, found)) {
+    say(`Watching the witness for ${NOTE_WAIT_MS / 1000} s, to make sure that the other voters don't run.`);
+    refuseIfAlive(reading, await awaitNextNote(reading, found), found);
+  }
+  const witness = witnessLines(chosen, found, reading);
   say(...planLines(choice, revision, witness.length > 0 && !mayBeCopy), ...witness);
   if (mayBeCopy)
     say(
@@ -170,8 +184,11 @@ async function recover(flags: RecoverFlags): Promise<void> {
       throw new CommandError(
         "A fuller copy has appeared meanwhile. Nothing was changed. Run the command again.",
       );
+    const latest = await readWitness(found);
+    if (!mayBeCopy) refuseIfAlive(reading, latest, found);
     if (
-      (await witnessLines(chosen, found)).some((line) => line.startsWith("LOST") && !witness.includes(line))
+      !mayBeCopy &&
+      witnessLines(chosen, found, latest).some((line) => line.startsWith("LOST") && !witness.includes(line))
     )
       throw new CommandError(
         "The other half has claimed the witness meanwhile. Nothing was changed. Run the command again.",
@@ -190,6 +207,15 @@ async function recover(flags: RecoverFlags): Promise<void> {
     `Recovered: ${memberOf(choice).name} is the cluster now, at revision ${revision}.${former}`,
     NEXT_STEPS,
   );
+}
+
+function refuseIfAlive(before: WitnessReading, after: WitnessReading, found: Survey): void {
+  const name = whoHasWritten(before, after, found);
+  if (name !== undefined)
+    throw new CommandError(
+      `The cluster lives (${name} has just written to the witness), so nothing was changed. A recovery would cause a split brain. ` +
+        `Repair the network between the members, or stop ${name} first.`,
+    );
 }
 
 export function planLines(choice: Choice, revision: number, deletesWitness: boolean): string[] {

@@ -1,12 +1,20 @@
 import type { Survey } from "@quorate/lifecycle";
 import { lossText } from "./witness-lines";
+import type { WitnessReading } from "./witness-reading";
 
 const votersOf = (...ids: bigint[]) =>
   ids.map((id) => ({ id, name: `m${id}`, role: "voter" })) as unknown as Survey["members"];
-const M2 = { name: "m2", memberId: 2n, revision: 9 };
+const M2 = {
+  name: "m2",
+  memberId: 2n,
+  revision: 9,
+  last: { term: 2, index: 20 },
+  lineage: { clusterId: 7n, ancestors: [] },
+};
+const without = (objects: WitnessReading["objects"]): WitnessReading => ({ objects, notes: [] });
 
 describe("what the witness says about a recovery from m2", () => {
-  it.each<[string, Parameters<typeof lossText>[0][number], RegExp]>([
+  it.each<[string, WitnessReading["objects"][number], RegExp]>([
     [
       "m1 has claimed it",
       { kind: "claimed", half: [1n] },
@@ -17,22 +25,63 @@ describe("what the witness says about a recovery from m2", () => {
     ["it is missing", { kind: "missing" }, /^May be lost: every write after revision 9\./],
     ["it can't be read", "no credentials", /^May be lost: .*no credentials\.$/],
   ])("if %s", (_case, found, expected) => {
-    expect(lossText([found], M2, votersOf(1n, 2n))).toMatch(expected);
+    expect(lossText(without([found]), M2, votersOf(1n, 2n))).toMatch(expected);
   });
 
   it.each([
     { kind: "open", version: "" },
     { kind: "claimed", half: [1n, 2n] },
   ] as const)("if it is $kind, and the other voters are a majority", (found) => {
-    expect(lossText([found], M2, votersOf(1n, 2n, 3n, 4n))).toContain(
+    expect(lossText(without([found]), M2, votersOf(1n, 2n, 3n, 4n))).toContain(
       "a majority may have gone on without m2",
     );
-    expect(lossText([found], M2, votersOf(1n, 2n))).not.toContain("majority");
+    expect(lossText(without([found]), M2, votersOf(1n, 2n))).not.toContain("majority");
+  });
+
+  const [OPEN, BY_M1, BY_M2] = [
+    { kind: "open", version: "" },
+    { kind: "claimed", half: [1n] },
+    { kind: "claimed", half: [2n] },
+  ] as const;
+  it.each([
+    [
+      "m1 has served alone, and stopped without a write",
+      BY_M1,
+      { isStopped: true },
+      /^No acknowledged write is missing: m1 stopped/,
+    ],
+    [
+      "m1 has served alone, and stopped after a write",
+      BY_M1,
+      { isStopped: true, committed: { term: 2, index: 21 } },
+      /^LOST/,
+    ],
+    ["m1 has served alone, and crashed", BY_M1, {}, /^LOST/],
+    ["the stop was in another lineage", BY_M1, { isStopped: true, clusterId: 8n }, /^LOST/],
+    ["m2 is an old image", OPEN, { committed: { term: 2, index: 21 } }, /^LOST: .* m1 had later writes/],
+    [
+      "m2 is an old image that has served alone",
+      BY_M2,
+      { member: 2n, committed: { term: 3, index: 9 } },
+      /^LOST: .* m2 had later/,
+    ],
+    ["m2 has all that is noted", OPEN, {}, /^The witness is open/],
+  ])("if %s", (_case, object, change, expected) => {
+    const note = {
+      member: 1n,
+      clusterId: 7n,
+      committed: M2.last,
+      writtenAt: 0,
+      latencyMs: 0,
+      isStopped: false,
+      ...change,
+    };
+    expect(lossText({ objects: [object], notes: [note] }, M2, votersOf(1n, 2n))).toMatch(expected);
   });
 
   it("if each half has claimed one object of a joint configuration", () => {
     const both = [1n, 2n].map((id) => ({ kind: "claimed", half: [id] }) as const);
     for (const objects of [both, both.toReversed()])
-      expect(lossText(objects, M2, votersOf(1n, 2n))).toMatch(/^LOST/);
+      expect(lossText(without(objects), M2, votersOf(1n, 2n))).toMatch(/^LOST/);
   });
 });

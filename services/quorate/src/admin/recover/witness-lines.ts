@@ -1,23 +1,15 @@
 import { hexId, messageOf, systemClock } from "@quorate/base";
-import type { FoundData, Survey } from "@quorate/lifecycle";
+import { compareLogEnds, isSameCluster, type FoundData, type Survey } from "@quorate/lifecycle";
 import { hasVote, includesMajority } from "@quorate/quorum";
-import { openWitnessStore, WitnessStores, type StoredObject } from "@quorate/witness";
+import { openWitnessStore, WitnessStores } from "@quorate/witness";
 import { timeText } from "../restore/point-notes";
+import type { WitnessReading } from "./witness-reading";
 
-/** Reads the objects of the witness, and says what they tell about a recovery from the chosen copy. */
-export async function witnessLines(
-  chosen: FoundData,
-  { witnessObjects = [], members }: Survey,
-): Promise<string[]> {
-  if (witnessObjects.length === 0) return [];
-  using stores = new WitnessStores({ clock: systemClock, open: openWitnessStore });
-  const all = await Promise.all(
-    witnessObjects.map((object) =>
-      stores.at(object, (store, name, signal) => store.read(name, signal)).catch(messageOf),
-    ),
-  );
+/** Says what the witness tells about a recovery from the chosen copy. */
+export function witnessLines(chosen: FoundData, { members }: Survey, reading: WitnessReading): string[] {
+  if (reading.objects.length === 0) return [];
   return [
-    lossText(all, chosen, members),
+    lossText(reading, chosen, members),
     "The recovered cluster has no witness, until its leader runs with --witness or you run `quorate witness set`.",
   ];
 }
@@ -43,14 +35,10 @@ export async function deleteWitnessObjects(
   return warnings;
 }
 
-/**
- * Of the two objects of a joint configuration, the one with the worse news counts. Each half may have claimed one of them.
- *
- * @param objects Each object, or why it can't be read.
- */
+/** Of the two objects of a joint configuration, the one with the worse news counts. Each half may have claimed one of them. */
 export function lossText(
-  objects: readonly (StoredObject | string)[],
-  chosen: Pick<FoundData, "name" | "memberId" | "revision">,
+  { objects, notes: allNotes }: WitnessReading,
+  chosen: Pick<FoundData, "name" | "memberId" | "revision" | "last" | "lineage">,
   members: Survey["members"],
 ): string {
   const isOwn = (half: readonly bigint[]): boolean => half.some((id) => id === chosen.memberId);
@@ -65,15 +53,27 @@ export function lossText(
     return `May be lost: ${later}, if another voter has served alone. The witness can't be read from here: ${found}.`;
   if (found.kind === "missing")
     return `May be lost: ${later}. The object of the witness is gone, so the voters may have gone on long after this copy.`;
+  const nameOf = (id: bigint): string => members.find((member) => member.id === id)?.name ?? hexId(id);
+  const notes = allNotes.filter((note) => isSameCluster(note, chosen.lineage));
+  const ahead = notes.find(({ committed }) => compareLogEnds(committed, chosen.last) > 0);
+  if (ahead !== undefined && (found.kind === "open" || isOwn(found.half)))
+    return `LOST: ${later}. The witness says that ${nameOf(ahead.member)} had later writes at ${timeText(ahead.writtenAt)}, so ${chosen.name} has lagged, or its disk has gone back in time.`;
   // A majority needs no claim, and may even have changed to an object that this copy doesn't know.
   const doubt = includesMajority(members.filter(hasVote), ({ id }) => id !== chosen.memberId)
     ? ` But a majority may have gone on without ${chosen.name}, and its writes would be lost.`
     : "";
   if (found.kind === "open")
     return `The witness is open: no half has claimed it.${doubt} Half of the voters take over without a recovery, if they run with whole data and reach it.`;
-  const names = found.half
-    .map((id) => members.find((member) => member.id === id)?.name ?? hexId(id))
-    .join(" and ");
+  const names = found.half.map(nameOf).join(" and ");
+  const stops = found.half.map((id) => notes.find(({ member, isStopped }) => member === id && isStopped));
+  // With two objects, each half may have served under one of them.
+  if (
+    !isOwn(found.half) &&
+    ahead === undefined &&
+    objects.length === 1 &&
+    stops.every((stop) => stop !== undefined)
+  )
+    return `No acknowledged write is missing: ${names} stopped in order at ${timeText(stops[0]!.writtenAt)}, and ${chosen.name} has every write until then. That holds unless ${names} ran again, and couldn't write to the witness.${doubt}`;
   const since = found.claimedAt === undefined ? "" : ` since ${timeText(found.claimedAt)}`;
   return isOwn(found.half)
     ? `The witness says that ${names} served alone${since}. So the data of ${chosen.name} have those writes, unless its disk has gone back in time.${doubt}`

@@ -1,0 +1,13 @@
+/** As in etcd. Even an election with a split vote is over by then. */
+const ELECTION_TIMEOUTS = 3;
+/** Half of the voters may wait for three election timeouts before they claim a witness. Then they need the store, and an election. */
+const CLAIM = { electionTimeouts: 1, ms: 2000 };
+
+/**
+ * Returns how long a cluster may be without a leader before its clients are told. Watches that require a leader, lease renewals and the
+ * watches of applications all end by this rule, so none of them ends during a failover that succeeds.
+ */
+export function leaderLostAfterMs(electionTimeoutMs: number, hasWitness: boolean): number {
+  const claimMs = hasWitness ? CLAIM.electionTimeouts * electionTimeoutMs + CLAIM.ms : 0;
+  return ELECTION_TIMEOUTS * electionTimeoutMs + claimMs;
+}
