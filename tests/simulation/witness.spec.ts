@@ -125,7 +125,7 @@ describe("a simulated cluster with a witness", () => {
 
   it.each([
     ["follower", 2000],
-    ["leader", 5000],
+    ["leader", 2000],
   ])("goes on after the death of its %s within %i ms, and takes it back", async (role, pauseMsMax) => {
     const cluster = await started(1);
     const victim = role === "leader" ? cluster.leader! : followerOf(cluster);
@@ -180,6 +180,53 @@ describe("a simulated cluster with a witness", () => {
     expect(await cluster.timeToWrite()).toBeLessThan(100);
     expect(factsOf(cluster.leader!)).toMatchObject({ state: "unknown", failure: "the store is down" });
   });
+
+  it.each([
+    ["read-only", "leader", /can't write to the store/],
+    ["read-only", "follower", /can't write to the store/],
+    ["unmounted", "leader", /missing|can't see the leader's new object/],
+    ["unmounted", "follower", /missing/],
+  ] as const)(
+    "reports no reserve at all voters while the store is %s at the %s, and keeps its object",
+    async (fault, role, why) => {
+      const cluster = await started(3);
+      const { configuration } = cluster.membership!;
+      const [victim, other] =
+        role === "leader" ? [cluster.leader!, followerOf(cluster)] : [followerOf(cluster), cluster.leader!];
+      cluster.witness.faults.set(victim.name, fault);
+      await cluster.pass(15_000);
+      expect(factsOf(victim)?.state).not.toBe("open");
+      expect(factsOf(other)).toMatchObject({
+        state: "unknown",
+        failure: expect.stringMatching(why) as string,
+      });
+      expect(await cluster.timeToWrite()).toBeLessThan(100);
+      expect(cluster.membership!.configuration).toEqual(configuration);
+      cluster.witness.faults.clear();
+      await untilProtected(cluster);
+    },
+  );
+
+  it.each([
+    ["leader", 0],
+    ["leader", 400],
+    ["follower", 0],
+    ["follower", 400],
+  ])(
+    "leaves the witness open if its %s is told to stop, and the other voter %i ms later",
+    async (role, laterMs) => {
+      const cluster = await started(3);
+      const both = [cluster.leader!, followerOf(cluster)];
+      let stopped = 0;
+      for (const host of role === "leader" ? both : both.toReversed()) {
+        void host.member!.node!.prepareStop(2000).then(() => (host.crash(), (stopped += 1)));
+        await cluster.pass(laterMs);
+      }
+      await cluster.until("both to stop", () => stopped === 2);
+      await cluster.pass(1000);
+      expect(cluster.witness.isOpen(cluster.membership!.configuration.incomingObject)).toBe(true);
+    },
+  );
 
   it.each([2, 4])(
     "of %i voters pauses no write for an election timeout while half after half restarts",

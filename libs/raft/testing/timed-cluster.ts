@@ -25,6 +25,8 @@ export class TimedCluster {
   readonly stalled = new Set<number>();
   /** The time until a request reaches the store. After `Infinity`, the shell reports a failure at once. */
   storeTicks = 0;
+  /** What the shell says with each answer. */
+  headStartTicks: number | undefined;
   isCut: (from: number, to: number) => boolean = () => false;
   #now = 0;
   readonly #due: { readonly at: number; readonly to: number; readonly input: () => RaftInput }[] = [];
@@ -114,7 +116,14 @@ export class TimedCluster {
     this.requests.push(request);
     const failure = { kind: "witness-answered", object: request.object, state: { kind: "unknown" } } as const;
     if (this.storeTicks === Infinity) this.#due.push({ at: this.#now, to, input: () => failure });
-    else this.#due.push({ at: this.#now + this.storeTicks, to, input: () => this.store.answer(request) });
+    else {
+      const { headStartTicks } = this;
+      const input = (): RaftInput => ({
+        ...this.store.answer(request),
+        ...(headStartTicks !== undefined && { headStartTicks }),
+      });
+      this.#due.push({ at: this.#now + this.storeTicks, to, input });
+    }
   }
 
   #settle(): void {

@@ -130,6 +130,33 @@ describe.each([
     expect(pauseAt(cluster, ...near)).toBe(0);
   });
 
+  describe("with a head start of four ticks", () => {
+    const prepared = (seed: number) => {
+      const cluster = Object.assign(start(1, seed), { headStartTicks: 4 });
+      cluster.advance(100);
+      return cluster;
+    };
+
+    it("go on without the leader right after it, whatever their random timeouts", () => {
+      const pauses = SEEDS.map((seed) => {
+        const cluster = prepared(seed);
+        for (const member of near) cluster.member(member).crash();
+        return pauseAt(cluster, ...far);
+      });
+      expect(new Set(pauses)).toEqual(new Set([16]));
+    });
+
+    it("leave only the first serving after a cut", () => {
+      const winners = SEEDS.map((seed) => {
+        const cluster = prepared(seed);
+        cluster.isCut = (from, to) => near.includes(from) !== near.includes(to);
+        cluster.advance(40);
+        return cluster.store.claims.get("o1")?.join();
+      });
+      expect(new Set(winners)).toEqual(new Set([near.join()]));
+    });
+  });
+
   it.each(["unreachable", "missing"])("both stop in a cut if the object is %s", (fault) => {
     const cluster = start(fault === "missing" ? 0 : Infinity);
     cluster.store.objects.clear();
@@ -175,6 +202,17 @@ describe("a member leaves the object to the other one", () => {
     cluster.advance(200);
     cluster.member(2).start();
     expect(pauseAt(cluster, 2)).toBe(30);
+  });
+
+  it.each([1, 2])("if it is member %i, and is about to stop", (stopping) => {
+    const cluster = new TimedCluster(2);
+    cluster.step(stopping, { kind: "member-stops", member: idOf(stopping) });
+    cluster.step(stopping, { kind: "member-stops", member: idOf(3 - stopping) });
+    cluster.member(3 - stopping).crash();
+    cluster.advance(90);
+    expect(cluster.store.claims.size).toBe(0);
+    // The stop has not come.
+    expect(pauseAt(cluster, stopping)).toBeLessThan(40);
   });
 
   it("if that one knows a committed entry which its own disk has forgotten", () => {

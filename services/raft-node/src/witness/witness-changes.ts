@@ -215,7 +215,8 @@ export class WitnessChanges {
     const { stores, status } = this.dependencies;
     const isMajority = (voters: readonly MemberId[]): boolean =>
       includesMajority(status().configuration.incoming, (id) => voters.includes(id));
-    const up = votersThatAreUp(status());
+    // A voter that is about to stop may be waiting for this very object.
+    const up = votersThatAreUp({ ...status(), witness: undefined });
     if (needsMajority && !isMajority(up))
       throw new Error("a majority of the voters must be up to see a new object");
     const name = this.#newName();
