@@ -1,6 +1,8 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { syncedDuring } from "../../files/testing/synced-during";
 import { describeWitnessStore, NEVER, testAsVoters } from "../testing/witness-store.contract";
 import { DirectoryStore } from "./directory-store";
 
@@ -27,6 +29,46 @@ describe("a directory of a witness", () => {
     mkdirSync(join(directory, "object"));
     for (const file of files) writeFileSync(join(directory, "object", file), "");
     expect(await new DirectoryStore(directory).read("object", NEVER)).toMatchObject(expected);
+  });
+
+  it("syncs a file under its new name, which is all that SMB makes durable", async () => {
+    const directory = newDirectory();
+    const [one, other] = [new DirectoryStore(directory), new DirectoryStore(directory)];
+    const pathOf = (file: string): string => join(directory, "object", file);
+    expect(await syncedDuring(() => one.create("object", NEVER))).toContain(pathOf("1.open"));
+    const claim = pathOf("1.claimed-a1");
+    expect(await syncedDuring(() => one.swap("object", "1.open", [0xa1n], NEVER))).toContain(claim);
+    expect(await syncedDuring(() => other.read("object", NEVER))).toContain(claim);
+    expect(await syncedDuring(() => one.writeNote("object", 0xa1n, "text", NEVER))).toContain(
+      pathOf("note-a1.json"),
+    );
+  });
+
+  it("keeps the time of a claim while notes are written", async () => {
+    const directory = newDirectory();
+    const store = new DirectoryStore(directory);
+    await store.create("object", NEVER);
+    await store.swap("object", "1.open", [1n], NEVER);
+    const claimed = await store.read("object", NEVER);
+    const changedAt = (): number => statSync(join(directory, "object")).ctimeMs;
+    // File times are coarse, so one note may not move the folder's time.
+    for (const before = changedAt(); changedAt() < before + 2;)
+      await store.writeNote("object", 1n, "text", NEVER);
+    expect(claimed).toHaveProperty("claimedAt", expect.any(Number));
+    expect(await store.read("object", NEVER)).toEqual(claimed);
+  });
+
+  it("deletes an object while another voter writes its note", async () => {
+    const directory = newDirectory();
+    const [one, other] = [new DirectoryStore(directory), new DirectoryStore(directory)];
+    for (let round = 0; round < 20; round += 1) {
+      await one.create("object", NEVER);
+      const deleted = one.delete("object", NEVER);
+      // Each round begins the note at another step of the deletion.
+      for (let step = 0; step < round % 10; step += 1) await stat(directory);
+      await Promise.all([deleted, other.writeNote("object", 2n, "text", NEVER)]);
+      expect(readdirSync(directory)).toEqual([]);
+    }
   });
 
   it("is not created", async () => {

@@ -29,9 +29,9 @@ export class DirectoryStore implements WitnessStore {
         throw new Error(`the directory ${this.directory} doesn't exist. Is its share mounted?`);
       if (await failsWith("EEXIST", mkdir(folder))) return false;
       await this.#share(folder, 0o777);
-      await writeFile(join(folder, OPEN), "", { flag: "wx", flush: true });
+      await writeFile(join(folder, OPEN), "", { flag: "wx" });
       await this.#share(join(folder, OPEN), 0o666);
-      await syncDirectoryAsync(folder);
+      await syncName(folder, OPEN);
       await syncDirectoryAsync(this.directory);
       return true;
     });
@@ -64,7 +64,9 @@ export class DirectoryStore implements WitnessStore {
   }
 
   delete(name: string, signal: AbortSignal): Promise<void> {
-    return this.#inTurn(signal, () => rm(join(this.directory, name), { recursive: true, force: true }));
+    // Another voter may add a note just before the emptied folder is removed.
+    const options = { recursive: true, force: true, maxRetries: 3 };
+    return this.#inTurn(signal, () => rm(join(this.directory, name), options));
   }
 
   readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined> {

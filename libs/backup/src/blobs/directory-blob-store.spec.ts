@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { syncedDuring } from "../../../files/testing/synced-during";
 import { contentOf, describeBlobStore, listed, pieces } from "../../testing/blob-store.contract";
 import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobExistsError, BlobStoreError } from "./errors";
@@ -59,6 +60,13 @@ describe("DirectoryBlobStore", () => {
     for (const result of written)
       if (result.status === "rejected") expect(result.reason).toBeInstanceOf(BlobExistsError);
     expect(readdirSync(join(path, ".unfinished"))).toEqual([]);
+  });
+
+  it.each([undefined, noHardLinks])("syncs a blob under its final name, as SMB needs (%p)", async (link) => {
+    const path = fresh();
+    await using store = await DirectoryBlobStore.open(path, link);
+    const synced = await syncedDuring(() => store.write("a/b", pieces(Buffer.from("x"))));
+    expect(synced).toContain(join(path, "a/b"));
   });
 
   it("is not created by who only reads", async () => {
