@@ -48,6 +48,8 @@ export async function openS3Store(address: URL, warn?: (text: string) => void): 
 class S3Store implements WitnessStore {
   /** Ceph and others send an ETag in quotes, but never find it equal in that form. */
   #wantsUnquoted = false;
+  /** The objects for which a swap is under way. */
+  readonly #swapping = new Set<string>();
 
   constructor(
     private readonly bucket: S3Bucket,
@@ -78,24 +80,31 @@ class S3Store implements WitnessStore {
   }
 
   async swap(name: string, version: string, half: readonly bigint[], signal: AbortSignal): Promise<boolean> {
+    const isFirst = !this.#swapping.has(name);
     const isUnchanged = async (): Promise<boolean> =>
       (await this.#get(keyOf(name), signal))?.ETag === version;
     const put = (IfMatch: string): Promise<unknown> => {
       let attempts = 0;
-      // Of many throttled swaps, only one needs its turn.
+      // Concurrent swaps that are throttled would take a second each, so they give up once the object has changed. The first one
+      // always lets the server decide. Otherwise the test of a store couldn't find a server that throttles and ignores the condition.
       const attempt = async (): Promise<unknown> =>
-        ((attempts += 1) === 1 || (await isUnchanged())) &&
+        (isFirst || (attempts += 1) === 1 || (await isUnchanged())) &&
         this.#put(keyOf(name), textOf({ name, half: half.map(hexId) }), { IfMatch }, signal);
       return patiently(attempt, signal);
     };
-    const sent = this.#wantsUnquoted ? unquoted(version) : version;
-    let outcome = await put(sent);
-    // Another server might ignore a condition without quotes. So that form is used only after a refusal that was wrong.
-    if (outcome === 412 && sent !== unquoted(version) && (await isUnchanged())) {
-      outcome = await put(unquoted(version));
-      this.#wantsUnquoted ||= outcome === "written";
+    this.#swapping.add(name);
+    try {
+      const sent = this.#wantsUnquoted ? unquoted(version) : version;
+      let outcome = await put(sent);
+      // Another server might ignore a condition without quotes. So that form is used only after a refusal that was wrong.
+      if (outcome === 412 && sent !== unquoted(version) && (await isUnchanged())) {
+        outcome = await put(unquoted(version));
+        this.#wantsUnquoted ||= outcome === "written";
+      }
+      return outcome === "written" && (await this.#isMarked(name, signal));
+    } finally {
+      if (isFirst) this.#swapping.delete(name);
     }
-    return outcome === "written" && (await this.#isMarked(name, signal));
   }
 
   async delete(name: string, signal: AbortSignal): Promise<void> {
