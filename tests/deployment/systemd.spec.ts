@@ -45,6 +45,14 @@ describe("the systemd units", () => {
     );
   });
 
+  it.each(["quorate-member.service", "raft-node@.service", "backup-agent@.service"])(
+    "%s: waits for remote mounts, but doesn't need them",
+    (file) => {
+      // With Wants=, each restart would try a failed mount again, and wait for it.
+      expect(textOf(file).match(/^\w+(?==.*\bremote-fs\.target\b)/gm)).toEqual(["After"]);
+    },
+  );
+
   it("cover every exit code", () => {
     const codes = [...Object.values(EXIT), ...Object.values(STATELESS_EXIT)].filter((code) => code !== 0);
     expect(codes.filter((code) => ![...LEFT_DOWN, ...STARTED_AGAIN].includes(code))).toEqual([]);
