@@ -3,6 +3,9 @@ import { HttpCaller } from "../harness/http-caller";
 /** The user of the clients under test. */
 export const CLIENT = { username: "client", password: "client's" } as const;
 
+/** The value of `--user` for the administrator. */
+export const ROOT_LOGIN = "root:root's";
+
 /** Turns authentication on. `CLIENT` may then use the keys with these prefixes, and nothing else. */
 export async function enableUsers(address: string, ...prefixes: readonly string[]): Promise<void> {
   const http = new HttpCaller(address);

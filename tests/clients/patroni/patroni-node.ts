@@ -39,6 +39,12 @@ export interface PatroniMember {
   readonly timeline?: number;
 }
 
+/** Patroni's settings of these names, in seconds. The primary steps down if the store fails for longer than `retry_timeout`. */
+export type PatroniTiming = Readonly<Record<"ttl" | "loop_wait" | "retry_timeout", number>>;
+
+/** The smallest TTL that Patroni accepts, and the longest `retry_timeout` that fits it. */
+const QUICK_FAILOVER: PatroniTiming = { ttl: 20, loop_wait: 1, retry_timeout: 9 };
+
 /** A PostgreSQL server with its Patroni. */
 export class PatroniNode {
   readonly #process: KeptProcess;
@@ -60,11 +66,16 @@ export class PatroniNode {
   }
 
   /** @param gateways `host:port` of the gateways that Patroni may use. */
-  static async create(place: string, name: string, gateways: readonly string[]): Promise<PatroniNode> {
+  static async create(
+    place: string,
+    name: string,
+    gateways: readonly string[],
+    timing = QUICK_FAILOVER,
+  ): Promise<PatroniNode> {
     const [api, postgres] = (await freePorts(2)) as [number, number];
     const folder = join(place, name);
     await mkdir(folder, { mode: 0o700 });
-    const configuration = configurationOf(name, folder, { api, postgres }, gateways);
+    const configuration = configurationOf(name, folder, { api, postgres }, gateways, timing);
     await writeFile(join(folder, "patroni.yaml"), JSON.stringify(configuration));
     const id = async (which: string): Promise<number> => Number(await succeed("id", [which, USER]));
     await chown(folder, await id("-u"), await id("-g"));
@@ -115,6 +126,7 @@ function configurationOf(
   folder: string,
   ports: { readonly api: number; readonly postgres: number },
   gateways: readonly string[],
+  timing: PatroniTiming,
 ): unknown {
   const [api, postgres] = [`127.0.0.1:${ports.api}`, `127.0.0.1:${ports.postgres}`];
   return {
@@ -124,14 +136,7 @@ function configurationOf(
     // Otherwise it asks for the list of members before it logs in, which the latest versions of etcd refuse, too.
     etcd3: { hosts: gateways, use_proxies: true, ...CLIENT },
     bootstrap: {
-      dcs: {
-        // The smallest TTL that Patroni accepts.
-        ttl: 20,
-        loop_wait: 1,
-        // The longest that fits this TTL; the default is 10. The primary steps down if an election in the store takes longer.
-        retry_timeout: 9,
-        postgresql: { use_pg_rewind: true },
-      },
+      dcs: { ...timing, postgresql: { use_pg_rewind: true } },
       initdb: [{ encoding: "UTF8" }, "data-checksums"],
       pg_hba: ["host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust"],
     },

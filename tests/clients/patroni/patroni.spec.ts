@@ -1,13 +1,15 @@
 import { chmod } from "node:fs/promises";
 
+import { succeed } from "../../harness/child-process";
 import { HttpCaller } from "../../harness/http-caller";
 import { eventually } from "../../harness/eventually";
 import { MemberCluster } from "../../harness/member-cluster";
 import { leaderOf } from "../../harness/member-states";
 import { QuorateCluster } from "../../harness/quorate-cluster";
+import { nodeExecutable, serviceMain } from "../../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../../harness/temporary-folder";
-import { enableUsers } from "../users";
-import { missingForPatroni, PatroniNode, type PatroniMember } from "./patroni-node";
+import { enableUsers, ROOT_LOGIN } from "../users";
+import { missingForPatroni, PatroniNode, type PatroniMember, type PatroniTiming } from "./patroni-node";
 
 jest.setTimeout(120_000);
 
@@ -97,27 +99,91 @@ describeWithPatroni("two servers of PostgreSQL under Patroni", () => {
   });
 });
 
+/** Waits until both members say that either of them may be lost. */
+async function untilWitnessOpen(members: MemberCluster): Promise<void> {
+  for (const { address } of members.plans)
+    await eventually("an open witness", { withinMs: 120_000, everyMs: 200 }, async () => {
+      const { text } = await new HttpCaller(address).get("/metrics");
+      return (
+        text.includes("\nquorate_witness_available 1\n") &&
+        text.includes("\nquorate_witness_claimed 0\n") &&
+        (await new HttpCaller(address).get("/health")).text.includes('"reason":""')
+      );
+    });
+}
+
+/** Starts two members with a witness, and beside each a Patroni of the same name that uses only this member. */
+async function twoSites(
+  stack: AsyncDisposableStack,
+  flags: readonly string[] = [],
+  timing?: PatroniTiming,
+): Promise<{ members: MemberCluster; nodes: readonly PatroniNode[] }> {
+  const folder = stack.use(await temporaryFolder("patroni"));
+  const witness = stack.use(await temporaryFolder("witness"));
+  await chmod(folder.path, 0o755);
+  const members = stack.use(
+    await MemberCluster.plan({ members: 2, flags: [`--witness=file://${witness.path}`, ...flags] }),
+  );
+  members.startFounders();
+  await untilWitnessOpen(members);
+  await enableUsers(members.plans[0]!.address, "/service/");
+  const nodes = await Promise.all(
+    members.plans.map(({ name, address }) => PatroniNode.create(folder.path, name, [address], timing)),
+  );
+  for (const node of nodes) stack.adopt(node, () => node.kill()).start();
+  return { members, nodes };
+}
+
+/** Moves the leadership of the store to this member. */
+async function lead(members: MemberCluster, name: string): Promise<void> {
+  const endpoints = members.plans.map(({ address }) => address).join();
+  const quorate = (...words: readonly string[]): Promise<string> =>
+    succeed(nodeExecutable, [
+      serviceMain("quorate"),
+      ...words,
+      `--endpoints=${endpoints}`,
+      `--user=${ROOT_LOGIN}`,
+    ]);
+  const rows = (await quorate("member", "list")).split("\n").map((line) => line.split(", "));
+  await quorate("move-leader", rows.find((row) => row[2] === name)![0]!);
+  await eventually(`${name} to lead`, { withinMs: 60_000, everyMs: 200 }, async () => {
+    const { text } = await new HttpCaller(members.planOf(name).address).get("/metrics");
+    return text.includes("\netcd_server_is_leader 1\n");
+  });
+}
+
 describeWithPatroni("two sites, each with PostgreSQL and one member, and a witness", () => {
+  it("keep their primary through the loss of the other site, whichever member has led", async () => {
+    await using stack = new AsyncDisposableStack();
+    // Patroni's installers set this election timeout. `ttl` and `retry_timeout` are Patroni's defaults. With its `loop_wait` of 10 s, a
+    // request could miss most of the failover by chance.
+    const timing = { ttl: 30, loop_wait: 1, retry_timeout: 10 };
+    const { members, nodes } = await twoSites(stack, ["--election-timeout=5000"], timing);
+    const { primary, replica, timeline } = await pair(nodes);
+    await primary.sql("CREATE TABLE orders (id integer)");
+    const renewals = (): number => primary.log.split("the leader with the lock").length;
+
+    for (const [round, leader] of [replica, primary].entries()) {
+      await untilWitnessOpen(members);
+      await lead(members, leader.name);
+      await Promise.all([replica.kill(), members.kill(replica.name)]);
+      const before = renewals();
+      await eventually("the primary to renew its lock", { withinMs: 60_000 }, () => renewals() > before + 2);
+      expect(primary.log).not.toMatch(/demot/i);
+      await primary.sql(`INSERT INTO orders VALUES (${round})`);
+
+      members.start(replica.name);
+      replica.start();
+      const after = await pair(nodes);
+      expect([after.primary.name, after.timeline]).toEqual([primary.name, timeline]);
+      await untilReplicated(replica, round + 1);
+    }
+    expect(primary.log).not.toMatch(/demot/i);
+  }, 480_000);
+
   it("fail over when the primary's site is lost, and take that site back", async () => {
     await using stack = new AsyncDisposableStack();
-    const [folder, witness] = [
-      stack.use(await temporaryFolder("patroni")),
-      stack.use(await temporaryFolder("witness")),
-    ];
-    await chmod(folder.path, 0o755);
-    const members = stack.use(
-      await MemberCluster.plan({ members: 2, flags: [`--witness=file://${witness.path}`] }),
-    );
-    members.startFounders();
-    for (const { address } of members.plans)
-      await eventually("an open witness", { withinMs: 60_000, everyMs: 200 }, async () =>
-        (await new HttpCaller(address).post("/v3/maintenance/status", {})).text.includes('"witness":"open"'),
-      );
-    await enableUsers(members.plans[0]!.address, "/service/");
-    const nodes = await Promise.all(
-      members.plans.map(({ name, address }) => PatroniNode.create(folder.path, name, [address])),
-    );
-    for (const node of nodes) stack.adopt(node, () => node.kill()).start();
+    const { members, nodes } = await twoSites(stack);
     const { primary: lost, replica: next } = await pair(nodes);
     await lost.sql("CREATE TABLE orders AS SELECT generate_series(1, 100) AS id");
     await untilReplicated(next, 100);
