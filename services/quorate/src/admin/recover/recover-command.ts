@@ -44,13 +44,14 @@ import {
   type Choice,
 } from "./plan-recovery";
 import { holderOf, survey, surveyLines } from "./survey";
-import { deleteWitnessObjects, witnessLines } from "./witness-lines";
+import { deleteWitnessObjects, harmlessStops, witnessLines } from "./witness-lines";
 import {
   awaitNextNote,
   mayBeAlive,
   NOTE_WAIT_MS,
   readWitness,
-  whoHasWritten,
+  isComplete,
+  newNote,
   type WitnessReading,
 } from "./witness-reading";
 import { shellWord } from "../../terminal/command-name";
@@ -163,14 +164,14 @@ async function recover(flags: RecoverFlags): Promise<void> {
     );
   const revision = revisionOf(choice, Date.now());
   const mayBeCopy = isCautious(place.read());
-  const reading = await readWitness(found);
-  // The notes beside a copy's object are those of its original, which a recovery of the copy leaves alone.
-  if (!mayBeCopy && mayBeAlive(reading, found)) {
-    say(`Watching the witness for ${NOTE_WAIT_MS / 1000} s, to make sure that the other voters don't run.`);
-    refuseIfAlive(reading, await awaitNextNote(reading, found), found);
-  }
+  const reading = await watchWitness(found, mayBeCopy);
   const witness = witnessLines(chosen, found, reading);
-  say(...planLines(choice, revision, witness.length > 0 && !mayBeCopy), ...witness);
+  const stops = harmlessStops(reading, chosen, found.members);
+  const gaps = found.gaps.filter(({ memberId }) => !stops.some(({ member }) => member === memberId));
+  say(
+    ...planLines({ ...choice, found: { ...found, gaps } }, revision, witness.length > 0 && !mayBeCopy),
+    ...witness,
+  );
   if (mayBeCopy)
     say(
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
@@ -185,7 +186,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
         "A fuller copy has appeared meanwhile. Nothing was changed. Run the command again.",
       );
     const latest = await readWitness(found);
-    if (!mayBeCopy) refuseIfAlive(reading, latest, found);
+    if (!mayBeCopy) refuseAfterNewNote(reading, latest, found);
     if (
       !mayBeCopy &&
       witnessLines(chosen, found, latest).some((line) => line.startsWith("LOST") && !witness.includes(line))
@@ -209,13 +210,29 @@ async function recover(flags: RecoverFlags): Promise<void> {
   );
 }
 
-function refuseIfAlive(before: WitnessReading, after: WitnessReading, found: Survey): void {
-  const name = whoHasWritten(before, after, found);
-  if (name !== undefined)
-    throw new CommandError(
-      `The cluster lives (${name} has just written to the witness), so nothing was changed. A recovery would cause a split brain. ` +
-        `Repair the network between the members, or stop ${name} first.`,
-    );
+/** @param mayBeCopy The notes may then be those of the original, which a recovery of its copy leaves alone. */
+async function watchWitness(found: Survey, mayBeCopy: boolean): Promise<WitnessReading> {
+  const first = await readWitness(found);
+  const before = isComplete(first) ? first : await readWitness(found);
+  if (!isComplete(before) || !mayBeAlive(before, found)) return before;
+  say(`Watching the witness for ${NOTE_WAIT_MS / 1000} s, to make sure that the other voters don't run.`);
+  const after = await awaitNextNote(before, found);
+  if (!mayBeCopy) refuseAfterNewNote(before, after, found);
+  else if (newNote(before, after) !== undefined)
+    say("Warning: a voter has just written to the witness. So the cluster of these data lives.");
+  return after;
+}
+
+function refuseAfterNewNote(before: WitnessReading, after: WitnessReading, { members }: Survey): void {
+  const note = newNote(before, after);
+  if (note === undefined) return;
+  const name = members.find(({ id }) => id === note.member)?.name ?? hexId(note.member);
+  throw new CommandError(
+    note.isStopped || !isComplete(before)
+      ? `The witness has news of ${name}. Nothing was changed. Run the command again.`
+      : `The cluster lives (${name} has just written to the witness), so nothing was changed. A recovery would cause a split brain. ` +
+          `Repair the network between the members, or stop ${name} first.`,
+  );
 }
 
 export function planLines(choice: Choice, revision: number, deletesWitness: boolean): string[] {

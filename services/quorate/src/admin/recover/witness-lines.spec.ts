@@ -79,6 +79,15 @@ describe("what the witness says about a recovery from m2", () => {
     expect(lossText({ objects: [object], notes: [note] }, M2, votersOf(1n, 2n))).toMatch(expected);
   });
 
+  it("if a half has stopped in order, but a majority may have gone on", () => {
+    const stop = { clusterId: 7n, committed: M2.last, writtenAt: 0, latencyMs: 0, isStopped: true };
+    const reading = {
+      objects: [{ kind: "claimed", half: [1n, 3n] } as const],
+      notes: [1n, 3n].map((member) => ({ ...stop, member })),
+    };
+    expect(lossText(reading, M2, votersOf(1n, 2n, 3n, 4n))).toMatch(/^LOST/);
+  });
+
   it("if each half has claimed one object of a joint configuration", () => {
     const both = [1n, 2n].map((id) => ({ kind: "claimed", half: [id] }) as const);
     for (const objects of [both, both.toReversed()])

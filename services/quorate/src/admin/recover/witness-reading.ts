@@ -1,4 +1,4 @@
-import { hexId, messageOf, pause, systemClock, type Clock } from "@quorate/base";
+import { messageOf, pause, systemClock, type Clock } from "@quorate/base";
 import type { Survey } from "@quorate/lifecycle";
 import { hasVote } from "@quorate/quorum";
 import {
@@ -52,22 +52,15 @@ export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boole
   return notes.some(({ member, isStopped }) => !isStopped && !isFound(member));
 }
 
-/** Returns the name of a voter that has written a note between two readings. Only one that runs does so. */
-export function whoHasWritten(
-  before: WitnessReading,
-  after: WitnessReading,
-  { members }: Survey,
-): string | undefined {
-  const isNew = (note: ProgressNote): boolean =>
-    !before.notes.some(
-      (old) =>
-        old.member === note.member && old.writtenAt === note.writtenAt && old.isStopped === note.isStopped,
-    );
-  // Notes that could not be read before are no news.
-  const id = before.objects.some((one) => typeof one === "string")
-    ? undefined
-    : after.notes.find(isNew)?.member;
-  return id === undefined ? undefined : (members.find((member) => member.id === id)?.name ?? hexId(id));
+export function isComplete({ objects }: WitnessReading): boolean {
+  return objects.every((one) => typeof one !== "string");
+}
+
+/** Returns a note that was written between two readings. Only a voter that runs, or that has just stopped, writes one. */
+export function newNote(before: WitnessReading, after: WitnessReading): ProgressNote | undefined {
+  const isSame = (one: ProgressNote, other: ProgressNote): boolean =>
+    one.member === other.member && one.writtenAt === other.writtenAt && one.isStopped === other.isStopped;
+  return after.notes.find((note) => !before.notes.some((old) => isSame(old, note)));
 }
 
 /** Reads the witness until a note changes, or none has for so long that their writers must be gone. Clocks may differ, so no age tells that. */
@@ -80,6 +73,6 @@ export async function awaitNextNote(
   for (;;) {
     await pause(POLL_MS, way.clock);
     const after = await readWitness(survey, way);
-    if (way.clock.now() >= end || whoHasWritten(before, after, survey) !== undefined) return after;
+    if (way.clock.now() >= end || newNote(before, after) !== undefined) return after;
   }
 }
