@@ -316,6 +316,7 @@ function nodeMetrics() {
       counts,
       standbys: () => ({ 2: { name: "m2" } }),
       witness: () => ({ state: "open" }),
+      keptWrites: () => [],
       recovery: () => ({ command: "quorate recover" }),
       roundTrips,
       waits: waitHistograms(),

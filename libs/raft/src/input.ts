@@ -105,7 +105,7 @@ export type RaftInput =
       readonly kind: "witness-answered";
       readonly object: string;
       readonly state: ObjectState;
-      /** How long a leader needs for a claim, by the store's latency. Other members leave it this time. Default: as before. */
+      /** How long a leader needs for a claim, by the store's latency. Other members leave it this time. If it is missing, the last value stays. */
       readonly headStartTicks?: number;
     }
   /**

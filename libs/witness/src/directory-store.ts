@@ -95,12 +95,14 @@ export class DirectoryStore implements WitnessStore {
    * user ids. Many shares have no owners and refuse this. If it was needed, the test of the store fails.
    */
   async #share(path: string, modeMax: number): Promise<void> {
-    const { mode, gid } = await stat(this.directory);
-    await chown(path, -1, gid).then(
-      () => chmod(path, mode & modeMax).catch(() => undefined),
-      // The file has another group, which gets no more than all users.
-      () => chmod(path, (mode & 0o707 & modeMax) | ((mode & 0o007 & modeMax) << 3)).catch(() => undefined),
+    const [{ mode, gid }, own] = [await stat(this.directory), await stat(path)];
+    const hasGroup = await chown(path, -1, gid).then(
+      () => true,
+      () => false,
     );
+    // Another group gets no more than all users. Bits are only added, because those of the group are also the mask of an ACL.
+    const wanted = (hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
+    if ((own.mode & wanted) !== wanted) await chmod(path, (own.mode & 0o777) | wanted).catch(() => undefined);
   }
 
   /** Runs one request at a time. A share that hangs then blocks only one of the few threads that Node has for all files. */

@@ -143,7 +143,18 @@ describe.each([
         for (const member of near) cluster.member(member).crash();
         return pauseAt(cluster, ...far);
       });
-      expect(new Set(pauses)).toEqual(new Set([16]));
+      expect(maxOf(pauses)).toBeLessThanOrEqual(near.length === 1 ? 16 : 19);
+    });
+
+    it("claim nothing if they start together", () => {
+      const claims = SEEDS.map((seed) => {
+        const cluster = prepared(seed);
+        for (const member of [...near, ...far]) cluster.member(member).crash();
+        for (const member of [...near, ...far]) cluster.member(member).start();
+        cluster.advance(60);
+        return cluster.store.claims.size;
+      });
+      expect(claims.filter(Boolean)).toEqual([]);
     });
 
     it("leave only the first serving after a cut", () => {
@@ -189,6 +200,18 @@ describe.each([
     }
     expect(pauseAt(cluster, 1)).toBe(0);
   });
+});
+
+it("three of four voters elect a leader without a claim, also after a short head start", () => {
+  const claims = SEEDS.map((seed) => {
+    const cluster = Object.assign(new TimedCluster(4, seed), { headStartTicks: 4 });
+    cluster.advance(100);
+    cluster.member(1).crash();
+    pauseAt(cluster, 2, 3, 4);
+    cluster.advance(30);
+    return cluster.store.claims.size;
+  });
+  expect(claims.filter(Boolean)).toEqual([]);
 });
 
 describe("a member leaves the object to the other one", () => {

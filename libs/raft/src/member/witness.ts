@@ -76,9 +76,13 @@ export class Witness {
     return this.#now < this.#stoppingUntil;
   }
 
-  /** True at the tick at which the leader's head start ends. */
+  /** True one tick before the leader's head start ends. A member must ask for pre-votes by then, whatever its random timeout. */
   get isClaimDue(): boolean {
-    return this.isInUse && this.#now - this.#leaderAt === this.#leaderlessTicks;
+    if (!this.isInUse) return false;
+    const { incoming } = this.member.configuration;
+    // If the others are a majority, they would split their votes by asking at the same time.
+    const place = incoming.length > 2 ? incoming.indexOf(this.options.memberId) : 0;
+    return this.#now - this.#leaderAt === this.#leaderlessTicks - 1 + Math.max(0, place);
   }
 
   /** A leader claims at the first tick after an election timeout of silence. */

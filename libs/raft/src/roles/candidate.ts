@@ -128,7 +128,6 @@ export class CandidateRole implements RoleBehaviour {
   #count(from: MemberId, granted: boolean): void {
     if (this.#votes.has(from)) return;
     this.#votes.set(from, granted);
-    this.#claimIfDue();
     this.#decide();
   }
 

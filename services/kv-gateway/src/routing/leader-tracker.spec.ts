@@ -1,3 +1,4 @@
+import { encodeLeaderNotice, leaderLostAfterMs, type LeaderNotice } from "@quorate/wire";
 import { Bench, memberId } from "../../testing/bench";
 import type { ScriptedNode } from "../../testing/scripted-node";
 import { LeaderTracker } from "./leader-tracker";
@@ -28,6 +29,33 @@ describe("LeaderTracker", () => {
     bench.time.advance(200);
     expect(bench.tracker.leader).toMatchObject({ member: 1n, term: 5 });
   });
+
+  it.each([
+    ["an earlier build", undefined, 3000],
+    ["a node with a witness", leaderLostAfterMs(1000, true), 6000],
+  ])(
+    "reports the loss of the leader once, as late as %s says, and not after a failover",
+    (_, toldMs, afterMs) => {
+      const { tracker, time, transport, subjects } = new Bench();
+      const tell = (term: number, leader: LeaderNotice["leader"]): void => {
+        const notice = { sender: memberId(1), term, leader, member: undefined, leaderLostAfterMs: toldMs };
+        transport.publish(subjects.leader, encodeLeaderNotice(notice as LeaderNotice));
+        time.advance(100);
+      };
+      const lost = jest.fn();
+      tracker.onLoss(lost);
+      for (const term of [1, 2]) {
+        tell(term, memberId(1));
+        tell(term, undefined);
+        time.advance(afterMs - 200);
+      }
+      expect(lost).not.toHaveBeenCalled();
+      time.advance(200);
+      expect(lost).toHaveBeenCalledTimes(1);
+      time.advance(60_000);
+      expect(lost).toHaveBeenCalledTimes(1);
+    },
+  );
 
   it("follows the highest term and ignores late notices of lower ones", () => {
     const bench = new Bench();

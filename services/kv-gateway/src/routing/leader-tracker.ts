@@ -58,7 +58,7 @@ export class LeaderTracker {
     this.#statusSubscription = transport.onStatus((status) => {
       if (status === "connected") this.#ask();
     });
-    this.#awaitLoss(this.#startedAt + firstElectionMs);
+    this.#awaitLoss(this.#startedAt);
     this.#ask();
   }
 

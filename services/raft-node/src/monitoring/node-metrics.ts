@@ -208,7 +208,7 @@ export function registerNodeMetrics(
   registry.observe(
     "gauge",
     "quorate_writes_quarantined",
-    "1 while this member keeps acknowledged writes that the cluster has lost, and that no operator has given up.",
+    "1 while this member keeps acknowledged writes that the cluster has lost, other than by a recovery or a failover.",
     () => Number(keptWrites().some(({ isUnconfirmed }) => isUnconfirmed)),
   );
   registry.observe(

@@ -22,8 +22,17 @@ interface Attempt {
   failure: string | undefined;
 }
 
-/** A stop doesn't wait longer for a store that hangs. */
-const LAST_NOTE_MS = 2000;
+/** A stop, or a start after it, doesn't wait longer for a store whose writes hang. */
+const NOTE_WAIT_MS = 2000;
+
+/** Resolves when a write has ended, with or without success, or has taken too long. */
+export function withinNoteTime(write: Promise<void>, clock: Clock): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = clock.setTimer(NOTE_WAIT_MS, resolve);
+    const ended = (): void => (timer.cancel(), resolve());
+    write.then(ended, ended);
+  });
+}
 
 /** Writes this voter's progress notes. `notes.ts` of libs/witness says what they are good for. */
 export class ProgressNotes {
@@ -69,10 +78,7 @@ export class ProgressNotes {
       for (const object of this.#attempts.keys()) this.#write(object, status().committed, true);
       await Promise.all(this.#writes);
     };
-    await new Promise<void>((resolve) => {
-      const timer = clock.setTimer(LAST_NOTE_MS, resolve);
-      void write().then(() => (timer.cancel(), resolve()));
-    });
+    await withinNoteTime(write(), clock);
   }
 
   #write(object: string, committed: EntryId, isStopped: boolean): void {

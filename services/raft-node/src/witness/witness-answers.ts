@@ -12,6 +12,7 @@ import {
   type WitnessStores,
 } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
+import { withinNoteTime } from "./progress-notes";
 import { headStartMs } from "./witness-rules";
 
 /** What this member has last heard of an object. */
@@ -82,7 +83,8 @@ export class WitnessAnswers {
     const outcome = await stores
       .at(object, (store, name, signal) => this.#visit(store, name, { voters, half }, signal))
       .catch((error: unknown): Outcome => ({ failure: messageOf(error) }));
-    // A missing object grants nothing. And a leader replaces it, which ends notes from before a rollback of all disks.
+    // Raft is told that a forbidden object is missing, which grants nothing. A leader then replaces it. So notes from before a rollback of
+    // all disks don't forbid failovers for ever.
     const state =
       outcome.missed === undefined ? (outcome.object ?? { kind: "unknown" }) : { kind: "missing" };
     const waitMs = headStartMs(maxOf([this.latencyMs, this.#notedLatencyMs]));
@@ -123,8 +125,9 @@ export class WitnessAnswers {
     if (missed !== undefined) return { object: found, missed, failure: undefined };
     // `quorate recover` relies on the note of a stop. So it is taken back before this member can serve by a claim.
     const own = notes.find(({ member, isStopped }) => member === id && isStopped);
-    if (own !== undefined && (half !== undefined || found.kind === "claimed"))
-      await writeNote(store, name, { ...own, isStopped: false }, signal).catch(() => undefined);
+    const mayServe = found.kind === "claimed" ? found.half.includes(id) : half !== undefined;
+    if (own !== undefined && mayServe)
+      await withinNoteTime(writeNote(store, name, { ...own, isStopped: false }, signal), clock);
     const object = half === undefined ? found : await claimObject(store, name, half, signal, found);
     return { object, missed: undefined, failure: undefined };
   }

@@ -16,7 +16,13 @@ import { answerWith, refusal } from "../messages/node-answers";
 import { ownChange, type RaftMessage } from "../messages/raft-messages";
 import { nameOf } from "../timeline/membership-events";
 import type { WitnessMessages } from "./witness-messages";
-import { mayRemoveWitness, planWitness, votersThatAreUp, type WitnessPlan } from "./witness-rules";
+import {
+  mayRemoveWitness,
+  planWitness,
+  votersThatAnswer,
+  votersThatAreUp,
+  type WitnessPlan,
+} from "./witness-rules";
 
 export interface WitnessChangesDependencies {
   readonly raft: ActorRef<RaftMessage>;
@@ -78,7 +84,14 @@ export class WitnessChanges {
       ? planWitness(address, membership(), status().witness, isHurried)
       : undefined;
     if (plan === undefined) this.failure = undefined;
+    // This is no failed attempt, so the change begins as soon as the others are back.
+    else if (plan.needsObject && !this.#isMajority(votersThatAnswer(status())))
+      this.failure ??= "a new object needs a majority of the voters";
     else if (clock.now() >= this.#nextAttemptAt) void this.#begin(plan);
+  }
+
+  #isMajority(voters: readonly MemberId[]): boolean {
+    return includesMajority(this.dependencies.status().configuration.incoming, (id) => voters.includes(id));
   }
 
   /** Carries out an operator's order. @returns The answer for the gateway, which repeats an order that Raft would refuse now. */
@@ -156,7 +169,8 @@ export class WitnessChanges {
     }
     await this.#raiseVersion();
     // An operator may move the witness of a half that serves alone. That object is claimed at once, and so is never a reserve.
-    const object = needsObject ? await this.#create(address, address === this.address) : undefined;
+    const isOrderedMove = address !== this.address;
+    const object = needsObject ? await this.#create(address, !isOrderedMove) : undefined;
     const change = { kind: "witness", address, ...(object && { object }) } as const;
     const outcome = use() === planned ? await this.#propose(change) : "refused";
     // After an unknown outcome the object stays. A joint configuration with a missing object would need a majority to end.
@@ -213,12 +227,6 @@ export class WitnessChanges {
   /** @param needsMajority If a share isn't mounted at the leader, the object would otherwise lie on the leader's own disk. */
   async #create(address: string, needsMajority: boolean): Promise<string> {
     const { stores, status } = this.dependencies;
-    const isMajority = (voters: readonly MemberId[]): boolean =>
-      includesMajority(status().configuration.incoming, (id) => voters.includes(id));
-    // A voter that is about to stop may be waiting for this very object.
-    const up = votersThatAreUp({ ...status(), witness: undefined });
-    if (needsMajority && !isMajority(up))
-      throw new Error("a majority of the voters must be up to see a new object");
     const name = this.#newName();
     await stores.use(address, async (store, signal) => {
       // Only the read tells: a request that was repeated finds its own object.
@@ -228,12 +236,13 @@ export class WitnessChanges {
     });
     const object = objectAddress(address, name);
     if (!needsMajority) return object;
+    const up = votersThatAnswer(status());
     const faults = await Promise.all(
       up.map((voter) => this.#whyUnseen(this.#contender(voter, address), name)),
     );
-    if (isMajority(up.filter((_, at) => faults[at] === undefined))) return object;
+    if (this.#isMajority(up.filter((_, at) => faults[at] === undefined))) return object;
     stores.delete(object).catch(() => undefined);
-    throw new Error(faults.filter((why) => why !== undefined).join("; "));
+    throw new Error(faults.filter((why) => why !== undefined).join("; ") || "a voter has stopped answering");
   }
 
   #whyUnseen(voter: Contender, name: string): Promise<string | undefined> {

@@ -63,6 +63,11 @@ export function votersThatAreUp({ memberId, configuration, peers, witness }: Lea
   );
 }
 
+/** Returns the voters that can be asked to look at a new object. One that is about to stop may be waiting for that very object. */
+export function votersThatAnswer(status: LeaderStatus): MemberId[] {
+  return votersThatAreUp({ ...status, witness: undefined });
+}
+
 /** A half that serves alone would stop with the removal of its witness. */
 export function mayRemoveWitness(status: LeaderStatus): boolean {
   const up = votersThatAreUp(status);
@@ -95,7 +100,7 @@ export function headStartMs(latencyMs: number): number {
   return HEAD_START.marginMs + HEAD_START.requests * latencyMs;
 }
 
-/** A voter writes only while it follows the present term. An old image of a disk would otherwise replace the note that forbids its claim. */
+/** A voter writes only while it follows a leader. An old image that starts alone would otherwise replace the note that forbids its claim. */
 export function entryToNote({
   memberId,
   configuration,

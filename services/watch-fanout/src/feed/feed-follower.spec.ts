@@ -25,7 +25,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
   const nodes = network.connect("nodes");
   const term = 1 as LeaderNotice["term"];
   const leader = { isSilent: false, names: LEADER };
-  const other: { names: () => MemberId | undefined } = { names: () => LEADER };
+  const other: { names: () => MemberId | undefined; leaderLostAfterMs?: number } = { names: () => LEADER };
   const cutOff: boolean[] = [];
   const events: Uint8Array[] = [];
   const revisions = new Map<MemberId, number>();
@@ -56,6 +56,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
           leader: memberId === LEADER ? leader.names : other.names(),
           isAuthEnabled: false,
           atOwnSubject: true,
+          leaderLostAfterMs: other.leaderLostAfterMs,
         },
       };
       nodes.publish(reply!, encodeFeedPosition(position));
@@ -150,6 +151,15 @@ describe("FeedFollower", () => {
     other.names = () => LEADER;
     followedWithin(7);
     expect(cutOff.at(-1)).toBe(false);
+  });
+
+  it("waits for a leader as long as its node says", () => {
+    const { other, cutOff, followedWithin } = afterSilence();
+    Object.assign(other, { names: () => undefined, leaderLostAfterMs: 22_000 });
+    followedWithin(20);
+    expect(cutOff).not.toContain(true);
+    followedWithin(6);
+    expect(cutOff.at(-1)).toBe(true);
   });
 
   it("is not cut off by elections", () => {
