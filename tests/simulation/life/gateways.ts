@@ -56,6 +56,8 @@ class GatewayApart {
   memory!: GatewayMemory;
   #binding!: ClusterBinding;
   #served: Origin | undefined;
+  /** The served cluster was gone when the gateway chose another one. That one may take its first put much later. */
+  #hasLeftGone = false;
   #timer: { readonly at: number; readonly run: () => void } | undefined;
   #next: ClusterIdentity | undefined;
 
@@ -68,7 +70,10 @@ class GatewayApart {
 
   tick(): void {
     if (this.#timer !== undefined && this.world.now >= this.#timer.at) this.#timer.run();
-    if (this.#next !== undefined) this.#bind(this.#next);
+    if (this.#next !== undefined) {
+      this.#hasLeftGone = this.#isGone(this.#served);
+      this.#bind(this.#next);
+    }
     const takers = takersOfPut(this.#binding, this.#nodes());
     this.isServing = takers.length > 0;
     const { clusterIdentity } = this.#binding;
@@ -82,6 +87,7 @@ class GatewayApart {
         (this.#served ??= taker) === taker,
         () => `a gateway goes from ${this.#served!.name} to ${taker.name}`,
       );
+    this.#hasLeftGone &&= !this.isServing;
   }
 
   /** It follows a recovery, goes back from a cancelled one, and follows what an operator has made in place of a cluster that is gone. */
@@ -89,9 +95,12 @@ class GatewayApart {
     const isRival =
       served.inPlace !== undefined &&
       served.replaces.some((one) => one === taker || taker.replaces.includes(one));
-    const isMeant =
-      !taker.name.startsWith("founded") && this.#nodes().every(({ data }) => data.origin !== served);
+    const isMeant = !taker.name.startsWith("founded") && (this.#hasLeftGone || this.#isGone(served));
     return taker.replaces.includes(served) || isRival || isMeant;
+  }
+
+  #isGone(origin: Origin | undefined): boolean {
+    return this.#nodes().every(({ data }) => data.origin !== origin);
   }
 
   #nodes(): Node[] {

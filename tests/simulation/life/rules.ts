@@ -155,7 +155,7 @@ const GIVE_WAY_MS = 6000;
 export class GivingWayCheck {
   #since = new Map<Node, number>();
 
-  check(nodes: readonly Node[], { now, network }: Place["world"]): void {
+  check(nodes: readonly Node[], { now, network, isApart }: Place["world"]): void {
     const hears = ({ lineage, machine, membership, isHeld }: Node): boolean =>
       // A copy keeps away from its original, and a restored cluster is meant to stay.
       !isHeld &&
@@ -165,6 +165,8 @@ export class GivingWayCheck {
         const other = network.reach(machine, peerUrls[0]!)?.node;
         return (
           other !== undefined &&
+          // Raft-nodes meet only on the subjects of their cluster's name.
+          (!isApart || other.machine.flags.cluster === machine.flags.cluster) &&
           other.lineage.ancestors.length > 0 &&
           supersedes({ ...other.lineage, outlived: undefined }, lineage)
         );
