@@ -1,4 +1,5 @@
 // Measures how long writes pause in a cluster of two with a witness in MinIO, and how many requests the bucket gets. It needs root.
+// Its arguments are further flags of the members, such as --election-timeout=5000.
 import { maxOf, pause } from "@quorate/base";
 
 import { eventually } from "../harness/eventually";
@@ -8,8 +9,8 @@ import { median } from "./figures";
 import { SitesCluster, type SiteMember } from "./sites-cluster";
 import { textTable } from "./text-table";
 
-const WITNESS = ["--witness", "s3://backups/witness?endpoint=http://10.9.0.9:9000"];
-const WAIT = { withinMs: 120_000, everyMs: 200 };
+const FLAGS = ["--witness", "s3://backups/witness?endpoint=http://10.9.0.9:9000", ...process.argv.slice(2)];
+const WAIT = { withinMs: 400_000, everyMs: 200 };
 const KEY = Buffer.from("measured");
 const ROUNDS = 3;
 const IDLE_SECONDS = 60;
@@ -62,7 +63,7 @@ async function main(): Promise<void> {
     await cluster.network.addHost("store", "10.9.0.9/24", "store"),
     storage.endpoint,
   );
-  await cluster.found(["main", "far"], ...WITNESS);
+  await cluster.found(["main", "far"], ...FLAGS);
   await untilProtected(cluster);
   const firstRequests = relay.requests;
   await pause(IDLE_SECONDS * 1000);
@@ -80,7 +81,7 @@ async function main(): Promise<void> {
         const before = relay.requests;
         pauses.push(await pauseMs(left!, () => fault(cluster, lost!)));
         await cluster.network.heal();
-        if (name === "kill") cluster.start(lost!, ...WITNESS);
+        if (name === "kill") cluster.start(lost!, ...FLAGS);
         await untilProtected(cluster);
         requests.push(relay.requests - before);
       }
