@@ -1,0 +1,54 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+import type { SecuredMembers } from "./secured-members";
+
+// Helpers for two members whose witness is in a directory.
+
+export const BOTH = ["m1", "m2"] as const;
+
+/** The part of a progress note that tests look at. */
+export interface Note {
+  readonly committed: { readonly index: number };
+  readonly isStopped: boolean;
+}
+
+/** Waits until both members have all acknowledged writes, and either may be lost. */
+export async function untilProtected({ operator }: SecuredMembers): Promise<void> {
+  await operator.untilWhole(BOTH);
+  await operator.untilDoctor(
+    "m1",
+    "find a reserve",
+    ({ exitCode, reserve }) => exitCode === 0 && reserve === 1,
+  );
+}
+
+/** Returns the name of the object in the store, once the leader has deleted the former ones. */
+export function untilOneObject({ operator }: SecuredMembers, store: string): Promise<string> {
+  return operator.until("the former objects to be deleted", () => {
+    const objects = readdirSync(store);
+    return objects.length === 1 && objects[0];
+  });
+}
+
+/** @param object The path of an object's directory. */
+export function isOpen(object: string): boolean {
+  return readdirSync(object).includes("1.open");
+}
+
+/** @param object The path of an object's directory. */
+export function notesOf(object: string): Note[] {
+  return readdirSync(object)
+    .filter((file) => /^note-\w+\.json$/.test(file))
+    .map((file) => JSON.parse(readFileSync(join(object, file), "utf8")) as Note);
+}
+
+/** Waits until the notes of both members cover all that the first member has committed by now. */
+export async function untilNoted(cluster: SecuredMembers, store: string): Promise<void> {
+  const { operator } = cluster;
+  const { raftIndex } = await operator.until("m1 to tell its status", () => operator.client("m1").status());
+  await operator.until(`both members to note entry ${raftIndex}`, async () => {
+    const notes = notesOf(join(store, await untilOneObject(cluster, store)));
+    return notes.filter(({ committed }) => committed.index >= Number(raftIndex)).length === BOTH.length;
+  });
+}
