@@ -12,7 +12,9 @@ export function continueData({ disk, world, name }: Place, succession: Successio
   const { lineage, isSource } = succession;
   const { clusterId } = lineage;
   if (data.clusterId === clusterId) return;
-  const former = data.origin!;
+  const former = data.origin;
+  // A member that has joined, and has no entry yet.
+  if (former === undefined) return void (disk.data = { ...data, clusterId });
   const last = lastOf(data);
   // An image of the source's disk may bring the order back.
   let [origin] = world.originsOf(lineage);
