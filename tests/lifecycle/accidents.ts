@@ -7,7 +7,7 @@ import type { Site } from "./site";
 // The accidents that happen to both topologies. Each begins with a healthy cluster.
 
 /** Copies the disk of a stopped or frozen member. @returns Puts the copy back, like the rollback of a virtual machine. */
-export function snapshotDisk(site: Site, name: string): () => void {
+export function snapshotDisk(site: Pick<Site, "diskOf">, name: string): () => void {
   const disk = site.diskOf(name);
   cpSync(disk, `${disk}.snapshot`, { recursive: true });
   return () => {
@@ -79,7 +79,7 @@ export async function keepWritesOfOnlyHolder(site: Site, keptPath: string): Prom
 
   site.start(holder);
   await operator.untilWhole(names);
-  await readKeptWrites(operator, rolledBack, { path: keptPath, writes });
+  await readKeptWrites(operator, rolledBack, { holder, path: keptPath, writes });
   await operator.untilHealthy(names);
   expect(site.logOf(holder).match(/.*(?:a bug|are damaged).*/g)).toBeNull();
 }

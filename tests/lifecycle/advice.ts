@@ -28,16 +28,25 @@ export async function follow(operator: Operator, name: string, command: string):
   return output === true ? "" : output;
 }
 
+export interface KeptWrites {
+  /** The member that keeps them. */
+  readonly holder: string;
+  readonly path: string;
+  readonly writes: readonly Write[];
+  /** The operator has accepted their loss, as by `quorate recover`. */
+  readonly isGivenUp?: boolean;
+}
+
 /**
  * Checks that the timeline and `quorate doctor` report these writes as kept in `path`, and that the command in the report shows them.
- * Then removes the directory, as the report advises.
+ * Then removes the directory, as the report advises. Until then, writes that no operator has given up must fail `doctor` and raise the alert.
  *
  * @param name The member at which the tools ask.
  */
 export async function readKeptWrites(
   operator: Operator,
   name: string,
-  { path, writes }: { readonly path: string; readonly writes: readonly Write[] },
+  { holder, path, writes, isGivenUp = false }: KeptWrites,
 ): Promise<void> {
   // After several elections, the member may learn only that a later entry differs, and not where the logs part.
   const revisions = new RegExp(
@@ -49,14 +58,21 @@ export async function readKeptWrites(
       (await operator.events(name)).find(({ kind, text }) => kind === "writes-kept" && text.includes(path)),
     1000,
   );
-  const { problems } = await operator.untilDoctor(name, "tell of kept writes", (found) =>
+  const { exitCode, problems } = await operator.untilDoctor(name, "tell of kept writes", (found) =>
     found.problems.includes(path),
   );
   for (const report of [text, problems]) expect(report).toMatch(revisions);
+  const untilQuarantined = (value: number): Promise<unknown> =>
+    operator.until(`${holder} to show quorate_writes_quarantined ${value}`, async () =>
+      (await operator.page(holder, "/metrics")).includes(`\nquorate_writes_quarantined ${value}\n`),
+    );
+  expect({ exitCode, problems }).toMatchObject({ exitCode: isGivenUp ? 0 : 1 });
+  await untilQuarantined(isGivenUp ? 0 : 1);
   const [command = "the advice has no command"] = commandsIn(problems, "mkdir");
   expect(await keysBehind(operator, command)).toEqual(expect.arrayContaining(writes.map(({ key }) => key)));
   rmSync(path, { recursive: true });
   await operator.untilDoctor(name, "forget the removed directory", (found) => !found.problems.includes(path));
+  await untilQuarantined(0);
 }
 
 /** Runs a command that serves kept data, on free ports. @returns The keys there. */

@@ -221,7 +221,12 @@ describe("members without --auto-heal", () => {
 
       site.start("m2", "m3");
       await operator.untilWhole(names);
-      await readKeptWrites(operator, "m1", { path: cluster.pathOf("m2", "former-1", "member"), writes });
+      await readKeptWrites(operator, "m1", {
+        holder: "m2",
+        path: cluster.pathOf("m2", "former-1", "member"),
+        writes,
+        isGivenUp: true,
+      });
       await operator.untilHealthy(names);
     },
   );

@@ -140,7 +140,11 @@ describe("machines that go back to images of different moments", () => {
     await operator.write("m1");
 
     members.start("m3");
-    await readKeptWrites(operator, "m1", { path: cluster.pathOf("m3", "member", "set-aside-1"), writes });
+    await readKeptWrites(operator, "m1", {
+      holder: "m3",
+      path: cluster.pathOf("m3", "member", "set-aside-1"),
+      writes,
+    });
     await operator.untilHealthy(THREE);
     expect(members.logOf("m1") + members.logOf("m2")).not.toContain("stops voting");
   });
