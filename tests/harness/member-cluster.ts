@@ -61,6 +61,7 @@ export class MemberCluster implements AsyncDisposable {
   readonly #children: ChildProcess[] = [];
   readonly #programs = new Map<string, string>();
   readonly #archives = new Map<string, string>();
+  readonly #workingDirectories = new Map<string, string>();
   readonly #earlierLogs = new Map<string, string>();
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 
@@ -146,6 +147,11 @@ export class MemberCluster implements AsyncDisposable {
     this.#archives.set(name, folder);
   }
 
+  /** Gives the member this working directory from its next start on. */
+  runIn(name: string, directory: string): void {
+    this.#workingDirectories.set(name, directory);
+  }
+
   /** The cluster's name, as its native clients use it. */
   get name(): string {
     return TOKEN;
@@ -188,6 +194,7 @@ export class MemberCluster implements AsyncDisposable {
     const child = spawn(program, [...first, ...args], {
       stdio: ["ignore", "pipe", "pipe"],
       env,
+      cwd: this.#workingDirectories.get(name),
     });
     this.#children.push(child);
     this.#earlierLogs.set(name, `${this.earlierLogOf(name)}${this.logOf(name)}`);

@@ -4,18 +4,9 @@ import { join } from "node:path";
 import { SecuredMembers } from "../harness/secured-members";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { succeed } from "../harness/two-sites";
+import { BOTH, untilProtected } from "../harness/witnessed-pair";
 
 const TEST_MS = 600_000;
-const BOTH = ["m1", "m2"];
-
-async function untilProtected({ operator }: SecuredMembers): Promise<void> {
-  await operator.untilWhole(BOTH);
-  await operator.untilDoctor(
-    "m1",
-    "find a reserve",
-    ({ exitCode, reserve }) => exitCode === 0 && reserve === 1,
-  );
-}
 
 describe("two members with a witness", () => {
   it(
