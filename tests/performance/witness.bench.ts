@@ -1,5 +1,5 @@
 // Measures how long writes pause in a cluster of two with a witness in MinIO, and how many requests the bucket gets. It needs root.
-// Its arguments are further flags of the members, such as --election-timeout=5000.
+import { parseArgs } from "node:util";
 import { maxOf, pause } from "@quorate/base";
 
 import { eventually } from "../harness/eventually";
@@ -9,10 +9,19 @@ import { median } from "./figures";
 import { SitesCluster, type SiteMember } from "./sites-cluster";
 import { textTable } from "./text-table";
 
-const FLAGS = ["--witness", "s3://backups/witness?endpoint=http://10.9.0.9:9000", ...process.argv.slice(2)];
+const { values } = parseArgs({
+  options: {
+    "election-timeout": { type: "string", default: "1000" },
+    rounds: { type: "string", default: "3" },
+  },
+});
+const FLAGS = [
+  "--witness=s3://backups/witness?endpoint=http://10.9.0.9:9000",
+  `--election-timeout=${values["election-timeout"]}`,
+];
 const WAIT = { withinMs: 400_000, everyMs: 200 };
 const KEY = Buffer.from("measured");
-const ROUNDS = 3;
+const ROUNDS = Number(values.rounds);
 const IDLE_SECONDS = 60;
 
 /** Each begins a fault. A cut takes the site off the bucket, too. */

@@ -93,11 +93,15 @@ function nextStep(
   { address, half, faults }: WitnessOverview,
   { hasLeader, isSilent }: Record<"hasLeader" | "isSilent", boolean>,
 ): string {
-  const reach = `Check that each voter can reach ${address}`;
+  const check = `Check that each voter can read and write at ${address}`;
   // Only a leader can move the witness.
   if (faults.length > 0 && !hasLeader)
-    return `${reach}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
-  if (faults.length > 0) return `${reach}, or move the witness with \`quorate witness set\`.`;
+    return `${check}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
+  const split =
+    half === undefined
+      ? ""
+      : " If `quorate recover` has deleted the object, both halves serve: stop one of them.";
+  if (faults.length > 0) return `${check}, or move the witness with \`quorate witness set\`.${split}`;
   if (isSilent) return "Bring the other voters back, or replace them.";
   return half === undefined
     ? "Wait a few seconds."

@@ -70,6 +70,14 @@ export class WitnessAnswers {
   }
 
   configured({ incomingObject, outgoingObject }: Configuration): void {
+    const { status, lacks, logger } = this.dependencies;
+    // A leader that has committed a change isn't deposed, so it should have every committed entry.
+    const { missed } = this.#seen.get(outgoingObject ?? "") ?? {};
+    if (missed !== undefined && status().role === "leader" && lacks(missed))
+      logger.error("the cluster serves without writes that the witness calls committed", {
+        missed,
+        why: "the disks that had them have gone back in time, or a copy of this cluster uses the same witness",
+      });
     for (const object of this.#seen.keys())
       if (object !== incomingObject && object !== outgoingObject) this.#seen.delete(object);
   }
@@ -141,7 +149,9 @@ export class WitnessAnswers {
     if (found?.kind === "missing" && before?.object?.kind !== "missing")
       logger.warn("the object of the witness is missing", {
         object,
-        ...(object.startsWith("file:") && { remedy: "Check that the share is mounted on this machine." }),
+        remedy:
+          (object.startsWith("file:") ? "Check that the share is mounted on this machine. " : "") +
+          "`quorate recover` also deletes the object. If it has run at another member while this one served, stop this one.",
       });
     if (missed !== undefined && before?.missed === undefined && status().leader === undefined)
       logger.warn(
