@@ -170,6 +170,7 @@ function watchedMember() {
     {
       ...shared,
       transport: connect(),
+      tracker: { onLoss: () => undefined },
       answerAs: () => undefined,
       newest: { ...stateMachine.position, note: () => undefined },
     } as unknown as WatchApiDependencies,
