@@ -38,8 +38,8 @@ export interface HistoryReaderDependencies {
 export class HistoryReader {
   readonly #requests: HistoryRequests;
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
-  /** True while the next read, or the running one, goes to the home member. */
-  #asksHome = false;
+  /** Set while the next read, or the running one, goes to the home member: what the followed node has answered. */
+  #compacted: Extract<HistoryMessage["read"], { readonly compactRevision: Revision }> | undefined;
 
   constructor(
     /** Bytes of events that one read asks for. */
@@ -53,12 +53,11 @@ export class HistoryReader {
   /** Starts the next read, if history is needed and none is running. */
   readNext(): void {
     const { follower, homeMember, clock } = this.dependencies;
-    const member = this.#asksHome ? homeMember : follower.followed;
+    const member = this.#compacted === undefined ? follower.followed : homeMember;
     this.#requests.keepOnly(member);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
-    this.#asksHome &&= query !== undefined;
-    if (query === undefined) return;
+    if (query === undefined) return void (this.#compacted = undefined);
 
     if (member === undefined) return this.#requests.pause();
     const askedAt = clock.now();
@@ -68,8 +67,15 @@ export class HistoryReader {
     this.#requests.send(member, { ...query, bytesMax: this.chunkBytes }, options, (answer) => {
       this.#lastRead = { member, tookMs: clock.now() - askedAt };
       const mayBeKept = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
-      this.#asksHome = mayBeKept && answer?.kind === "compacted";
-      if (this.#asksHome) return this.readNext();
+      const before = this.#compacted;
+      this.#compacted =
+        mayBeKept && answer?.kind === "compacted"
+          ? { ...query, compactRevision: answer.compactRevision }
+          : undefined;
+      if (this.#compacted !== undefined) return this.readNext();
+      // The home member refuses at once while it doesn't serve, as in repair mode. Its watchers must not wait for that in silence.
+      if (before !== undefined && answer === undefined && this.#lastRead.tookMs < timeoutMs)
+        return this.dependencies.fanout.tell({ kind: "history", read: before });
       // An answer from another position would repeat events.
       if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
         follower.checkNode(member);
