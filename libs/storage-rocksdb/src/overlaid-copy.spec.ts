@@ -1,7 +1,9 @@
-import { textOf, utf8 } from "@quorate/base";
+import { hasErrorCode, textOf, utf8 } from "@quorate/base";
 import { StorageCorruptionError } from "@quorate/storage";
 import {
+  copyFileSync,
   cpSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -27,7 +29,7 @@ describe("a database over which an earlier copy was copied", () => {
     await open();
     put("a");
     put("b", 40_000); // a record in two blocks
-    cpSync(directory, copy, { recursive: true });
+    takeCopy();
   });
   afterEach(async () => {
     await database.close();
@@ -54,6 +56,17 @@ describe("a database over which an earlier copy was copied", () => {
     const batch = database.batch();
     database.put(batch, "rows", utf8(key), new Uint8Array(bytes));
     database.write(batch, false);
+  }
+
+  /** The database is open, and deletes obsolete files such as its first manifest in the background. */
+  function takeCopy(): void {
+    mkdirSync(copy, { recursive: true });
+    for (const name of readdirSync(directory))
+      try {
+        copyFileSync(join(directory, name), join(copy, name));
+      } catch (error) {
+        if (!hasErrorCode(error, ["ENOENT"])) throw error;
+      }
   }
 
   async function restart(): Promise<void> {
@@ -111,7 +124,7 @@ describe("a database over which an earlier copy was copied", () => {
 
   it("is not confused with a log that logrotate has replaced by an empty file", async () => {
     fillMemtable();
-    cpSync(directory, copy, { recursive: true });
+    takeCopy();
     put("d");
     await copyBack();
     const oldest = filesOf(directory, /\.log$/)[0]!;
@@ -157,7 +170,7 @@ describe("a database over which an earlier copy was copied", () => {
   /** Returns the oldest log. */
   async function crashWithTwoLogs(): Promise<string> {
     fillMemtable();
-    cpSync(directory, copy, { recursive: true });
+    takeCopy();
     put("d");
     await copyBack();
     return filesOf(directory, /\.log$/)[0]!;
@@ -187,7 +200,7 @@ describe("a database over which an earlier copy was copied", () => {
 
   it("is not confused with a crash before a flush, which leaves a log that the manifest doesn't know", async () => {
     fillMemtable();
-    cpSync(directory, copy, { recursive: true });
+    takeCopy();
     put("d");
     await copyBack();
     expect(filesOf(directory, /\.log$/)).toHaveLength(2);
