@@ -13,6 +13,9 @@ export type StoreFault = (typeof STORE_FAULTS)[number];
 /** Members begin with the first one. */
 export const STORES = ["file:///one", "file:///other"] as const;
 
+/** One step of the simulation, after which the members' promises go on. */
+const REACTION_MS = 20;
+
 /** The stores of a witness, and each host's way to them. A request takes effect even if its sender has crashed meanwhile. */
 export class SimulatedWitness {
   /** By the name of a host. */
@@ -26,6 +29,7 @@ export class SimulatedWitness {
   /** What lies below the mount points, by host and address. */
   readonly #ownDirectories = new Map<string, Map<string, StoredObject>>();
   #names = 0;
+  #lastAnswerAt = -Infinity;
 
   constructor(
     private readonly time: VirtualTime,
@@ -48,6 +52,11 @@ export class SimulatedWitness {
     if (object === undefined || this.underWay > 0) return false;
     const { store, name } = splitObjectAddress(object);
     return this.#stores.get(store)?.get(name)?.kind === "open";
+  }
+
+  /** A claim is a read and then a swap. So one may still come while an answer is under way, or its member has not run since. */
+  get awaitsAnswers(): boolean {
+    return this.time.now() <= this.#lastAnswerAt + REACTION_MS;
   }
 
   isOnOwnDisk(object: string): boolean {
@@ -84,8 +93,11 @@ export class SimulatedWitness {
   }
 
   #request<T>(fault: StoreFault | undefined, isRead: boolean, effect: () => T): Promise<T> {
-    const travel = (arrive: () => void): void =>
-      void this.time.setTimer(randomInteger(this.prng, 1, fault === "slow" ? 6000 : 10), arrive);
+    const travel = (arrive: () => void): void => {
+      const delayMs = randomInteger(this.prng, 1, fault === "slow" ? 6000 : 10);
+      this.#lastAnswerAt = Math.max(this.#lastAnswerAt, this.time.now() + delayMs);
+      this.time.setTimer(delayMs, arrive);
+    };
     this.underWay += 1;
     return new Promise((resolve, reject) =>
       travel(() => {

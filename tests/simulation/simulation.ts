@@ -223,7 +223,7 @@ export class Simulation {
       return witness?.address === "" || configuration.incoming.length % 2 === 1;
     };
     const endMs = this.#time.now() + RESERVE_MS;
-    while (!(this.#witness.isProtected(members) && areLevel(members))) {
+    while (!(this.#witness.isProtected(members) && areLevel(members)) || this.#witness.mayBeClaimedLate) {
       if (members.some(needsNoObject)) return [];
       if (this.#time.now() > endMs) throw new HistoryViolation("the witness gives no reserve again");
       yield* this.#advance(100);

@@ -85,6 +85,10 @@ export class WitnessChecker {
     return this.stores.isOpen(this.#configuration.incomingObject) && this.#isReportedOpen(members);
   }
 
+  get mayBeClaimedLate(): boolean {
+    return this.stores.awaitsAnswers;
+  }
+
   #isReportedOpen(members: readonly SimulatedMember[]): boolean {
     const { incomingObject, outgoing } = this.#configuration;
     return members.some(({ id, node }) => {
