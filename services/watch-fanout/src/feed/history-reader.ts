@@ -12,6 +12,9 @@ import type { MemberId } from "./node-directory";
 /** The time for an answer grows while the same node fails, because a chunk may need longer on a slow link. */
 const ANSWER_MS = { min: 2000, max: 60_000 };
 
+/** The home member gets about five seconds to catch up. Reads are counted, not time, because this process may have stood still. */
+const EMPTY_HOME_READS_MAX = 50;
+
 export interface HistoryMessage extends AuthStamp {
   readonly kind: "history";
   /** The events, or the first revision that is not compacted. */
@@ -40,6 +43,7 @@ export class HistoryReader {
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
   /** Set while the next read, or the running one, goes to the home member: what the followed node has answered. */
   #compacted: Extract<HistoryMessage["read"], { readonly compactRevision: Revision }> | undefined;
+  #emptyHomeReads = 0;
 
   constructor(
     /** Bytes of events that one read asks for. */
@@ -57,7 +61,11 @@ export class HistoryReader {
     this.#requests.keepOnly(member);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
-    if (query === undefined) return void (this.#compacted = undefined);
+    if (query === undefined) {
+      this.#compacted = undefined;
+      this.#emptyHomeReads = 0;
+      return;
+    }
 
     if (member === undefined) return this.#requests.pause();
     const askedAt = clock.now();
@@ -73,8 +81,11 @@ export class HistoryReader {
           ? { ...query, compactRevision: answer.compactRevision }
           : undefined;
       if (this.#compacted !== undefined) return this.readNext();
-      // The home member refuses at once while it doesn't serve, as in repair mode. Its watchers must not wait for that in silence.
-      if (before !== undefined && answer === undefined && this.#lastRead.tookMs < timeoutMs)
+      // The home member may not serve, as in repair mode, or may be cut off. The watchers must not wait for it in silence.
+      const isRefused = answer === undefined && this.#lastRead.tookMs < timeoutMs;
+      const isEmpty = answer?.kind === "events" && !isBehind(answer.next, query.from);
+      if (before !== undefined) this.#emptyHomeReads = isEmpty ? this.#emptyHomeReads + 1 : 0;
+      if (before !== undefined && (isRefused || this.#emptyHomeReads > EMPTY_HOME_READS_MAX))
         return this.dependencies.fanout.tell({ kind: "history", read: before });
       // An answer from another position would repeat events.
       if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
