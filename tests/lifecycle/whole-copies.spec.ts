@@ -183,8 +183,9 @@ describe("former members that have acknowledged writes after a recovery", () => 
       await operator.untilListed("m1");
 
       start(cluster, "m2", "m3");
-      for (const name of THREE) await cluster.untilLogged(name, "TWO CLUSTERS");
-      expect((await operator.untilListed("m2")).keys).toContain(key);
+      await cluster.untilLogged("m1", "the recovery is cancelled");
+      await operator.untilWhole(THREE);
+      for (const name of THREE) expect((await operator.untilListed(name)).keys).toContain(key);
     },
   );
 });
