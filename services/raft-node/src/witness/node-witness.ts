@@ -118,7 +118,7 @@ export class NodeWitness {
         const heard = this.#heardFault;
         const isHeard = heard?.object === object && this.dependencies.clock.now() < heard.until;
         const otherFault = isHeard && seen?.object?.kind === "open" ? heard.why : undefined;
-        return { ...seen, failure: seen?.failure ?? this.#notes.failureAt(object) ?? otherFault };
+        return { ...seen, failure: this.#ownFailureAt(object) ?? otherFault };
       },
     });
   }
@@ -148,6 +148,11 @@ export class NodeWitness {
     // A store that is down would keep this member from ever being ready.
     if (!isAwaited || facts.failure !== undefined) this.#awaitsRenewalUntil = -Infinity;
     return now < this.#awaitsRenewalUntil;
+  }
+
+  /** Why this member can't read the object, or write its note there. */
+  #ownFailureAt(object: string): string | undefined {
+    return this.answers.seen(object)?.failure ?? this.#notes.failureAt(object);
   }
 
   /** Whether the voters have an object, or are about to get one. */
@@ -193,11 +198,8 @@ export class NodeWitness {
     const { memberId } = this.options;
     const now = this.dependencies.clock.now();
     if (object === undefined || now - this.#faultToldAt < FAULT_MS) return;
-    const seen = this.answers.seen(object);
-    const fault =
-      seen?.failure ??
-      this.#notes.failureAt(object) ??
-      (seen?.object?.kind === "missing" ? "its object is missing" : undefined);
+    const isMissing = this.answers.seen(object)?.object?.kind === "missing";
+    const fault = this.#ownFailureAt(object) ?? (isMissing ? "its object is missing" : undefined);
     if (fault === undefined) return;
     this.#faultToldAt = now;
     const why = `${nameOf(this.#membership, memberId)} can't use the store (${fault})`;

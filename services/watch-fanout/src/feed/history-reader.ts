@@ -81,11 +81,9 @@ export class HistoryReader {
           ? { ...query, compactRevision: answer.compactRevision }
           : undefined;
       if (this.#compacted !== undefined) return this.readNext();
-      // The home member may not serve, as in repair mode, or may be cut off. The watchers must not wait for it in silence.
       const isRefused = answer === undefined && this.#lastRead.tookMs < timeoutMs;
       const isEmpty = answer?.kind === "events" && !isBehind(answer.next, query.from);
-      if (before !== undefined) this.#emptyHomeReads = isEmpty ? this.#emptyHomeReads + 1 : 0;
-      if (before !== undefined && (isRefused || this.#emptyHomeReads > EMPTY_HOME_READS_MAX))
+      if (before !== undefined && this.#givesUpOnHome(isRefused, isEmpty))
         return this.dependencies.fanout.tell({ kind: "history", read: before });
       // An answer from another position would repeat events.
       if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
@@ -104,6 +102,12 @@ export class HistoryReader {
       });
       if ("next" in read && !isBehind(read.next, query.from)) this.#requests.pause(); // the node lags
     });
+  }
+
+  /** The home member may not serve, as in repair mode, or may be cut off. The watchers must not wait for it in silence. */
+  #givesUpOnHome(isRefused: boolean, isEmpty: boolean): boolean {
+    this.#emptyHomeReads = isEmpty ? this.#emptyHomeReads + 1 : 0;
+    return isRefused || this.#emptyHomeReads > EMPTY_HOME_READS_MAX;
   }
 
   close(): void {

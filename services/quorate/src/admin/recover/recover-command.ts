@@ -48,11 +48,11 @@ import { deleteWitnessObjects, harmlessStops, witnessLines } from "./witness-lin
 import {
   awaitNextNote,
   mayBeAlive,
-  NOTE_WAIT_MS,
   readWitness,
   isComplete,
   newNote,
   type WitnessReading,
+  WATCH_MS,
 } from "./witness-reading";
 import { shellWord } from "../../terminal/command-name";
 
@@ -215,7 +215,7 @@ async function watchWitness(found: Survey, mayBeCopy: boolean): Promise<WitnessR
   const first = await readWitness(found);
   const before = isComplete(first) ? first : await readWitness(found);
   if (!isComplete(before) || !mayBeAlive(before, found)) return before;
-  say(`Watching the witness for ${NOTE_WAIT_MS / 1000} s, to make sure that the other voters don't run.`);
+  say(`Watching the witness for ${WATCH_MS / 1000} s, to make sure that the other voters don't run.`);
   const after = await awaitNextNote(before, found);
   if (!mayBeCopy) refuseAfterNewNote(before, after, found);
   else if (newNote(before, after) !== undefined)

@@ -25,7 +25,7 @@ export interface WitnessWay {
 
 const REAL: WitnessWay = { clock: systemClock, open: openWitnessStore };
 /** A leader that misses a voter writes a note within this time, also if its store is slow. */
-export const NOTE_WAIT_MS = 1.5 * NOTE_MS;
+export const WATCH_MS = 1.5 * NOTE_MS;
 const POLL_MS = 1000;
 
 export async function readWitness(
@@ -69,7 +69,7 @@ export async function awaitNextNote(
   survey: Survey,
   way = REAL,
 ): Promise<WitnessReading> {
-  const end = way.clock.now() + NOTE_WAIT_MS;
+  const end = way.clock.now() + WATCH_MS;
   for (;;) {
     await pause(POLL_MS, way.clock);
     const after = await readWitness(survey, way);
