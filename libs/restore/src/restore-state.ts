@@ -11,7 +11,10 @@ import { openState } from "./open-state";
 /** One of the backups that make up a state. */
 export interface RestoredBackup {
   readonly kind: "full" | "incremental";
-  /** Its chunks, each an encoded `SnapshotRows`. They are valid only if all can be read without an error. */
+  /**
+   * Its chunks, each an encoded `SnapshotRows`. They are valid only if all can be read without an error. Several incremental backups may
+   * follow each other here, with an empty chunk between them.
+   */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
@@ -88,6 +91,10 @@ export async function restoreState(
   for (const { kind, chunks } of backups) {
     restorer.begin(kind);
     for await (const chunk of chunks) {
+      if (chunk.length === 0 && kind === "incremental") {
+        restorer.end();
+        restorer.begin(kind);
+      }
       for (const section of decodeSnapshotRows(chunk)) {
         restorer.rows(section);
         rows += section.keys.length;
@@ -99,7 +106,15 @@ export async function restoreState(
   const isComparable = expected?.revision === revision;
   const hash = await hashOf(restorer, isComparable ? expected.compactRevision : undefined);
   if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
-  return { position: restorer.finish(founding), hash };
+  return { position: await inSteps(restorer.finish(founding)), hash };
+}
+
+async function inSteps<T>(steps: Generator<void, T>): Promise<T> {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    await yieldToOthers();
+  }
 }
 
 async function hashOf(restorer: StateRestorer, compactRevision: number | undefined): Promise<number> {

@@ -5,7 +5,7 @@ import { compactRevisionBytes } from "./meta-rows";
 
 /**
  * The part of a row that tells two states of one revision apart. It leaves out what changes in an idle cluster: the applied index, and
- * the remaining time of leases.
+ * the remaining time of leases. The keys of a lease are left out too, because they change only with the revision.
  *
  * @returns `undefined` if nothing of the row counts.
  */
@@ -16,8 +16,10 @@ export function comparedValue(
 ): Uint8Array | undefined {
   if (isRowOfMember(column, key)) return undefined;
   if (column === "meta" && metaRowOf(key) === "applied") return compactRevisionBytes(value);
-  const lease = column === "lease" ? leaseInRow(key, value) : undefined;
-  if (lease !== undefined) return encodeRecord({ ...lease, remainingSeconds: 0 });
+  if (column === "lease") {
+    const lease = leaseInRow(key, value);
+    return lease && encodeRecord({ ...lease, remainingSeconds: 0 });
+  }
   // Backups of earlier builds hold the key.
   return withoutTokenKey(column, key, value);
 }

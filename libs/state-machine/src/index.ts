@@ -23,7 +23,8 @@ export {
 export { comparedValue } from "./compared-value";
 export { revisionAfterFailover } from "./failover-revision";
 export { RESTORED_REVISION_MAX } from "./last-revision";
-export { leaseInRow } from "./lease-rows";
+export { CHANGED_LEASES, grantsOrEndsLease } from "./lease-journal";
+export { ALL_RECORDS as ALL_LEASE_RECORDS, leaseInRow } from "./lease-rows";
 export { loadPosition, STATE_FORMAT, STATE_FORMATS, UNFINISHED_FORMAT } from "./meta-rows";
 export { isUnfinished, undoLastStep } from "./undo-log";
 export { changeMembership } from "./membership/change-membership";

@@ -53,7 +53,11 @@ export function recordOf(id: LeaseId, row: Uint8Array): LeaseRecord {
 
 /** @returns `undefined` if the row is an attached key. */
 export function leaseInRow(key: Uint8Array, row: Uint8Array): LeaseRecord | undefined {
-  return key[0] === RECORD ? recordOf(idOfRecordKey(key), row) : undefined;
+  return isRecordKey(key) ? recordOf(idOfRecordKey(key), row) : undefined;
+}
+
+export function isRecordKey(key: Uint8Array): boolean {
+  return key[0] === RECORD;
 }
 
 export function idOfRecordKey(key: Uint8Array): LeaseId {

@@ -104,7 +104,7 @@ export function stateFormatAt(clusterVersion: number, formats = STATE_FORMATS): 
  * @returns `undefined` if the store has no format row, which means format 1.
  * @throws {UnsupportedVersionError} This build doesn't know the format.
  */
-export function loadFormat(view: StateView, formatMax = STATE_FORMAT): number | undefined {
+export function loadFormat(view: Pick<StateView, "get">, formatMax = STATE_FORMAT): number | undefined {
   const row = view.get("meta", FORMAT);
   if (row === undefined) return undefined;
   const format = readUint64(row, 0);
@@ -118,7 +118,7 @@ export function storeFormat(batch: StateBatch, format: number): void {
   batch.put("meta", FORMAT, row);
 }
 
-export function loadPosition(view: StateView): AppliedPosition {
+export function loadPosition(view: Pick<StateView, "get">): AppliedPosition {
   const row = view.get("meta", APPLIED);
   if (row === undefined) return FRESH;
   invariant(row.length === APPLIED_BYTES, "the applied position has a fixed size", { length: row.length });

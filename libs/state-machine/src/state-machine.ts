@@ -47,6 +47,7 @@ import { Auth } from "./auth-row";
 import { CLUSTER_VERSION_MAX, SINCE } from "./cluster-version";
 import { refusalOfRead } from "./command-access";
 import { chainEffects, extendChecksum, type Checksum } from "./effect-hash";
+import { LeaseJournal } from "./lease-journal";
 import { encodeLeaseChanges, LeaseSession } from "./lease-session";
 import { fewLeaseKeys, scanLeaseKeys, storedLeaseKeys, storedLeases } from "./leases";
 import type { Membership } from "./membership/membership";
@@ -146,6 +147,7 @@ export class StateMachine {
   readonly #scanned: ScannedRows;
   readonly #alarms: Alarms;
   readonly #auth: Auth;
+  readonly #leaseJournal: LeaseJournal;
   readonly #countedRows: number | undefined;
   #loadedQuotas: Quotas | undefined;
   #storedBytes: number;
@@ -176,6 +178,7 @@ export class StateMachine {
     this.#values = new ValueCache(new RecentRows(this.#counted, this.#cache), scannedBytesMax);
     this.#scanned = new ScannedRows(this.#values, scannedBytesMax);
     this.#position = loadPosition(this.#view);
+    this.#leaseJournal = new LeaseJournal(this.#position.index);
     this.#compaction = loadCompaction(this.#view);
     this.#alarms = new Alarms(this.#view);
     this.#auth = new Auth(this.#view);
@@ -340,6 +343,7 @@ export class StateMachine {
     membership.flush(batch);
     storePosition(batch, position);
     this.#position = position;
+    this.#leaseJournal.add(leases.changes, position.index);
     this.#membership = membership.membership;
     this.#markFormat(batch);
     if (session.hasSteps) storeFormat(batch, this.#format!);
@@ -418,6 +422,11 @@ export class StateMachine {
   /** Every lease at the current position, in no particular order. O(leases). */
   leases(): readonly LeaseRecord[] {
     return storedLeases(this.#view);
+  }
+
+  /** See {@link LeaseJournal.rowsAfter}. */
+  leasesChangedAfter(index: number): ReturnType<LeaseJournal["rowsAfter"]> {
+    return this.#leaseJournal.rowsAfter(index, this.#view);
   }
 
   /** The keys attached to a lease at the current position, ascending; none if there is no such lease. */

@@ -14,12 +14,14 @@ export function fullRows(view: StateView): RestoredRows[] {
   return FULL_BACKUP_COLUMNS.map((column) => rowsOf(view, column, () => true));
 }
 
-/** The rows of an incremental backup since revision `since`. */
-export function incrementRows(view: StateView, since: number): RestoredRows[] {
+/** The rows of an incremental backup since revision `since`. @param changedLeases Stand in place of all leases. */
+export function incrementRows(view: StateView, since: number, changedLeases?: RestoredRows): RestoredRows[] {
   const isLater = (key: Uint8Array, value: Uint8Array): boolean =>
     changesAfter(key, value, since as Revision).length > 0;
-  return INCREMENTAL_BACKUP_COLUMNS.map((column) =>
-    rowsOf(view, column, COLUMN_USES[column].inIncrementalBackups === "all" ? () => true : isLater),
+  return INCREMENTAL_BACKUP_COLUMNS.map(
+    (column) =>
+      (column === "lease" ? changedLeases : undefined) ??
+      rowsOf(view, column, COLUMN_USES[column].inIncrementalBackups === "all" ? () => true : isLater),
   );
 }
 

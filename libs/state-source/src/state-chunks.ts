@@ -17,6 +17,8 @@ export interface StateChunksOptions {
   readonly transfer: number;
   /** Only changes after this revision; 0: everything. */
   readonly since: number;
+  /** With `since`: only the leases that have changed after this entry. */
+  readonly sinceIndex?: number | undefined;
   /** Maximum bytes requested per second. */
   readonly bytesPerSecondMax: number;
   /** Maximum number of chunks that are requested at once. */
@@ -62,11 +64,12 @@ export class StateChunks implements Disposable {
       readonly clock: Clock;
     },
   ) {
-    const { transfer, since, answerMs, giveUpMs } = options;
+    const { transfer, since, sinceIndex, answerMs, giveUpMs } = options;
     this.#fetcher = new ChunkFetcher(
       {
         subject: this.#subject,
-        request: (sequence, part) => encodeBackupRequest({ kind: "read", transfer, sequence, since, part }),
+        request: (sequence, part) =>
+          encodeBackupRequest({ kind: "read", transfer, sequence, since, sinceIndex, part }),
         answerMs,
         giveUpMs,
         firstAnswerMs: OPEN_ANSWERS * answerMs,

@@ -1,11 +1,13 @@
-import { createHash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
 import {
   StateMachine,
   STATE_COLUMNS,
   type AppliedPosition,
   type StateColumn,
+  CHANGED_LEASES,
   COLUMN_USES,
   comparedValue,
+  grantsOrEndsLease,
   isStateColumn,
 } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
@@ -41,12 +43,46 @@ export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<st
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (!isStateColumn(column) || COLUMN_USES[column].inIncrementalBackups !== "all")
         return hash.digest("hex");
-      for (const [at, key] of keys.entries()) {
-        const value = comparedValue(column, key, values[at]!);
-        if (value !== undefined)
-          hash.update(`${column} ${key.length} ${value.length} `).update(key).update(value);
-      }
+      addCompared(hash, column, keys, values);
     }
   }
   return hash.digest("hex");
+}
+
+/** What the rows of a piece of a continuous backup say besides keys. */
+export class ChangeFacts {
+  readonly #meta = createHash("sha256");
+  readonly #changedLeases: ColumnRows[] = [];
+  #hasAllLeases = false;
+
+  /** Differs if users, roles, quotas, alarms, members or the compact revision do. */
+  get metaDigest(): string {
+    return this.#meta.copy().digest("hex");
+  }
+
+  add(sections: readonly ColumnRows[]): void {
+    for (const rows of sections) {
+      if (rows.column === "meta") addCompared(this.#meta, rows.column, rows.keys, rows.values);
+      if (rows.column === CHANGED_LEASES) this.#changedLeases.push(rows);
+      if (rows.column === "lease") this.#hasAllLeases = true;
+    }
+  }
+
+  /** True if a lease was granted or has ended after this entry, or if the member couldn't tell. */
+  changesLeases(afterIndex: number): boolean {
+    return this.#hasAllLeases || this.#changedLeases.some((rows) => grantsOrEndsLease(rows, afterIndex));
+  }
+}
+
+function addCompared(
+  hash: Hash,
+  column: StateColumn,
+  keys: ColumnRows["keys"],
+  values: ColumnRows["values"],
+): void {
+  for (const [at, key] of keys.entries()) {
+    const value = comparedValue(column, key, values[at]!);
+    if (value !== undefined)
+      hash.update(`${column} ${key.length} ${value.length} `).update(key).update(value);
+  }
 }

@@ -110,10 +110,14 @@ function onlyChunk(transfer: number, sequence: number): Uint8Array {
   });
 }
 
+async function open(source: StateSource, since: number) {
+  return await source.open(await source.survey(), { since });
+}
+
 describe("StateSource", () => {
   it("reads a follower and requests the given changes", async () => {
     const { source, asked, settled } = build();
-    using held = await settled(source().open(4));
+    using held = await settled(open(source(), 4));
     expect(asked).toEqual([{ member: 2, since: 4 }]);
     const chunks = [];
     for await (const chunk of held.chunks.chunks()) chunks.push(chunk.columns.map(({ column }) => column));
@@ -128,22 +132,22 @@ describe("StateSource", () => {
     ["the leader if no other member is left", { 2: { repairing: true }, 3: { busy: true } }, 1],
   ])("reads %s", async (_, changes, member) => {
     const { source, asked, settled } = build(changes);
-    using _held = await settled(source().open(0));
+    using _held = await settled(open(source(), 0));
     expect(asked.at(-1)?.member).toBe(member);
   });
 
   it("says for each member why it can't be read", async () => {
     const { source, settled } = build({ 1: { busy: true }, 2: { repairing: true }, 3: { busy: true } });
-    const opening = settled(source().open(0));
+    const opening = settled(open(source(), 0));
     await expect(opening).rejects.toThrow(NoSourceError);
     await expect(opening).rejects.toThrow("3 is busy, 1 is busy, 2 is not sound");
   });
 
   it("refuses members of several clusters", async () => {
     const { source, settled } = build({ 3: { clusterId: 0xddn } });
-    await expect(settled(source().open(0))).rejects.toThrow(TwoClustersError);
+    await expect(settled(open(source(), 0))).rejects.toThrow(TwoClustersError);
     expect((await settled(source(0xc1n).survey())).map(({ memberId }) => memberId)).toEqual([1n, 2n]);
-    await expect(settled(source(0xeen).open(0))).rejects.toThrow(
+    await expect(settled(open(source(0xeen), 0))).rejects.toThrow(
       "Only members of another cluster answer: c1, dd",
     );
   });

@@ -12,13 +12,15 @@ import {
   type Subjects,
   decodeHashAnswer,
 } from "@quorate/wire";
-import { StateChunks } from "./state-chunks";
+import { StateChunks, type StateChunksOptions } from "./state-chunks";
 
 export interface StateSourceOptions {
   /** The cluster to read; `undefined`: the only one that answers. */
   readonly clusterId: bigint | undefined;
   readonly bytesPerSecondMax: number;
 }
+
+export type WantedRows = Pick<StateChunksOptions, "since" | "sinceIndex">;
 
 /** An open view of a member's state. Must be closed. */
 export interface HeldState extends Disposable {
@@ -80,18 +82,16 @@ export class StateSource {
    * Opens a view of a member's state. Prefers followers, because a leader has more work, and among them the one that is furthest
    * ahead.
    *
-   * @param since Only changes after this revision; 0: everything.
+   * @param members From a recent {@link survey}.
    * @param appliedIndex Members that have not applied this entry come last.
    * @throws {NoSourceError} No member can be read, or all are busy with other backups.
-   * @throws {TwoClustersError}
    */
-  async open(since: number, appliedIndex = 0): Promise<HeldState> {
-    const members = await this.survey();
+  async open(members: readonly NodeStatus[], wanted: WantedRows, appliedIndex = 0): Promise<HeldState> {
     const why: string[] = [];
-    for (const member of inOrder(members, appliedIndex)) {
+    for (const member of readableMembers(members, appliedIndex)) {
       const { bytesPerSecondMax } = this.options;
       const transfer = this.dependencies.drawTransfer();
-      const options = { ...CHUNKS, bytesPerSecondMax, member: member.memberId, transfer, since };
+      const options = { ...CHUNKS, bytesPerSecondMax, member: member.memberId, transfer, ...wanted };
       const chunks = new StateChunks(options, this.dependencies);
       const answer = await chunks.open();
       if (answer === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
@@ -152,7 +152,7 @@ export class StateSource {
 }
 
 /** The readable members, the best first. Learners come last because they are usually behind. */
-function inOrder(members: readonly NodeStatus[], wantedIndex: number): NodeStatus[] {
+export function readableMembers(members: readonly NodeStatus[], wantedIndex = 0): NodeStatus[] {
   const rank = ({ memberId, leader, members: known, appliedIndex }: NodeStatus): number => {
     if (appliedIndex < wantedIndex) return 3;
     const ranks: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };

@@ -207,7 +207,7 @@ export const rowsTargets: readonly FuzzTarget[] = [
   fuzzTarget({
     name: "state-meta",
     decode: (input) => {
-      const view = { get: () => input } as unknown as Parameters<typeof loadPosition>[0];
+      const view = { get: () => input } as unknown as Parameters<typeof loadCompaction>[0];
       return (input.length === 36 ? loadPosition : loadCompaction)(view);
     },
     declares: [InvariantError],

@@ -284,7 +284,7 @@ describe("a restore", () => {
       for (const section of rows) restorer.rows(section);
       restorer.end();
     }
-    restorer.finish();
+    Array.from(restorer.finish());
     expect(listedQuotas(new StateMachine({}, { view: store }))).toMatchObject([
       { prefix: utf8("/a/"), use: { bytes: 20, keys: 1, historyBytes: 74, counting: false } },
     ]);

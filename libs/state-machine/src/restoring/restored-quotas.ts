@@ -4,15 +4,16 @@ import type { StateBatch } from "../columns";
 import { Account } from "../quotas/account";
 import type { QuotaDefinition } from "../quotas/quota";
 import { accountKey, encodeAccount, storedAccounts } from "../quotas/quota-rows";
-import type { RestoringStore } from "./restoring-store";
+import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
 /** Counts the use of all prefixes again. A backup has it as of its end, and the keys may be those of an earlier revision. */
-export function recountQuotas(store: RestoringStore, revision: Revision): void {
+export function* recountQuotas(store: RestoringStore, revision: Revision): Generator<void, void> {
   const [keys, rows] = [new ScratchMemory(), new ScratchMemory()];
   const batch = store.batch();
   for (const account of storedAccounts(store, "prefix")) {
     account.uncount();
-    account.count(store, Infinity);
+    do yield void account.count(store, STEP_ROWS);
+    while (account.uncounted !== undefined);
     account.history.dropAfter(revision);
     batch.put("meta", accountKey(account, keys), encodeAccount(account, rows));
   }

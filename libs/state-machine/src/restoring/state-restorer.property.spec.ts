@@ -68,24 +68,32 @@ function chainOf(
   return chain;
 }
 
-function restore(chain: readonly StateFixture[], target: number): MemoryKeyValueStore<StateColumn> {
+/** "all": each backup has all leases. "changed": as in a continuous backup. "overlapping": it also begins at the backup before the last. */
+const styles = fc.constantFrom("all", "changed", "overlapping");
+
+function restore(
+  chain: readonly StateFixture[],
+  target: number,
+  style: string,
+): MemoryKeyValueStore<StateColumn> {
   const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
   const restorer = new StateRestorer({ target, inlineBytesMax: INLINE_BYTES }, { store });
-  let since = 0;
   for (const [at, { view, machine }] of chain.entries()) {
     restorer.begin(at === 0 ? "full" : "incremental");
-    for (const rows of at === 0 ? fullRows(view) : incrementRows(view, since)) restorer.rows(rows);
+    const before = chain[Math.max(0, at - (style === "overlapping" ? 2 : 1))]!.machine.position;
+    const leases = style === "all" ? undefined : machine.leasesChangedAfter(before.index);
+    for (const rows of at === 0 ? fullRows(view) : incrementRows(view, before.revision, leases))
+      restorer.rows(rows);
     restorer.end();
-    since = machine.position.revision;
   }
-  restorer.finish();
+  Array.from(restorer.finish());
   return store;
 }
 
 describe("a restored state", () => {
   it("answers like its source at every revision, with the same HashKV and leases", () => {
     fc.assert(
-      fc.property(logs, backups, fc.nat({ max: 30 }), upgrades, (log, plan, back, upgrade) => {
+      fc.property(logs, backups, fc.nat({ max: 30 }), upgrades, styles, (log, plan, back, upgrade, style) => {
         const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());
         const entries = lists.map((list, at): CommittedEntry => ({ index: at + 1, term: 1, commands: list }));
         const chain = chainOf(entries, plan, upgrade);
@@ -93,7 +101,7 @@ describe("a restored state", () => {
         const { revision, compactRevision } = source.machine.position;
         const first = Math.max(chain.at(-2)?.machine.position.revision ?? 1, compactRevision, 1);
         const target = Math.max(first, revision - back);
-        const store = restore(chain, target);
+        const store = restore(chain, target, style);
         const machine = new StateMachine({ inlineBytesMax: INLINE_BYTES }, { view: store });
 
         expect(machine.position).toMatchObject({ revision: target, compactRevision });

@@ -48,7 +48,7 @@ function restored(
     for (const section of rows) restorer.rows(section);
     restorer.end();
   }
-  restorer.finish(founding);
+  Array.from(restorer.finish(founding));
   return new StateMachine({}, { view: store });
 }
 

@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
+import { copyOf, invariant, utf8 } from "@quorate/base";
 import {
   decodeEventRow,
   EVENT_ROW_BYTES,
@@ -12,6 +12,7 @@ import {
 import { hasAuth, withoutTokenKey } from "../auth-row";
 import { CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
 import { RESTORED_REVISION_MAX } from "../last-revision";
+import { CHANGED_LEASES } from "../lease-journal";
 import { loadMembership, storeMembership } from "../membership/membership-row";
 import {
   loadFormat,
@@ -22,24 +23,17 @@ import {
   storeStoredBytes,
   valueLayoutOf,
 } from "../meta-rows";
-import { QUOTA_ROWS } from "../quotas/quota-rows";
 import { StateMachine } from "../state-machine";
-import { COLUMN_USES, INCREMENTAL_BACKUP_COLUMNS, isRowOfMember, isStateColumn } from "../columns";
+import { COLUMN_USES, isStateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
 import { foundedMembership, type Founding } from "./founding";
+import { ReplacedRows } from "./replaced-rows";
 import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
-import type { RestoredRows, RestoringStore } from "./restoring-store";
+import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
 
 /** Bytes of replayed rows in memory before they are written. A single transaction may be larger. */
 const REPLAY_BYTES = 4 * 1024 * 1024;
-const COMPACTION_BUDGET = 10_000;
-/** An incremental backup holds all their rows. Those of `meta` are replaced one by one. */
-const REPLACED_COLUMNS = INCREMENTAL_BACKUP_COLUMNS.filter(
-  (column) => column !== "meta" && COLUMN_USES[column].inIncrementalBackups === "all",
-);
-/** No key of these columns is higher. */
-const AFTER_ALL_KEYS = new Uint8Array(64).fill(0xff);
 
 /** The backups don't make up the requested state. */
 export class RestoreError extends Error {
@@ -71,8 +65,12 @@ export class StateRestorer {
   readonly #target: Revision;
   readonly #inlineBytesMax: number | undefined;
   readonly #recorder = new EventRecorder({ rowBytesMax: EVENT_ROW_BYTES });
+  readonly #replaced: ReplacedRows;
   #kind: "full" | "incremental" | undefined;
   #revision = 0 as Revision;
+  /** The revision at which the current backup began. */
+  #since = 0 as Revision;
+  #format = 1;
   #session: ReplaySession | undefined;
   #sessionBytes = 0;
 
@@ -84,15 +82,15 @@ export class StateRestorer {
     this.#target = target as Revision;
     this.#inlineBytesMax = inlineBytesMax;
     this.#store = store;
+    this.#replaced = new ReplacedRows(store);
   }
 
   begin(kind: "full" | "incremental"): void {
     invariant(this.#kind === undefined, "one backup ends before the next begins");
     invariant((kind === "full") === (this.#revision === 0), "a full backup comes first, and only one");
     this.#kind = kind;
-    if (kind === "full") return;
-    for (const column of REPLACED_COLUMNS) this.#store.clearRange(column, EMPTY_BYTES, AFTER_ALL_KEYS);
-    this.#store.clearRange("meta", QUOTA_ROWS.from, QUOTA_ROWS.to);
+    this.#since = this.#revision;
+    this.#replaced.beginBackup();
   }
 
   /**
@@ -100,21 +98,25 @@ export class StateRestorer {
    * @throws {ReplayMismatchError} They don't follow the changes before them.
    * @throws {UnsupportedVersionError} A newer build wrote them.
    */
-  rows({ column, keys, values }: RestoredRows): void {
+  rows(rows: RestoredRows): void {
+    const { column, keys, values } = rows;
     invariant(this.#kind !== undefined, "rows belong to a backup");
+    if (column === CHANGED_LEASES && this.#kind === "incremental") return this.#replaced.add(rows);
     if (!isStateColumn(column))
       throw new RestoreError(`The backup has rows of the column "${column}", which this build doesn't know`);
     const { inIncrementalBackups } = COLUMN_USES[column];
-    if (this.#kind === "full" || inIncrementalBackups === "all") {
+    if (this.#kind === "full") {
       const batch = this.#store.batch();
-      for (const [at, key] of keys.entries()) {
-        if (this.#kind !== "full" && isRowOfMember(column, key)) continue;
-        // Backups of earlier builds hold the key.
+      // Backups of earlier builds hold the key for tokens.
+      for (const [at, key] of keys.entries())
         batch.put(column, key, withoutTokenKey(column, key, values[at]!));
-      }
       batch.write({ sync: false });
-      if (column === "meta") loadFormat(this.#store);
+      if (column === "meta") this.#useFormat(loadFormat(this.#store));
       return;
+    }
+    if (inIncrementalBackups === "all") {
+      this.#replaced.add(rows);
+      return this.#useFormat(loadFormat(this.#replaced.view));
     }
     if (inIncrementalBackups === "none")
       throw new RestoreError(
@@ -126,20 +128,21 @@ export class StateRestorer {
   /** @throws {RestoreError} Rows are missing. */
   end(): void {
     invariant(this.#kind !== undefined, "a backup ends after it has begun");
-    const { revision, compactRevision } = loadPosition(this.#store);
-    if (this.#kind === "full") this.#endFull(revision, compactRevision);
-    else this.#endIncremental(revision);
+    if (this.#kind === "full") this.#endFull(loadPosition(this.#store));
+    else this.#endIncremental(loadPosition(this.#replaced.view));
     this.#kind = undefined;
   }
 
   /**
-   * Repairs leases, finishes the compaction, and applies `founding` if the state is for a new cluster.
+   * Repairs leases, finishes the compaction, and applies `founding` if the state is for a new cluster. It yields between steps, so
+   * that a backup agent can go on with its backups while it verifies.
    *
    * @returns The position of the state.
    * @throws {RestoreError} The backups don't lead to the requested revision.
    */
-  finish(founding?: Founding): AppliedPosition {
+  *finish(founding?: Founding): Generator<void, AppliedPosition> {
     const store = this.#store;
+    this.#flushAll();
     if (this.#revision !== this.#target)
       throw new RestoreError(
         `The backups end at revision ${this.#revision}, but revision ${this.#target} was requested`,
@@ -153,8 +156,8 @@ export class StateRestorer {
     // The first login sets a key for tokens. It can't wait for the version to rise, which needs all members.
     const versionMin = founding !== undefined && hasAuth(store) ? SINCE.tokenKey : 0;
     const membership = { ...former, clusterVersion: Math.max(former.clusterVersion, versionMin) };
-    repairLeases(store, before.index);
-    recountQuotas(store, this.#target);
+    yield* repairLeases(store, before.index);
+    yield* recountQuotas(store, this.#target);
     const revision = (this.#target + (founding?.bumpRevision ?? 0)) as Revision;
     if (revision > RESTORED_REVISION_MAX)
       throw new RestoreError(
@@ -178,7 +181,7 @@ export class StateRestorer {
     });
     const machine = new StateMachine({ inlineBytesMax: this.#inlineBytesMax }, { view: store });
     let isMore = true;
-    while (isMore) this.#write((batch) => (isMore = machine.compactStep(batch, COMPACTION_BUDGET)));
+    while (isMore) yield this.#write((batch) => (isMore = machine.compactStep(batch, STEP_ROWS)));
     const batch = store.batch();
     storeStoredBytes(batch, machine.condition.storedBytes);
     // This sync also makes all writes before it durable.
@@ -191,11 +194,13 @@ export class StateRestorer {
    *
    * @param compactRevision Not below the compact revision of the backups, which is the default.
    */
-  hashKv(compactRevision = loadPosition(this.#store).compactRevision as number): HashRun {
-    return new KeyValueHash(this.#store, this.#revision, compactRevision as Revision);
+  hashKv(compactRevision?: number): HashRun {
+    this.#flushAll();
+    const compacted = (compactRevision ?? loadPosition(this.#store).compactRevision) as Revision;
+    return new KeyValueHash(this.#store, this.#revision, compacted);
   }
 
-  #endFull(revision: Revision, compactRevision: Revision): void {
+  #endFull({ revision, compactRevision }: AppliedPosition): void {
     if (revision < this.#target) {
       this.#revision = revision;
       return;
@@ -208,8 +213,7 @@ export class StateRestorer {
     this.#revision = this.#target;
   }
 
-  #endIncremental(revision: Revision): void {
-    this.#flush();
+  #endIncremental({ revision }: AppliedPosition): void {
     const expected = Math.min(revision, this.#target);
     if (this.#revision < expected)
       throw new RestoreError(
@@ -219,8 +223,7 @@ export class StateRestorer {
 
   #replay(key: Uint8Array, row: Uint8Array): void {
     for (const event of decodeEventRow(key, row)) {
-      const isNew = event.main > this.#revision || this.#session?.revision === event.main;
-      if (!isNew || event.main > this.#target) continue;
+      if (event.main <= this.#since || event.main > this.#target) continue;
       if (event.sub === 0 && this.#sessionBytes >= REPLAY_BYTES) this.#flush();
       this.#session ??= this.#newSession();
       this.#session.replay(event);
@@ -231,8 +234,19 @@ export class StateRestorer {
 
   #newSession(): ReplaySession {
     const store = this.#store;
-    const layout = valueLayoutOf(loadFormat(store) ?? 1, this.#inlineBytesMax);
+    const layout = valueLayoutOf(this.#format, this.#inlineBytesMax);
     return new ReplaySession({ revision: this.#revision, layout }, { view: store, recorder: this.#recorder });
+  }
+
+  /** Values are stored in the layout of the backup that brings them. */
+  #useFormat(format = this.#format): void {
+    if (format !== this.#format) this.#flush();
+    this.#format = format;
+  }
+
+  #flushAll(): void {
+    this.#flush();
+    this.#replaced.flush();
   }
 
   #flush(): void {

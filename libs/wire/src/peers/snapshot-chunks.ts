@@ -142,6 +142,8 @@ export type BackupRequest =
       readonly sequence: number;
       /** Only changes after this revision; 0: everything. Used only in the request for the first chunk. */
       readonly since: number;
+      /** With `since`: only the leases that have changed after this entry. */
+      readonly sinceIndex?: number | undefined;
       /** Default: the whole chunk. */
       readonly part?: PartRange;
     }
@@ -155,11 +157,12 @@ export function encodeBackupRequest(request: BackupRequest): Uint8Array {
   const { transfer } = request;
   if (request.kind === "close")
     return quorate.internal.v1.BackupRequest.encode({ transfer, close: true }).finish();
-  const { sequence, since, part = null } = request;
+  const { sequence, since, sinceIndex = null, part = null } = request;
   return quorate.internal.v1.BackupRequest.encode({
     transfer,
     sequence,
     sinceRevision: since,
+    sinceIndex,
     part,
   }).finish();
 }
@@ -170,5 +173,7 @@ export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
   const transfer = counterOf(message.transfer, "transfer");
   if (message.close) return { kind: "close", transfer };
   const since = counterOf(message.sinceRevision, "since_revision");
-  return { kind: "read", transfer, sequence: message.sequence, since, ...partRangeOf(message.part) };
+  const sinceIndex = counterOf(message.sinceIndex, "since_index");
+  const read = { transfer, sequence: message.sequence, since, ...(sinceIndex > 0 && { sinceIndex }) };
+  return { kind: "read", ...read, ...partRangeOf(message.part) };
 }

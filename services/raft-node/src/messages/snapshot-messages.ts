@@ -30,6 +30,8 @@ export type SnapshotMessage =
       readonly part?: PartRange;
       /** Used with the first chunk: the backup holds only changes after this revision. 0: everything. */
       readonly since: number;
+      /** With `since`: it holds only the leases that have changed after this entry. */
+      readonly sinceIndex?: number | undefined;
     }
   | { readonly kind: "backup-close"; readonly transfer: number };
 

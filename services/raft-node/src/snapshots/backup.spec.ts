@@ -2,11 +2,12 @@ import type { AuthCommand } from "@quorate/auth";
 import { readUint64, seededPrng, utf8, VirtualTime } from "@quorate/base";
 import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId } from "@quorate/raft";
-import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
+import { STATE_COLUMNS, type Command, type StateColumn } from "@quorate/state-machine";
 import {
   MemorySnapshotStorage,
   MemoryStatePlace,
 } from "../../../../libs/storage/testing/memory-snapshot-storage";
+import { putRequest } from "../../../../libs/mvcc/testing/requests";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   decodeCommandBatch,
@@ -51,11 +52,16 @@ function build() {
   server.open();
   const gateway = network.connect("gateway");
   const subject = subjects.node(MEMBER, "backup");
-  const ask = (transfer: number, sequence: number, since = 0): SnapshotChunk | "gone" | undefined => {
+  const ask = (
+    transfer: number,
+    sequence: number,
+    since = 0,
+    sinceIndex?: number,
+  ): SnapshotChunk | "gone" | undefined => {
     let answer: SnapshotChunk | "gone" | undefined;
     gateway.request(
       subject,
-      encodeBackupRequest({ kind: "read", transfer, sequence, since }),
+      encodeBackupRequest({ kind: "read", transfer, sequence, since, sinceIndex }),
       { timeoutMs: 100 },
       (result) => {
         if (result.kind === "answer") answer = decodeSnapshotChunk(Uint8Array.from(result.payload));
@@ -135,6 +141,12 @@ describe("a backup", () => {
     expect(ask(3, 0)).toMatchObject({ sequence: 0 });
   });
 
+  it("leaves room for incremental ones, which keep no full one out", () => {
+    const { state, ask } = build();
+    put(state, 1, 40);
+    expect([ask(1, 0, 1), ask(2, 0), ask(3, 0), ask(4, 0, 1)]).toMatchObject(Array(4).fill({ sequence: 0 }));
+  });
+
   it("is closed 30 s after the last request, and does not begin in its middle", () => {
     const { time, state, ask } = build();
     put(state, 1, 40);
@@ -154,6 +166,29 @@ describe("a backup", () => {
     const first = ask(1, 0);
     expect(ask(1, 0)).toEqual(first);
     expect(ask(1, 1)).toBe("gone");
+  });
+
+  it("has no keys of leases if it is incremental, and on request only the leases that have changed", () => {
+    const { state, ask } = build();
+    const grant = (id: number) => ({ kind: "lease-grant", request: { id: BigInt(id), ttlSeconds: 60 } });
+    const attach = { kind: "put", request: { ...putRequest("k", "v"), lease: 1n } };
+    for (const [at, commands] of [[grant(1), grant(2), attach], [grant(3)]].entries()) {
+      const batch = state.store.batch();
+      state.stateMachine.apply([{ index: at + 1, term: 1, commands: commands as Command[] }], batch);
+      batch.write({ sync: false });
+    }
+    const leaseRows = (transfer: number, sinceIndex?: number): string[] => {
+      const found: string[] = [];
+      for (let sequence = 0, isLast = false; !isLast; sequence += 1) {
+        const chunk = ask(transfer, sequence, 1, sinceIndex) as SnapshotChunk;
+        for (const { column, keys } of decodeSnapshotRows(chunk.rows))
+          if (column.includes("lease")) found.push(...keys.map((key) => `${column} ${key.at(-1)}`));
+        isLast = chunk.summary !== undefined;
+      }
+      return found;
+    };
+    expect(leaseRows(1)).toEqual(["lease 1", "lease 2", "lease 3"]);
+    expect(leaseRows(2, 1)).toEqual(["changed-leases 3"]);
   });
 
   it("holds only the position, the leases and the later events if it is incremental", () => {

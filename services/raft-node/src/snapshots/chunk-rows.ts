@@ -1,13 +1,15 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import type { StateColumn } from "@quorate/state-machine";
+import { isStateColumn, type StateColumn } from "@quorate/state-machine";
 import type { KeyValueIterator, KeyValueStore } from "@quorate/storage";
 import type { ColumnRows } from "@quorate/wire";
 
 export interface ChunkRowsOptions {
-  /** The columns, in the order in which they are read. */
-  readonly columns: readonly StateColumn[];
+  /** The columns, in the order in which they are read. Rows that are in memory may stand in place of one. */
+  readonly columns: readonly (StateColumn | ColumnRows)[];
   /** The first row of a column, if it is not read from its beginning. */
   readonly from?: { readonly [column in StateColumn]?: Uint8Array };
+  /** The end of a column's rows, if it is not read to its end. */
+  readonly to?: { readonly [column in StateColumn]?: Uint8Array };
   /** Returns the value that is sent for a row. Default: the stored one. */
   readonly sentValue?: (column: StateColumn, key: Uint8Array, value: Uint8Array) => Uint8Array;
   /** Bytes of keys and values in a chunk. A larger row gets a chunk of its own. */
@@ -15,14 +17,16 @@ export interface ChunkRowsOptions {
 }
 
 interface Section {
-  readonly column: StateColumn;
+  readonly column: string;
   readonly keys: Uint8Array[];
   readonly values: Uint8Array[];
 }
 
+type Rows = Pick<KeyValueIterator, "next" | "load" | typeof Symbol.dispose>;
+
 /** Divides the rows of some columns into chunks. Another thread reads the disk, so that writes don't wait for it. */
 export class ChunkRows implements Disposable {
-  readonly #columns: { readonly column: StateColumn; readonly rows: KeyValueIterator }[];
+  readonly #columns: { readonly column: string; readonly rows: Rows }[];
   readonly #total = { rows: 0, bytes: 0 };
   /** The chunk that is being filled. */
   readonly #sections: Section[] = [];
@@ -38,12 +42,11 @@ export class ChunkRows implements Disposable {
       readonly loaded: () => void;
     },
   ) {
-    this.#columns = options.columns.map((column) => ({
-      column,
-      rows: dependencies.store.scan(column, options.from?.[column] ?? EMPTY_BYTES, undefined, {
-        loads: true,
-      }),
-    }));
+    this.#columns = options.columns.map((column) => {
+      if (typeof column !== "string") return { column: column.column, rows: rowsInMemory(column) };
+      const [from = EMPTY_BYTES, to] = [options.from?.[column], options.to?.[column]];
+      return { column, rows: dependencies.store.scan(column, from, to, { loads: true }) };
+    });
   }
 
   /** Known once `next` has returned the last chunk. */
@@ -62,7 +65,7 @@ export class ChunkRows implements Disposable {
       if (row === undefined) {
         rows[Symbol.dispose]();
         this.#columns.shift();
-      } else if (!this.#add(row.key, this.options.sentValue?.(column, row.key, row.value) ?? row.value)) {
+      } else if (!this.#add(row.key, this.#sentValue(column, row.key, row.value))) {
         this.#pending = row;
         break;
       }
@@ -73,6 +76,11 @@ export class ChunkRows implements Disposable {
 
   [Symbol.dispose](): void {
     for (const { rows } of this.#columns) rows[Symbol.dispose]();
+  }
+
+  #sentValue(column: string, key: Uint8Array, value: Uint8Array): Uint8Array {
+    const { sentValue } = this.options;
+    return sentValue !== undefined && isStateColumn(column) ? sentValue(column, key, value) : value;
   }
 
   /** @returns False if the chunk is too full for this row. */
@@ -87,4 +95,9 @@ export class ChunkRows implements Disposable {
     this.#total.bytes += size;
     return true;
   }
+}
+
+function rowsInMemory({ keys, values }: ColumnRows): Rows {
+  const rows = keys.map((key, at) => ({ key, value: values[at]! })).values();
+  return { next: () => rows.next().value, [Symbol.dispose]: () => undefined };
 }

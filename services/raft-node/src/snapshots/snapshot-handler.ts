@@ -3,6 +3,7 @@ import { firstEventRow, type Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import { encodeSnapshotGone } from "@quorate/wire";
 import {
+  ALL_LEASE_RECORDS,
   FULL_BACKUP_COLUMNS,
   INCREMENTAL_BACKUP_COLUMNS,
   SNAPSHOT_COLUMNS,
@@ -14,6 +15,7 @@ import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messa
 import { SnapshotStaging } from "./snapshot-staging";
 import { OpenSnapshotViews, type ChunkOptions } from "./open-snapshot-views";
 import type { ChunkRowsOptions } from "./chunk-rows";
+import type { SnapshotView } from "./snapshot-view";
 
 type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
 
@@ -22,6 +24,8 @@ export class SnapshotHandler {
   readonly #snapshots: OpenSnapshotViews<MemberId>;
   /** By transfer, because a gateway may make several backups at once. */
   readonly #backups: OpenSnapshotViews<number>;
+  /** Incremental backups have places of their own, so that a continuous backup neither waits for full ones nor keeps them out. */
+  readonly #increments: OpenSnapshotViews<number>;
   readonly #staging: SnapshotStaging;
   #installing = false;
 
@@ -39,6 +43,7 @@ export class SnapshotHandler {
       (to, transfer) => dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
     );
     this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, dependencies);
+    this.#increments = new OpenSnapshotViews({ ...options, purpose: "backup" }, dependencies);
     this.#staging = new SnapshotStaging(dependencies);
   }
 
@@ -59,6 +64,7 @@ export class SnapshotHandler {
       case "backup-read":
         return this.#readBackup(message);
       case "backup-close":
+        this.#increments.close(message.transfer, message.transfer);
         return this.#backups.close(message.transfer, message.transfer);
       case "snapshot-stage":
         return this.#staging.begin(message.transfer, message.snapshot);
@@ -70,6 +76,7 @@ export class SnapshotHandler {
         const { state, reports } = this.dependencies;
         this.#snapshots.giveUpAll();
         this.#backups.giveUpAll();
+        this.#increments.giveUpAll();
         this.#installing = true;
         return state.install(message.index, () => {
           this.#installing = false;
@@ -105,21 +112,35 @@ export class SnapshotHandler {
     view.request(sequence, read, part);
   }
 
-  #readBackup({ id, transfer, sequence, since, part }: Message<"backup-read">): void {
+  #readBackup({ id, transfer, sequence, since, sinceIndex, part }: Message<"backup-read">): void {
     const { state, reports } = this.dependencies;
     const answer = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
       reports.tell({ kind: "backup-chunk", id, chunk });
+    const find = (): SnapshotView | undefined =>
+      this.#backups.use(transfer, transfer) ?? this.#increments.use(transfer, transfer);
     // A request for a later part must not open another view, whose first chunk would have other bytes.
-    if (sequence === 0 && (part?.offset ?? 0) === 0 && this.#backups.use(transfer, transfer) === undefined)
-      this.#backups.open(transfer, transfer, () => backupRows(state, since));
-    const view = this.#backups.use(transfer, transfer);
+    if (sequence === 0 && (part?.offset ?? 0) === 0 && find() === undefined) {
+      const views = since === 0 ? this.#backups : this.#increments;
+      views.open(transfer, transfer, () => backupRows(state, since, sinceIndex));
+    }
+    const view = find();
     if (view === undefined) answer();
     else view.request(sequence, answer, part);
   }
 }
 
-function backupRows({ store }: AppliedState, since: number): Omit<ChunkRowsOptions, "chunkBytesMax"> {
+function backupRows(
+  { store, stateMachine }: AppliedState,
+  since: number,
+  sinceIndex: number | undefined,
+): Omit<ChunkRowsOptions, "chunkBytesMax"> {
   if (since === 0) return { columns: FULL_BACKUP_COLUMNS, sentValue: withoutTokenKey };
-  const event = firstEventRow(store, (since + 1) as Revision);
-  return { columns: INCREMENTAL_BACKUP_COLUMNS, sentValue: withoutTokenKey, from: { event } };
+  const leases = sinceIndex === undefined ? undefined : stateMachine.leasesChangedAfter(sinceIndex);
+  return {
+    columns: INCREMENTAL_BACKUP_COLUMNS.map((column) => (column === "lease" ? (leases ?? column) : column)),
+    sentValue: withoutTokenKey,
+    from: { event: firstEventRow(store, (since + 1) as Revision) },
+    // The keys of the leases may be most of the store's, and a restore finds them by itself.
+    to: { lease: ALL_LEASE_RECORDS.to },
+  };
 }

@@ -1,0 +1,72 @@
+import { binaryString, copyOf, EMPTY_BYTES } from "@quorate/base";
+import { withoutTokenKey } from "../auth-row";
+import { isRowOfMember, type StateView } from "../columns";
+import { ALL_RECORDS, isRecordKey } from "../lease-rows";
+import { QUOTA_ROWS } from "../quotas/quota-rows";
+import type { RestoredRows, RestoringStore } from "./restoring-store";
+
+const LEASES_HELD_MAX = 100_000;
+
+type Rows = Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>;
+
+/**
+ * The rows of `meta` and `lease` in incremental backups. They have no history, so only the last backup's count. They wait in memory,
+ * because a day of continuous backup would otherwise write and delete them 86,400 times.
+ */
+export class ReplacedRows {
+  #meta: Rows = new Map();
+  /** A lease that has ended has an empty value, until `flush`. */
+  #leases: Rows = new Map();
+  /** True once a backup had all leases, and not only those that changed. */
+  #hasAllLeases = false;
+  #isLeaseListOpen = false;
+
+  /** Has the rows of `meta` of the current backup. */
+  readonly view: Pick<StateView, "get"> = {
+    get: (_column, key) => this.#meta.get(binaryString(key))?.value,
+  };
+
+  constructor(private readonly store: RestoringStore) {}
+
+  beginBackup(): void {
+    if (this.#leases.size > LEASES_HELD_MAX) this.flush();
+    this.#meta = new Map();
+    this.#isLeaseListOpen = false;
+  }
+
+  /** @param rows Of `meta`, `lease` or `CHANGED_LEASES`. */
+  add({ column, keys, values }: RestoredRows): void {
+    if (column === "lease" && !this.#isLeaseListOpen) {
+      this.#leases = new Map();
+      this.#hasAllLeases = this.#isLeaseListOpen = true;
+    }
+    for (const [at, key] of keys.entries()) {
+      const value = values[at]!;
+      // The keys of each lease are attached again at the end of a restore.
+      if (column !== "meta" && isRecordKey(key)) set(this.#leases, key, value);
+      // Backups of earlier builds hold the key for tokens.
+      if (column === "meta" && !isRowOfMember(column, key))
+        set(this.#meta, key, withoutTokenKey(column, key, value));
+    }
+  }
+
+  /** Writes the rows that are waiting. */
+  flush(): void {
+    const { store } = this;
+    if (this.#meta.size === 0) return;
+    store.clearRange("meta", QUOTA_ROWS.from, QUOTA_ROWS.to);
+    if (this.#hasAllLeases) store.clearRange("lease", ALL_RECORDS.from, ALL_RECORDS.to);
+    const batch = store.batch();
+    for (const { key, value } of this.#meta.values()) batch.put("meta", key, value);
+    for (const { key, value } of this.#leases.values())
+      if (value.length === 0) batch.del("lease", key);
+      else batch.put("lease", key, value);
+    batch.write({ sync: false });
+    [this.#meta, this.#leases, this.#hasAllLeases] = [new Map(), new Map(), false];
+  }
+}
+
+/** Copies the row, which would otherwise keep its whole chunk in memory. */
+function set(rows: Rows, key: Uint8Array, value: Uint8Array): void {
+  rows.set(binaryString(key), { key: copyOf(key), value: value.length === 0 ? EMPTY_BYTES : copyOf(value) });
+}
