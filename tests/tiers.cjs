@@ -73,6 +73,7 @@ const NOT_QUICK = [
   "libs/client/src/transact/busy-keys.spec.ts",
   "libs/state-machine/src/little-memory.spec.ts",
   "services/backup-agent/src/agent.spec.ts",
+  "services/backup-agent/src/continuous.spec.ts",
   "services/kv-gateway/src/api/watch/large-revision.spec.ts",
   "services/kv-gateway/src/fair-shares.spec.ts",
   "services/quorate/src/admin/export/key-pages.spec.ts",

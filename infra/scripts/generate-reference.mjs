@@ -330,7 +330,14 @@ function nodeMetrics() {
 
 function agentMetrics() {
   const registry = new Catalogue();
-  const gauges = { lastSuccessAt: 1, lastRevision: 1, lastBytes: 1, backups: 1 };
+  const gauges = {
+    lastSuccessAt: 1,
+    lastRevision: 1,
+    lastBytes: 1,
+    isContinuous: true,
+    lagMs: 0,
+    backups: 1,
+  };
   new AgentMetrics(registry, () => ({ isActive: true, isLate: false, ...gauges }));
   return registry.rows();
 }

@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { BackupRepository, openBlobStore, type Manifest } from "@quorate/backup";
+import { BackupRepository, chainTo, openBlobStore, type RestorePoint } from "@quorate/backup";
 
 import { clientTls } from "../harness/certificate-folder";
 import { succeed } from "../harness/child-process";
@@ -15,12 +15,11 @@ const WAIT = { withinMs: 60_000, everyMs: 500 };
 /** The restored member listens on this process's loopback interface, which no machine of the cluster reaches. */
 const RESTORED_ADDRESS = "127.0.0.1:2379";
 
-/** The last line of `quorate backup list`. */
-export async function newestBackup({ profile, cluster }: Installation): Promise<Manifest> {
+/** The backup that `quorate restore` takes. */
+export async function newestBackup({ profile, cluster }: Installation): Promise<RestorePoint> {
   await using store = await openBlobStore(profile.path("backups"));
-  const { manifests } = await new BackupRepository({ cluster, key: undefined }, { store }).list();
-  if (manifests.length === 0) throw new Error("There is no backup");
-  return manifests.at(-1)!;
+  const { manifests, lineages } = await new BackupRepository({ cluster, key: undefined }, { store }).list();
+  return chainTo(manifests, "newest", lineages);
 }
 
 export async function untilBackedUp(installation: Installation, revision: number): Promise<void> {

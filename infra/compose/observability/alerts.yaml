@@ -184,6 +184,14 @@ groups:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackuplate"
           summary: There was no backup for too long.
           description: "`quorate backup status` says what the last attempt failed with."
+      - alert: QuorateBackupBehind
+        expr: max(quorate_backup_lag_seconds * quorate_backup_continuous) > 60
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupbehind"
+          summary: The continuous backup lacks the writes of more than a minute.
+          description: "A restore would lose them. `quorate backup status` says why."
       - alert: QuorateBackupWithoutAgent
         expr: sum(quorate_backup_active) == 0
         for: 10m

@@ -146,7 +146,7 @@ backups:
   encryptionSecret: ""
   # The id of a backup in the target or claim. A new cluster begins with it. It has no effect while any member has data.
   restore: ""
-  # Flags of `backup-agent` by their names: full-schedule: "0 3 * * *"
+  # Flags of `backup-agent` by their names, such as continuous: true, or full-schedule: "0 3 * * *"
   settings: {}
   # More environment variables.
   env: []

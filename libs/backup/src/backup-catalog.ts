@@ -1,7 +1,9 @@
 import type { Lineage } from "@quorate/lifecycle";
 import type { BackupRepository, RepositoryProblem } from "./backup-repository";
 import { inOrder } from "./backup-order";
+import { linksOf } from "./chain";
 import type { BackupRecord, Manifest } from "./manifest";
+import { coveredIn, isSameStream } from "./stream";
 
 /**
  * The manifests of all backups in a repository. A backup never changes, so each manifest is read once. One more backup costs the
@@ -10,11 +12,14 @@ import type { BackupRecord, Manifest } from "./manifest";
 export class BackupCatalog {
   readonly #records = new Map<string, BackupRecord>();
   #ordered: readonly BackupRecord[] = [];
-  /** The last backup that this process made. It is the newest, whatever its time is, until another process makes one. */
+  #covered: ReadonlySet<BackupRecord> = new Set();
+  /** The last backup that this process made. It or its stream is the newest, whatever its time is, until another process makes one. */
   #last: BackupRecord | undefined;
   #running: Lineage | undefined;
   #lineages: readonly Lineage[] = [];
   #isLoaded = false;
+  #restorable:
+    { readonly backups: readonly BackupRecord[]; readonly newest: BackupRecord | undefined } | undefined;
 
   constructor(private readonly dependencies: { readonly repository: BackupRepository }) {}
 
@@ -28,6 +33,19 @@ export class BackupCatalog {
     return this.#ordered;
   }
 
+  /** The newest backup that has a complete chain. */
+  get newestRestorable(): BackupRecord | undefined {
+    const backups = this.#ordered;
+    if (this.#restorable?.backups !== backups)
+      this.#restorable = { backups, newest: [...linksOf(backups).values()].at(-1)?.backup };
+    return this.#restorable.newest;
+  }
+
+  /** Pieces that a merged backup has replaced. `backups` leaves them out. */
+  get covered(): ReadonlySet<BackupRecord> {
+    return this.#covered;
+  }
+
   /**
    * Finds backups that others have added or removed.
    *
@@ -36,13 +54,14 @@ export class BackupCatalog {
    */
   async refresh(): Promise<readonly RepositoryProblem[]> {
     const { repository } = this.dependencies;
-    const ids = new Set(await repository.ids());
-    const { manifests, problems } = await repository.load([...ids].filter((id) => !this.#records.has(id)));
+    // Backups that this process adds meanwhile may be missing from the listing.
+    const before = [...this.#records.keys()];
+    const { ids, manifests, problems } = await repository.loadAll((id) => this.#records.has(id));
     const known = [...this.#records.values()].filter(({ id }) => ids.has(id));
     this.#lineages = await repository.lineagesOf([...known, ...manifests]);
-    for (const id of this.#records.keys()) if (!ids.has(id)) this.#records.delete(id);
+    for (const id of before) if (!ids.has(id)) this.#records.delete(id);
+    if (manifests.some(({ id }) => !this.#records.has(id))) this.#last = undefined;
     for (const manifest of manifests) this.#records.set(manifest.id, recordOf(manifest));
-    if (manifests.length > 0) this.#last = undefined;
     this.#isLoaded = true;
     this.#sort();
     return problems;
@@ -61,16 +80,24 @@ export class BackupCatalog {
     this.#sort();
   }
 
+  /** Adds a backup that replaces others, and so is not the newest. */
+  addMerged(manifest: Manifest): void {
+    this.#records.set(manifest.id, recordOf(manifest));
+    this.#sort();
+  }
+
   /** Makes the next `refresh` read the backup again. */
   forget({ id }: BackupRecord): void {
     this.#records.delete(id);
     this.#ordered = this.#ordered.filter((backup) => backup.id !== id);
+    this.#covered = new Set([...this.#covered].filter((backup) => backup.id !== id));
   }
 
   /** Makes the next `refresh` read all backups again, also those that `backups` leaves out. */
   forgetAll(): void {
     this.#records.clear();
     this.#ordered = [];
+    this.#covered = new Set();
   }
 
   async remove(backup: BackupRecord): Promise<void> {
@@ -79,11 +106,19 @@ export class BackupCatalog {
   }
 
   #sort(): void {
-    const last = this.#records.get(this.#last?.id ?? "");
-    const others = [...this.#records.values()].filter((record) => record !== last);
+    const last = this.#last;
+    const records = [...this.#records.values()];
+    this.#covered = coveredIn(records);
+    const isLast = (record: BackupRecord): boolean =>
+      last !== undefined && (record.id === last.id || isSameStream(record, last));
+    const listed = records.filter((record) => !this.#covered.has(record));
     this.#ordered = [
-      ...inOrder(others, this.#lineages, this.#running),
-      ...(last === undefined ? [] : [last]),
+      ...inOrder(
+        listed.filter((record) => !isLast(record)),
+        this.#lineages,
+        this.#running,
+      ),
+      ...inOrder(listed.filter(isLast)),
     ];
   }
 }

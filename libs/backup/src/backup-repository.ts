@@ -1,11 +1,18 @@
 import { createHash } from "node:crypto";
+import { pushAll, textOf, utf8 } from "@quorate/base";
 import type { Lineage } from "@quorate/lifecycle";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
 import { inOrder, newestOfEachCluster } from "./backup-order";
 import { decodeData, encodeData } from "./data-file";
-import { BackupDamagedError, BackupFormatError, BackupKeyError, NoSuchBackupError } from "./errors";
+import {
+  BackupDamagedError,
+  BackupFormatError,
+  BackupKeyError,
+  BackupRemovedError,
+  NoSuchBackupError,
+} from "./errors";
 import { decodeLineage, encodeLineage } from "./lineage";
 import {
   decodeManifest,
@@ -18,6 +25,7 @@ import {
   type BackupRecord,
   type Manifest,
 } from "./manifest";
+import { withoutCovered } from "./stream";
 
 export interface BackupRepositoryOptions {
   /** The cluster whose backups are stored. */
@@ -95,9 +103,13 @@ export class BackupRepository {
       progress({ phase: "write", bytes }),
     );
     await store.write(this.#name(id, "data"), counted);
+    const saysMore =
+      lineage && (lineage.mark !== undefined || lineage.ancestors.length > 0 || lineage.outlived?.length);
+    const lineageBlob = saysMore ? encodeLineage(id, lineage, key) : undefined;
     const manifest: Manifest = {
       ...head,
       ...(await end()),
+      ...(head.stream && { lineageText: lineageBlob && textOf(lineageBlob) }),
       data: { bytes: counted.bytes, sha256: counted.sha256 },
       encryption: key && { algorithm: "aes-256-gcm", keyId: key.id },
     };
@@ -106,17 +118,40 @@ export class BackupRepository {
     if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, "its manifest is too large");
     decodeManifest(id, encoded, key);
     await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
-    if (lineage && (lineage.mark !== undefined || lineage.ancestors.length > 0 || lineage.outlived?.length))
-      await store.write(this.#name(id, "lineage"), once(encodeLineage(id, lineage, key)));
+    if (lineageBlob && !head.stream) await store.write(this.#name(id, "lineage"), once(lineageBlob));
     await store.write(this.#name(id, "manifest"), once(encoded));
     return manifest;
   }
 
-  /** All backups. @throws {BlobStoreError} */
+  /** All backups, without pieces that were merged and wait for their removal. @throws {BlobStoreError} */
   async list(): Promise<RepositoryContents & { readonly lineages: readonly Lineage[] }> {
-    const { manifests, problems } = await this.load(await this.ids());
+    const { manifests, problems } = await this.loadAll();
     const lineages = await this.lineagesOf(manifests);
-    return { manifests: inOrder(manifests, lineages), problems, lineages };
+    return { manifests: inOrder(withoutCovered(manifests), lineages), problems, lineages };
+  }
+
+  /**
+   * Lists the store, and reads the manifests that the caller doesn't know. If one has vanished meanwhile, a backup that the listing lacks may
+   * have replaced it. So the store is then listed again. Otherwise a chain would seem to end there.
+   *
+   * @returns `ids` has all backups, the known ones too.
+   * @throws {BlobStoreError}
+   */
+  async loadAll(
+    isKnown: (id: string) => boolean = () => false,
+  ): Promise<RepositoryContents & { readonly ids: ReadonlySet<string> }> {
+    const [manifests, problems]: [Manifest[], RepositoryProblem[]] = [[], []];
+    const tried = new Set<string>();
+    for (;;) {
+      const ids = new Set(await this.ids());
+      const wanted = [...ids].filter((id) => !isKnown(id) && !tried.has(id));
+      for (const id of wanted) tried.add(id);
+      const loaded = await this.load(wanted);
+      pushAll(manifests, loaded.manifests);
+      pushAll(problems, loaded.problems);
+      if (loaded.manifests.length + loaded.problems.length === wanted.length)
+        return { ids, manifests: manifests.filter(({ id }) => ids.has(id)), problems };
+    }
   }
 
   /** Reads the lineages that rank the clusters of these backups. A single cluster needs none. @throws {BlobStoreError} */
@@ -179,6 +214,7 @@ export class BackupRepository {
    *
    * @throws {BackupDamagedError}
    * @throws {BackupKeyError}
+   * @throws {BackupRemovedError}
    */
   async *read(
     manifest: BackupRecord,
@@ -189,7 +225,7 @@ export class BackupRepository {
     if (encryption === undefined && key !== undefined) throw notEncrypted(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: name the file that holds its key");
-    const counted = new CountedBytes(this.#stored(id), progress, data.bytes, id);
+    const counted = new CountedBytes(this.#stored(manifest), progress, data.bytes, id);
     yield* decodeData({ id, key }, counted);
     if (counted.bytes !== data.bytes || counted.sha256 !== data.sha256)
       throw new BackupDamagedError(id, "its data doesn't match its manifest");
@@ -199,7 +235,8 @@ export class BackupRepository {
   async lineageOf(backup: BackupRecord): Promise<Lineage> {
     const unknown = { clusterId: backup.clusterId, ancestors: [] };
     try {
-      return decodeLineage(backup, await this.#small(backup.id, "lineage"), this.key) ?? unknown;
+      const blob = backup.stream ? utf8(backup.lineageText ?? "") : await this.#small(backup.id, "lineage");
+      return decodeLineage(backup, blob, this.key) ?? unknown;
     } catch (error) {
       if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return unknown;
       throw error;
@@ -212,10 +249,11 @@ export class BackupRepository {
   }
 
   /** Deletes the manifest first, so the backup stops existing at once. */
-  async remove({ id }: Pick<Manifest, "id">): Promise<void> {
+  async remove({ id, stream }: Pick<Manifest, "id" | "stream">): Promise<void> {
     const { store } = this.dependencies;
     await store.delete(this.#name(id, "manifest"));
     await store.delete(this.#name(id, "data"));
+    if (stream !== undefined) return;
     // On a store with versions, each deletion would leave a marker, and not every backup has this blob.
     const name = this.#name(id, "lineage");
     for await (const blob of store.list(`${this.#folder}/${id}/`))
@@ -295,12 +333,13 @@ export class BackupRepository {
     return manifest;
   }
 
-  async *#stored(id: string): AsyncGenerator<Uint8Array> {
+  async *#stored({ id, stream }: BackupRecord): AsyncGenerator<Uint8Array> {
     try {
       yield* this.dependencies.store.read(this.#name(id, "data"));
     } catch (error) {
-      if (error instanceof BlobMissingError) throw new BackupDamagedError(id, "its data are missing", error);
-      throw error;
+      if (!(error instanceof BlobMissingError)) throw error;
+      if (stream && (await this.load([id])).manifests.length === 0) throw new BackupRemovedError(id);
+      throw new BackupDamagedError(id, "its data are missing", error);
     }
   }
 }

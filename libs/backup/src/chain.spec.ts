@@ -109,7 +109,11 @@ describe("chainTo", () => {
     });
     expect(chainTo([full, first, fork], { revision: 155 }).chain).toEqual([full, fork]);
     expect(chainTo([full, first, fork], { revision: 120 }).chain).toEqual([full, first]);
-    expect(chainOf([full, first, fork], first.id)).toEqual({ chain: [full, first], revision: 150 });
+    expect(chainOf([full, first, fork], first.id)).toMatchObject({
+      chain: [full, first],
+      revision: 150,
+      id: first.id,
+    });
   });
 
   it.each<[string, number, Partial<ReturnType<typeof chainTo>>]>([

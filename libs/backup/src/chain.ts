@@ -1,7 +1,18 @@
 import { ancestorIn, rankedBy, supersedes, type Lineage } from "@quorate/lifecycle";
 import { NoSuchBackupError } from "./errors";
 import { lineageIn } from "./lineage";
-import type { BackupRecord, Manifest, RevisionMark } from "./manifest";
+import { partsOfId, type BackupRecord, type Manifest, type RevisionMark } from "./manifest";
+import {
+  chainInStream,
+  endOf,
+  idOfEnd,
+  isInStream,
+  linksInStream,
+  pieceEndsOf,
+  streamsOf,
+  type BackupLink,
+  type PieceEnd,
+} from "./stream";
 import { Timeline } from "./timeline";
 
 /** The revision or time to which a cluster will be restored. */
@@ -16,6 +27,12 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
   readonly chain: readonly B[];
   /** The revision at which the restore stops. The last backup may go further. */
   readonly revision: number;
+  /** The last log entry of the backup, or of the piece of a merged one, with which the restore ends. */
+  readonly index: number;
+  /** Chooses this backup or piece again, also after a merge. */
+  readonly id: string;
+  /** When it was made, in milliseconds since 1970. */
+  readonly createdAt: number;
 }
 
 /** A chain with the time of its revision. */
@@ -29,13 +46,13 @@ export interface RestorePoint extends BackupChain {
   readonly next: RevisionMark | undefined;
 }
 
-/** A restorable backup and its parent. */
-export interface BackupLink<B extends BackupRecord> {
-  readonly backup: B;
-  readonly before: BackupLink<B> | undefined;
-  /** The number of backups that a restore needs. */
-  readonly length: number;
+/** A state with which a restore can end: that of a backup, or of a piece of a merged one. */
+interface RestorableEnd<B extends BackupRecord> extends PieceEnd {
+  readonly link: BackupLink<B>;
 }
+
+/** A backup that was made by hand may be covered by the agent's next piece. Its id then chooses a piece that is at most so far from its time. */
+const PIECE_NEAR_MS = 60_000;
 
 /** Only the newest ranges are in the error text. */
 const SPANS_SHOWN_MAX = 8;
@@ -64,26 +81,100 @@ export function chainTo(
       ? nearestChain(links, newest.revision, newest.clusterId)
       : nearestChain(links, target.revision, undefined);
   const time = timelineOf(links, way.chain[0]!.clusterId).writtenBy(way.revision);
-  return { ...way, time: time ?? way.chain.at(-1)!.createdAt, next: undefined };
+  return { ...way, time: time ?? way.createdAt, next: undefined };
 }
 
-/** The chain that ends with this backup. @throws {NoSuchBackupError} A part of the chain is missing. */
+/** The chain that ends with this backup. @throws {NoSuchBackupError} The backup or a part of its chain is missing. */
 export function chainOf<B extends BackupRecord>(backups: readonly B[], id: string): BackupChain<B> {
+  const found = findChain(backups, id);
+  if (found === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
+  return found;
+}
+
+/**
+ * The same, or `undefined` if there is no such backup. The id of a piece stays valid after its merge, if `backups` have their marks.
+ *
+ * @throws {NoSuchBackupError} A part of the chain is missing.
+ */
+export function findChain<B extends BackupRecord>(
+  backups: readonly B[],
+  id: string,
+): BackupChain<B> | undefined {
   const last = backups.find((backup) => backup.id === id);
-  if (last === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
-  const link = linksOf(backups).get(id);
-  if (link === undefined)
-    throw new NoSuchBackupError(
-      `Backup ${id} can't be restored: its parent ${last.parent?.id ?? ""} is missing, or its chain is incomplete`,
-    );
-  return { chain: chainIn(link), revision: last.revision };
+  const links = linksOf(backups);
+  if (last === undefined) return chainToPiece(backups, [...links.values()], id);
+  const link = links.get(id);
+  if (link !== undefined) return chainToEnd(backups, { ...endOf(last), link }, last.revision);
+  const why = last.parent
+    ? `its parent ${last.parent.id} is missing, or its chain is incomplete`
+    : "no full backup leads to it. One may still be running";
+  throw new NoSuchBackupError(`Backup ${id} can't be restored: ${why}`);
+}
+
+/** An id tells the second and the revision of its piece. */
+function chainToPiece<B extends BackupRecord>(
+  backups: readonly B[],
+  links: readonly BackupLink<B>[],
+  id: string,
+): BackupChain<B> | undefined {
+  const { time, revision } = partsOfId(id) ?? {};
+  if (time === undefined || revision === undefined) return undefined;
+  const distance = (end: PieceEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
+  const near = endsAround(
+    links.filter(({ oldestBase }) => oldestBase !== undefined),
+    revision,
+  )
+    .filter((end) => distance(end) <= PIECE_NEAR_MS)
+    .reverse()
+    .sort((one, other) => distance(one) - distance(other));
+  const end = near.find((one) => idOfEnd({ ...one, revision }) === id) ?? near[0];
+  return end && chainToEnd(backups, end, revision);
+}
+
+/** The ends from which a restore can reach this revision, in the order of `links`. */
+function endsAround<B extends BackupRecord>(
+  links: readonly BackupLink<B>[],
+  revision: number,
+): RestorableEnd<B>[] {
+  return links.flatMap((link) => {
+    const { backup, oldestBase } = link;
+    if (revision > backup.revision || revision < Math.min(startOf(link), backup.revision)) return [];
+    const ends = pieceEndsOf(backup).filter(({ index }) => index >= (oldestBase?.appliedIndex ?? 0));
+    // The last revision of a backup is always available. A full backup also has the earlier ones that aren't compacted.
+    return ends
+      .filter(
+        (end, at) =>
+          end.revision === revision ||
+          (end.revision > revision && revision > (ends[at - 1]?.revision ?? startOf(link))),
+      )
+      .map((end) => ({ ...end, link }));
+  });
+}
+
+function chainToEnd<B extends BackupRecord>(
+  backups: readonly B[],
+  end: RestorableEnd<B>,
+  revision: number,
+): BackupChain<B> {
+  const { link, index, time: createdAt } = end;
+  const { backup } = link;
+  if (link.oldestBase === undefined)
+    return { chain: chainIn(link), revision, index, createdAt, id: backup.id };
+  return {
+    chain: chainInStream(backups, backup, index)!,
+    revision,
+    index,
+    createdAt,
+    id: idOfEnd({ ...end, revision }),
+  };
 }
 
 /** The backups that have a complete chain, by id. The map has the order of `backups`. */
 export function linksOf<B extends BackupRecord>(backups: readonly B[]): ReadonlyMap<string, BackupLink<B>> {
   const byId = new Map(backups.map((backup) => [backup.id, backup]));
   const links = new Map<string, BackupLink<B> | undefined>();
-  for (const backup of backups) {
+  for (const link of streamsOf(backups).flatMap(linksInStream)) links.set(link.backup.id, link);
+  for (const backup of backups.filter((one) => !isInStream(one))) {
     const path: B[] = [];
     for (let at: B | undefined = backup; at !== undefined && !links.has(at.id); at = parentIn(byId, at)) {
       links.set(at.id, undefined); // a circle never leads to a full backup
@@ -126,26 +217,26 @@ function nearestChain(
   clusterId: bigint | undefined,
   time = Infinity,
 ): BackupChain {
-  const ways = links.filter(
-    ({ backup }) =>
-      (clusterId === undefined || backup.clusterId === clusterId) &&
-      // The last revision of a backup is always available. A full backup also has the earlier ones that aren't compacted.
-      (revision === backup.revision || (revision > startOf(backup) && revision < backup.revision)),
+  const ways = endsAround(
+    links.filter(({ backup }) => clusterId === undefined || backup.clusterId === clusterId),
+    revision,
   );
-  const cluster = ways.at(-1)?.backup.clusterId;
-  const own = ways.filter(({ backup }) => backup.clusterId === cluster);
-  const nearest =
-    own.findLast(({ backup }) => backup.revision === revision && backup.createdAt <= time) ?? own[0];
+  const cluster = ways.at(-1)?.link.backup.clusterId;
+  const own = ways
+    .filter(({ link }) => link.backup.clusterId === cluster)
+    .sort((one, other) => one.revision - other.revision || one.index - other.index);
+  const nearest = own.findLast((end) => end.revision === revision && end.time <= time) ?? own[0];
   const [best] = own
-    .filter(
-      ({ backup }) =>
-        backup.revision === nearest?.backup.revision && backup.appliedIndex === nearest.backup.appliedIndex,
-    )
+    .filter((end) => end.revision === nearest?.revision && end.index === nearest.index)
     .toReversed()
-    .toSorted((one, other) => one.length - other.length);
+    .toSorted((one, other) => one.link.length - other.link.length);
   if (best === undefined)
     throw new NoSuchBackupError(`No backup has revision ${revision}. ${availableRevisions(links)}`);
-  return { chain: chainIn(best), revision };
+  return chainToEnd(
+    links.map(({ backup }) => backup),
+    best,
+    revision,
+  );
 }
 
 /** Of the clusters with a mark before `time`, takes one that none of the others supersedes, and then the one with the latest mark. */
@@ -180,11 +271,21 @@ function markBefore(
 }
 
 function timelineOf(links: readonly BackupLink<Manifest>[], clusterId: bigint): Timeline {
-  return new Timeline(links.map(({ backup }) => backup).filter((backup) => backup.clusterId === clusterId));
+  const own = links.filter(({ backup }) => backup.clusterId === clusterId);
+  // The first pieces of a merged backup may have lost their full backup.
+  return new Timeline(
+    own.map(({ backup, oldestBase }) =>
+      oldestBase
+        ? { ...backup, marks: backup.marks.filter(({ revision }) => revision >= oldestBase.revision) }
+        : backup,
+    ),
+  );
 }
 
-/** The revision after which a backup has changes. A full backup has them since its compact revision. */
-function startOf({ kind, compactRevision, sinceRevision }: BackupRecord): number {
+/** The revision after which a backup has changes that can be restored. A full backup has them since its compact revision. */
+function startOf({ backup, oldestBase }: BackupLink<BackupRecord>): number {
+  const { kind, compactRevision, sinceRevision } = backup;
+  if (oldestBase !== undefined) return Math.max(sinceRevision, oldestBase.revision);
   return kind === "full" ? compactRevision : Math.max(sinceRevision, compactRevision);
 }
 
@@ -192,7 +293,7 @@ function startOf({ kind, compactRevision, sinceRevision }: BackupRecord): number
 function availableRevisions(links: readonly BackupLink<Manifest>[]): string {
   const spans: { from: number; to: number }[] = [];
   for (const span of links
-    .map(({ backup }) => ({ from: Math.min(startOf(backup) + 1, backup.revision), to: backup.revision }))
+    .map((link) => ({ from: Math.min(startOf(link) + 1, link.backup.revision), to: link.backup.revision }))
     .toSorted((one, other) => one.from - other.from)) {
     const last = spans.at(-1);
     if (last === undefined || span.from > last.to + 1) spans.push(span);

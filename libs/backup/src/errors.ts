@@ -52,6 +52,15 @@ export class BackupFormatError extends Error {
 
 /** No backup has the requested revision or time. */
 export class NoSuchBackupError extends Error {
-  override readonly name = "NoSuchBackupError";
+  override readonly name: string = "NoSuchBackupError";
   readonly code = "no-such-backup";
+}
+
+/** The backup was listed, but an agent has merged or removed it since. */
+export class BackupRemovedError extends NoSuchBackupError {
+  override readonly name = "BackupRemovedError";
+
+  constructor(backup: string) {
+    super(`Backup ${backup} was removed while it was being read`);
+  }
 }

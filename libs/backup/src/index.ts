@@ -2,12 +2,21 @@ export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
 export { clockJumps, inOrder } from "./backup-order";
 export { BackupRepository, clustersIn, type RepositoryProgress } from "./backup-repository";
-export { chainOf, chainTo, linksOf, type BackupLink, type RestorePoint, type RestoreTarget } from "./chain";
+export {
+  chainOf,
+  chainTo,
+  findChain,
+  linksOf,
+  type BackupChain,
+  type RestorePoint,
+  type RestoreTarget,
+} from "./chain";
 export { decodeData, encodeData } from "./data-file";
 export {
   BackupDamagedError,
   BackupFormatError,
   BackupKeyError,
+  BackupRemovedError,
   KeyFileError,
   NoSuchBackupError,
 } from "./errors";
@@ -16,13 +25,18 @@ export {
   decodeManifest,
   formatOf,
   isBackupId,
+  STREAM_FORMAT,
   type BackupEnd,
   type BackupHead,
   type BackupKind,
   type BackupRecord,
   type Manifest,
   type RevisionMark,
+  type StreamPlace,
 } from "./manifest";
+export { planMerge } from "./merge-plan";
+export { mergeBackups, readChain, readEnd } from "./pieces";
+export { chainInStream, type BackupLink } from "./stream";
 export { planRetention, type RetentionPolicy } from "./retention";
 export type { BlobInfo, BlobStore } from "./blobs/blob-store";
 export { DeferredBlobStore } from "./blobs/deferred-blob-store";

@@ -3,19 +3,30 @@ import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
 import type { BackupKey } from "./backup-key";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
+import { PACKED_MARK_LENGTH, packMarks, unpackMarks } from "./packed-marks";
 
 export type BackupKind = "full" | "incremental";
 
-/** Both formats have the same fields and data. See {@link formatOf}. */
-export type BackupFormat = 1 | 2;
+/** Formats 1 and 2 have the same fields and data: see {@link formatOf}. The backups of a stream have format 3. */
+export type BackupFormat = 1 | 2 | 3;
+
+/** The place of a backup in a continuous backup. `stream.ts` explains it. */
+export interface StreamPlace {
+  readonly id: string;
+  /** An incremental backup has the log entries after this one, up to its `appliedIndex`. 0 in a full one. */
+  readonly sinceIndex: number;
+  /** More than 1 in a merged backup. */
+  readonly pieces: number;
+}
 
 /** The facts known before the first row of a backup. */
 export interface BackupHead {
   readonly formatVersion: BackupFormat;
   readonly id: string;
   readonly kind: BackupKind;
-  /** The backup on which an incremental one is based, and the hash of its data. */
+  /** The backup on which an incremental one is based, and the hash of its data. A backup in a stream has none. */
   readonly parent: { readonly id: string; readonly sha256: string } | undefined;
+  readonly stream?: StreamPlace | undefined;
   readonly cluster: string;
   readonly clusterId: bigint;
   /** The member whose state it is. */
@@ -52,22 +63,27 @@ export interface RevisionMark {
   /** Milliseconds since 1970. */
   readonly time: number;
   readonly revision: number;
+  /** Set where a piece of a merged backup ends: its last log entry. */
+  readonly index?: number;
 }
 
 /** The description of a backup, stored beside its data. A backup without a manifest doesn't exist. */
 export interface Manifest extends BackupHead, BackupEnd {
   readonly data: { readonly bytes: number; readonly sha256: string };
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
+  /** In a stream, the contents of the blob `lineage` stand here. That saves a third of the requests. */
+  readonly lineageText?: string | undefined;
 }
 
 /** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
-const FORMAT_VERSION = 2;
+export const STREAM_FORMAT = 3;
+const FORMAT_VERSION = STREAM_FORMAT;
 /** Far more than the marks of a day at one per second need. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
-const MARKS_MAX = 100_000;
+export const MARKS_MAX = 100_000;
 
 const id = z.string().regex(/^\d{8}t\d{6}z-\d{1,16}-(full|incr)-[0-9a-f]{8}$/);
 const hex = z.string().regex(/^[0-9a-f]{1,16}$/);
@@ -75,8 +91,8 @@ const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const count = z.number().int().nonnegative();
 const signed = z.number().int().min(-1);
 
-const manifestSchema = z.strictObject({
-  formatVersion: z.literal([1, FORMAT_VERSION]),
+const chainedSchema = z.strictObject({
+  formatVersion: z.literal([1, 2]),
   id,
   kind: z.enum(["full", "incremental"]),
   parent: z.strictObject({ id, sha256 }).optional(),
@@ -101,6 +117,16 @@ const manifestSchema = z.strictObject({
   data: z.strictObject({ bytes: count, sha256 }),
   encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
 });
+const streamSchema = chainedSchema.omit({ parent: true }).extend({
+  formatVersion: z.literal(STREAM_FORMAT),
+  stream: z.strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/), sinceIndex: count, pieces: count.min(1) }),
+  lineageText: z.string().optional(),
+  marks: z
+    .array(z.int())
+    .max(PACKED_MARK_LENGTH * MARKS_MAX)
+    .transform(unpackMarks),
+});
+const manifestSchema = z.discriminatedUnion("formatVersion", [chainedSchema, streamSchema]);
 
 /**
  * The oldest format that is safe for a new backup. A build of format 1 takes backups of one revision for equal, and would silently
@@ -120,6 +146,16 @@ export function backupId(kind: BackupKind, createdAt: number, revision: number, 
   return `${time}-${revision}-${kind === "full" ? "full" : "incr"}-${random}`;
 }
 
+/** The second and the revision in the id of an incremental backup. */
+export function partsOfId(text: string): { readonly time: number; readonly revision: number } | undefined {
+  const [time = "", revision, kind] = text.split("-");
+  if (!isBackupId(text) || kind !== "incr") return undefined;
+  return {
+    time: Date.parse(time.replace(/(....)(..)(..)t(..)(..)(..)z/, "$1-$2-$3T$4:$5:$6Z")),
+    revision: Number(revision),
+  };
+}
+
 /** True if {@link backupId} could have made this id. Only such ids become part of a name. */
 export function isBackupId(text: string): boolean {
   return id.safeParse(text).success;
@@ -134,6 +170,7 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
   const { clusterId, memberId, members, ...rest } = manifest;
   const body = JSON.stringify({
     ...rest,
+    ...(rest.stream && { marks: packMarks(rest.marks) }),
     clusterId: hexId(clusterId),
     memberId: hexId(memberId),
     members: members.map((member) => ({ ...member, id: hexId(member.id) })),
@@ -200,11 +237,10 @@ function parse(name: string, body: string): Manifest {
       `its manifest is invalid at ${issue?.path.join(".")}: ${issue?.message}`,
     );
   }
-  const { clusterId, memberId, members, parent, hashKv, encryption, ...rest } = parsed.data;
-  if (
-    (rest.kind === "incremental") !== (parent !== undefined) ||
-    (parent === undefined && rest.sinceRevision > 0)
-  )
+  const { clusterId, memberId, members, hashKv, encryption, ...rest } = parsed.data;
+  const parent = "parent" in rest ? rest.parent : undefined;
+  const continues = "stream" in rest ? rest.sinceRevision > 0 : parent !== undefined;
+  if ((rest.kind === "incremental") !== continues || (!continues && rest.sinceRevision > 0))
     throw new BackupDamagedError(name, "its manifest has no parent");
   return {
     ...rest,

@@ -1,13 +1,15 @@
 import { linksOf } from "./chain";
 import type { BackupRecord } from "./manifest";
+import { streamsOf } from "./stream";
 
 /**
  * How many backups to keep; 0: none. For example, `daily: 7` keeps the last backup of a day for the last seven days that have one.
  * Periods are in UTC.
  */
 export interface RetentionPolicy {
-  /** The newest backups, however old they are. */
+  /** The newest backups, however old they are. A merged backup counts as all its pieces. */
   readonly last: number;
+  /** Of a continuous backup, every piece of these hours is kept. */
   readonly hourly: number;
   readonly daily: number;
   /** Weeks begin on Monday. */
@@ -15,7 +17,8 @@ export interface RetentionPolicy {
   readonly monthly: number;
 }
 
-export type RetentionReason = keyof RetentionPolicy | "newest" | "needed" | "future" | "other-cluster";
+export type RetentionReason =
+  keyof RetentionPolicy | "newest" | "needed" | "future" | "other-cluster" | "continuous";
 
 export interface RetentionPlan<B extends BackupRecord> {
   readonly keep: readonly { readonly backup: B; readonly because: readonly RetentionReason[] }[];
@@ -23,7 +26,8 @@ export interface RetentionPlan<B extends BackupRecord> {
   readonly drop: readonly B[];
 }
 
-const DAY_MS = 24 * 60 * 60 * 1000;
+const HOUR_MS = 60 * 60 * 1000;
+const DAY_MS = 24 * HOUR_MS;
 /** 1970 began on a Thursday. */
 const MONDAY_MS = 4 * DAY_MS;
 
@@ -71,7 +75,14 @@ export function planRetention<B extends BackupRecord>(
   for (const backup of ofClustersAhead(backups)) keep(backup, "other-cluster");
   for (const backup of candidates.filter(({ createdAt }) => createdAt > now)) keep(backup, "future");
   const dated = candidates.filter(({ createdAt }) => createdAt <= now);
-  for (const backup of dated.slice(0, policy.last)) keep(backup, "last");
+  let pieces = 0;
+  for (const backup of dated) {
+    if (pieces < policy.last) keep(backup, "last");
+    pieces += backup.stream?.pieces ?? 1;
+  }
+  const windowStart = (dated[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
+  for (const backup of streamedSince(backups, windowStart)) keep(backup, "continuous");
+  const fulls = dated.filter(({ kind }) => kind === "full");
   for (const [period, nameOf] of Object.entries(PERIODS) as [
     keyof typeof PERIODS,
     (time: number) => string,
@@ -81,7 +92,9 @@ export function planRetention<B extends BackupRecord>(
       const name = nameOf(backup.createdAt);
       if (seen.has(name) || seen.size >= policy[period]) continue;
       seen.add(name);
-      keep(backup, period);
+      // Of a stream, a period's full backup is kept if it has one. The pieces after it may be as large again, and slow down each listing.
+      const full = backup.stream && fulls.find((one) => one.stream && nameOf(one.createdAt) === name);
+      keep(full ?? backup, period);
     }
   }
   for (const id of [...reasons.keys()])
@@ -96,6 +109,20 @@ export function planRetention<B extends BackupRecord>(
     }),
     drop: backups.filter(({ id }) => !reasons.has(id)),
   };
+}
+
+/**
+ * The backups that a restore to any time since `start` needs. Those behind a hole stay too: a listing may have missed a backup, and the
+ * newest pieces may be waiting for their full backup.
+ */
+function streamedSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
+  return streamsOf(backups).flatMap((stream) => {
+    if (stream.every(({ createdAt }) => createdAt < start)) return [];
+    const fulls = stream.filter(({ kind }) => kind === "full");
+    const base = fulls.findLast(({ createdAt }) => createdAt <= start) ?? fulls[0];
+    if (base === undefined) return stream.some(({ id }) => id === backups.at(-1)?.id) ? stream : [];
+    return stream.filter((backup) => backup === base || backup.appliedIndex > base.appliedIndex);
+  });
 }
 
 function ofClustersAhead<B extends BackupRecord>(backups: readonly B[]): B[] {

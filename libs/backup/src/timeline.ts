@@ -23,7 +23,12 @@ export class Timeline {
     const mark = this.#marks[at];
     if (mark === undefined) return undefined;
     // At the exact time of a mark the revision is certain.
-    return { ...mark, next: mark.time === time ? mark : this.#marks[at + 1] };
+    const next = mark.time === time ? mark : this.#marks[at + 1];
+    return {
+      time: mark.time,
+      revision: mark.revision,
+      next: next && { time: next.time, revision: next.revision },
+    };
   }
 
   /** The first known time at which a revision existed. */

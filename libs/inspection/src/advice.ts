@@ -350,9 +350,25 @@ export function versionProblem(
   return { subject: "versions", state: "warning", text, remedy: "Complete the upgrade." };
 }
 
-export function backupProblem({ late, last, lastFailure }: BackupFacts): Problem | undefined {
-  if (!late && last !== undefined) return undefined;
+/** A continuous backup is behind if it lacks a write for so many milliseconds. The alert has the same limit. */
+const BACKUP_LAG_MS_MAX = 60_000;
+
+/** Says which writes a restore would lack now; `undefined` if the agent doesn't tell. */
+export function backupLagText({ lagMs }: BackupFacts): string | undefined {
+  if (lagMs === undefined) return undefined;
+  return lagMs === 0
+    ? "every write is backed up"
+    : `the oldest write that isn't backed up is ${durationText(Math.ceil(lagMs / 1000))} old`;
+}
+
+export function backupProblem(facts: BackupFacts): Problem | undefined {
+  const { late, last, lastFailure, continuous, lagMs = 0 } = facts;
+  const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
+  if (!late && !isBehind && last !== undefined) return undefined;
   const why = lastFailure === undefined ? "" : `: ${lastFailure.reason}`;
-  const text = `the last one is ${last === undefined ? "missing" : "too old"}${why}`;
+  const what = isBehind
+    ? backupLagText(facts)
+    : `the last one is ${last === undefined ? "missing" : "too old"}`;
+  const text = `${what}${why}`;
   return { subject: "backups", state: "warning", text, remedy: "See quorate backup status." };
 }

@@ -232,6 +232,10 @@ export interface OpenAddressFacts {
 export interface BackupFacts {
   readonly target: string;
   readonly late: boolean;
+  /** Missing from earlier builds, like `lagMs`. */
+  readonly continuous?: boolean;
+  /** The age of the oldest write that no backup has, in milliseconds; 0: there is none. */
+  readonly lagMs?: number | undefined;
   readonly last?:
     | {
         readonly revision: number;

@@ -1,4 +1,4 @@
-import type { BackupKind } from "@quorate/backup";
+import type { BackupKind, BackupRecord } from "@quorate/backup";
 import { Histogram, type Counter, type MetricRegistry } from "@quorate/service";
 
 const DURATION_SECONDS = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600];
@@ -13,6 +13,9 @@ export interface AgentGauges {
   readonly lastRevision: number | undefined;
   readonly lastBytes: number | undefined;
   readonly backups: number;
+  readonly isContinuous: boolean;
+  /** `undefined` on a standby agent. */
+  readonly lagMs: number | undefined;
 }
 
 /** The metrics of an agent: `quorate_backup_*`. */
@@ -73,5 +76,20 @@ export class AgentMetrics {
     gauge("quorate_backup_last_revision", "Revision of the last backup.", (of) => of.lastRevision);
     gauge("quorate_backup_last_size_bytes", "Size of the last backup in the store.", (of) => of.lastBytes);
     gauge("quorate_backup_kept", "Number of backups in the store.", ({ backups }) => backups);
+    gauge("quorate_backup_continuous", "1 with --continuous, else 0.", ({ isContinuous }) =>
+      Number(isContinuous),
+    );
+    gauge(
+      "quorate_backup_lag_seconds",
+      "Age of the oldest write that no restorable backup has; 0 if there is none. Only on the active agent.",
+      ({ lagMs }) => (lagMs === undefined ? undefined : lagMs / 1000),
+    );
+  }
+
+  /** Counts a backup that was made. */
+  count({ kind, data }: BackupRecord, tookMs: number): void {
+    this.runs.made.value += 1;
+    this.durations[kind].observe(tookMs / 1000);
+    this.bytes.value += data.bytes;
   }
 }

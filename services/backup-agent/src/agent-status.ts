@@ -28,6 +28,10 @@ export interface AgentStatus {
   readonly targetAddress?: string | undefined;
   readonly running: string | undefined;
   readonly late: boolean;
+  /** Missing from earlier builds, like `lagMs`. */
+  readonly continuous?: boolean;
+  /** The age of the oldest write that no restorable backup has, in milliseconds; 0: there is none. Missing until a member has answered. */
+  readonly lagMs?: number | undefined;
   readonly lastSuccessAt: number | undefined;
   readonly lastFailure: { readonly at: number; readonly reason: string } | undefined;
   readonly last: BackupSummary | undefined;

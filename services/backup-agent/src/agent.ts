@@ -1,6 +1,7 @@
 import {
   BackupCatalog,
   type BackupKey,
+  type BackupRecord,
   BackupRepository,
   type BlobStore,
   type RetentionPolicy,
@@ -11,13 +12,19 @@ import { contained, processFacts, type Logger, type MetricRegistry, type Tracer 
 import type { Transport } from "@quorate/transport";
 import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
+import { BackupHealth, type BackupHealthDependencies } from "./actors/backup-health";
+import { BackupLag } from "./actors/backup-lag";
 import { BackupScheduler } from "./actors/backup-scheduler";
 import { BackupRun } from "./actors/backup-run";
+import { BackupWriter } from "./actors/backup-writer";
+import { ContinuousBackup } from "./actors/continuous-backup";
 import { DueRuns, type DueRunsOptions } from "./actors/due-runs";
+import { PieceMerger } from "./actors/piece-merger";
 import { RevisionMarks } from "./actors/revision-marks";
+import { Verification } from "./actors/verification";
 
 import { AgentServer } from "./agent-server";
-import { AgentMetrics } from "./agent-metrics";
+import { AgentMetrics, type AgentGauges } from "./agent-metrics";
 import { summaryOf, type AgentStatus } from "./agent-status";
 import { BackupEvents } from "./backup-events";
 import { MemberSource } from "./source/member-source";
@@ -32,6 +39,7 @@ export interface AgentOptions {
   readonly targetAddress?: string;
   /** This process has backed up another cluster before, from which this one was not made. */
   readonly isUnrelated?: boolean;
+  readonly isContinuous?: boolean;
   readonly schedules: Pick<DueRunsOptions, "full" | "incremental" | "verify">;
   readonly retention: RetentionPolicy;
   readonly lateAfterMs: number;
@@ -67,6 +75,10 @@ const STORE_RETRY_MS = 10_000;
 export class BackupAgent {
   readonly #election: AgentElection;
   readonly #scheduler: BackupScheduler;
+  readonly #continuous: ContinuousBackup | undefined;
+  readonly #merger: PieceMerger;
+  readonly #health: BackupHealth;
+  readonly #lag: BackupLag;
   readonly #due: DueRuns;
   readonly #server: AgentServer;
   readonly #source: MemberSource;
@@ -94,36 +106,40 @@ export class BackupAgent {
     const repository = new BackupRepository({ cluster, key }, { store });
     const catalog = new BackupCatalog({ repository });
     this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
-    const run = new BackupRun(
-      { cluster, isUnrelated: options.isUnrelated },
-      {
-        ...{ repository, catalog, clock, wall, logger, tracer, source: this.#source },
-        drawName: () => drawHex(4),
-        marksUpTo: (revision) => this.#marks.upTo(revision),
-      },
-    );
-    const metrics = new AgentMetrics(registry, () => ({
-      isActive: this.#election.role === "active",
-      isLate: this.fault !== undefined,
-      targetFault: this.targetFault,
-      lastSuccessAt: this.#scheduler.successAt,
-      lastRevision: this.#scheduler.last?.revision,
-      lastBytes: this.#scheduler.last?.data.bytes,
-      backups: this.#scheduler.count,
-    }));
+    this.#lag = new BackupLag(this.#startedAt, () => catalog.newestRestorable);
+    const agentMetrics = new AgentMetrics(registry, () => this.#gauges());
     const events = new BackupEvents(self.id, store.place, () => wall.wallNow());
+    const abort = new AbortController();
+    const publish: BackupHealthDependencies["publish"] = (event, facts) =>
+      transport.publish(
+        subjects.backupEvent(event),
+        utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...facts })),
+      );
+    const basics = { repository, catalog, clock, wall, logger, tracer, publish, signal: abort.signal };
+    const failed = (text: string): void => void this.#source.tell(events.failed(text));
+    this.#health = new BackupHealth(lateAfterMs, { ...basics, failed });
+    const shared = {
+      ...{ ...basics, source: this.#source, health: this.#health, marks: this.#marks },
+      metrics: () => agentMetrics,
+      drawName: () => drawHex(4),
+      foundDamage: (backup: BackupRecord) => this.#continuous?.distrust(backup),
+    };
+    const writer = new BackupWriter(cluster, {
+      ...shared,
+      marksUpTo: (revision) => this.#marks.upTo(revision),
+    });
+    const continuous = (this.#continuous =
+      options.isContinuous === true
+        ? new ContinuousBackup({ ...shared, writer, drawStream: () => drawHex(8) })
+        : undefined);
+    this.#merger = new PieceMerger(shared);
     this.#scheduler = new BackupScheduler(
-      { retention, lateAfterMs, scratchDirectory, retryMs: STORE_RETRY_MS },
+      { retention, retryMs: STORE_RETRY_MS },
       {
-        ...{ run, repository, catalog, clock, wall, logger, tracer, due: this.#due, marks: this.#marks },
-        metrics: () => metrics,
+        ...{ ...shared, abort, continuous, merger: this.#merger, due: this.#due },
+        run: new BackupRun(options, { ...shared, writer, join: continuous?.join.bind(continuous) }),
+        verification: new Verification(scratchDirectory, shared),
         made: (backup) => void this.#source.tell(events.made(backup)),
-        failed: (text) => void this.#source.tell(events.failed(text)),
-        publish: (event, facts) =>
-          transport.publish(
-            subjects.backupEvent(event),
-            utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...facts })),
-          ),
       },
     );
     this.#server = new AgentServer({
@@ -137,12 +153,12 @@ export class BackupAgent {
 
   /** Says that backups are late, and why; `undefined` if they are not. A standby agent reports nothing: the active one does. */
   get fault(): string | undefined {
-    return this.#election.role === "standby" ? undefined : this.#scheduler.lateness;
+    return this.#election.role === "standby" ? undefined : this.#health.lateness;
   }
 
   /** Says why the store can't be used; `undefined` if the last run could use it, and on a standby agent. */
   get targetFault(): string | undefined {
-    return this.#scheduler.targetFault;
+    return this.#health.targetFault;
   }
 
   /** Says why this process should be restarted; `undefined` if it works. */
@@ -152,14 +168,15 @@ export class BackupAgent {
     const disconnectedMs = clock.now() - (this.#disconnectedAt ?? clock.now());
     if (disconnectedMs > lateAfterMs)
       return `no connection to a broker for ${Math.floor(disconnectedMs / 1000)} s`;
-    const { running, stillMs } = this.#scheduler;
+    const { running } = this;
+    const stillMs = Math.max(this.#scheduler.stillMs, this.#continuous?.stillMs ?? 0);
     if (stillMs <= Math.max(lateAfterMs, STANDSTILL_MS)) return undefined;
     return `no progress for ${Math.floor(stillMs / 1000)} s (${running})`;
   }
 
-  /** The kind of the current run. */
+  /** The kind of the current run, or else of the work on a continuous backup. */
   get running(): string | undefined {
-    return this.#scheduler.running;
+    return this.#scheduler.running ?? (this.#continuous?.work && "piece") ?? (this.#merger.work && "merge");
   }
 
   /** Encrypts with this key from the next run on. */
@@ -219,14 +236,17 @@ export class BackupAgent {
     this.#server.close().catch((error: unknown) => logger.warn("cannot stop serving requests", { error }));
   }
 
-  /** Notes the newest revision and the time, so that the cluster can be restored to a time. */
+  /** Notes the newest revision and the time, so that the cluster can be restored to a time. A continuous backup then stores the changes. */
   async #mark(): Promise<void> {
     if (this.#election.role !== "active" || this.#isMarking) return;
     this.#isMarking = true;
     try {
-      const { revision, members } = await this.#source.survey();
-      this.#marks.add(this.dependencies.wall.wallNow(), revision);
-      contained("metrics", () => this.#report(members));
+      const view = await this.#source.survey();
+      const now = this.dependencies.wall.wallNow();
+      this.#marks.add(now, view.revision);
+      this.#lag.saw(view, now);
+      if (this.#scheduler.isOpen) this.#continuous?.step(view);
+      contained("metrics", () => this.#report(view.members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
     } finally {
@@ -243,8 +263,28 @@ export class BackupAgent {
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);
   }
 
+  get #lagMs(): number | undefined {
+    return this.#election.role === "standby" ? undefined : this.#lag.ms(this.dependencies.wall.wallNow());
+  }
+
+  #gauges(): AgentGauges {
+    const { last, count } = this.#scheduler;
+    return {
+      isActive: this.#election.role === "active",
+      isLate: this.fault !== undefined,
+      targetFault: this.targetFault,
+      lastSuccessAt: this.#health.successAt,
+      lastRevision: last?.revision,
+      lastBytes: last?.data.bytes,
+      backups: count,
+      isContinuous: this.#continuous !== undefined,
+      lagMs: this.#lagMs,
+    };
+  }
+
   #status(): AgentStatus {
-    const { last, running, lateness, successAt, failure } = this.#scheduler;
+    const { last, running } = this.#scheduler;
+    const { lateness, successAt, failure } = this.#health;
     return {
       active: this.#self,
       standby: this.#election.others,
@@ -252,6 +292,8 @@ export class BackupAgent {
       targetAddress: this.options.targetAddress,
       running,
       late: lateness !== undefined,
+      continuous: this.#continuous !== undefined,
+      lagMs: this.#lagMs,
       lastSuccessAt: successAt,
       lastFailure: failure,
       last: last && summaryOf(last),

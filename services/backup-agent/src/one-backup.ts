@@ -13,6 +13,7 @@ import { NO_TRACER, type Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
 import { BackupRun, type BackupOutcome } from "./actors/backup-run";
+import { BackupWriter } from "./actors/backup-writer";
 import { BackupEvents } from "./backup-events";
 import { SourceError } from "./source/backup-source";
 import { MemberSource } from "./source/member-source";
@@ -43,21 +44,16 @@ export async function makeBackup(
     drawTransfer,
   });
   const events = new BackupEvents(randomBytes(4).toString("hex"), store.place, Date.now);
-  const run = new BackupRun(
-    { cluster },
-    {
-      repository,
-      catalog: new BackupCatalog({ repository }),
-      source,
-      clock: systemClock,
-      wall: systemWallClock,
-      logger,
-      tracer: NO_TRACER,
-      drawName: () => randomBytes(4).toString("hex"),
-      marksUpTo: () => [],
-    },
-  );
-  const outcome = await run.run(kind, signal, progress).catch(async (error: unknown) => {
+  const shared = { repository, source, logger, tracer: NO_TRACER };
+  const drawName = (): string => randomBytes(4).toString("hex");
+  const writer = new BackupWriter(cluster, {
+    ...shared,
+    wall: systemWallClock,
+    drawName,
+    marksUpTo: () => [],
+  });
+  const run = new BackupRun({}, { ...shared, writer, catalog: new BackupCatalog({ repository }) });
+  const outcome = await run.run(kind, { signal, progress }).catch(async (error: unknown) => {
     // Without a member that answers, nobody can be told.
     if (!signal.aborted && !(error instanceof SourceError))
       await source.tell(events.failed(`the ${kind} backup failed: ${messageOf(error)}`));

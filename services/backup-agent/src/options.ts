@@ -4,6 +4,7 @@ import {
   defineOptions,
   integer,
   matching,
+  onOrOff,
   PROBE_OPTIONS,
   processName,
   SERVICE_OPTIONS,
@@ -42,6 +43,12 @@ export const parseAgentOptions = defineOptions({
       description:
         "Where backups are stored: a directory, file:///path, or s3://bucket/prefix?endpoint=https://host:port&region=REGION. S3 credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from other settings of the AWS tools",
     },
+    continuous: {
+      schema: onOrOff(),
+      description:
+        "Back up the changes every second, in place of --incremental-schedule. A restore then loses at most the last two seconds, and can go back to any second of the last --keep-hourly hours",
+      default: false,
+    },
     fullSchedule: {
       schema: pattern(),
       description:
@@ -56,7 +63,7 @@ export const parseAgentOptions = defineOptions({
     verifySchedule: {
       schema: pattern(),
       description:
-        "When to verify the newest backup: it is restored into a temporary state, whose hash is compared with the member's",
+        "When to verify the backups: the newest one and the changes since the last verification are restored into a temporary state, whose hash is compared with the member's",
       default: "30 4 * * *",
     },
     timeZone: {

@@ -22,7 +22,7 @@ import {
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
 import { BackupAgent } from "./agent";
-import { cronSchedule } from "./cron-schedule";
+import { cronSchedule, NEVER } from "./cron-schedule";
 import { firstConnection } from "./first-connection";
 import type { AgentProcessOptions } from "./options";
 import { followKeyFile } from "./renewed-key";
@@ -125,9 +125,10 @@ async function startBound(
       key,
       targetAddress: location.address,
       isUnrelated,
+      isContinuous: options.continuous,
       schedules: {
         full: cronSchedule(options.fullSchedule, timeZone),
-        incremental: cronSchedule(options.incrementalSchedule, timeZone),
+        incremental: cronSchedule(options.continuous ? NEVER : options.incrementalSchedule, timeZone),
         verify: cronSchedule(options.verifySchedule, timeZone),
       },
       retention: {

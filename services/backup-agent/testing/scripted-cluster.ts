@@ -46,6 +46,10 @@ export class ScriptedCluster {
   readonly silent = new Set<bigint>();
   /** Sizes of the stored values. Each is sent in a chunk of its own. */
   values: readonly number[] = [1];
+  /** The size that each backup claims to have. */
+  rowBytes = 50;
+  /** The size of the store. */
+  storedBytes = 0;
   /** Time that a hash takes, in milliseconds. */
   hashMs = 0;
   readonly opened: { readonly member: bigint; readonly since: number }[] = [];
@@ -119,7 +123,7 @@ export class ScriptedCluster {
       .reduce((before, each) => chainChunk(before, each), EMPTY_BYTES);
     const summary = {
       rows: parts.length + others.flatMap(({ keys }) => keys).length,
-      bytes: 50,
+      bytes: this.rowBytes,
       index: appliedIndex,
       term: 1,
       revision: this.revision,
@@ -136,8 +140,22 @@ export class ScriptedCluster {
     const { appliedIndex } = this.lagging.get(memberId) ?? this;
     return {
       ...{ clusterId, memberId, revision, compactRevision, leader: MEMBERS[0] },
-      ...{ term: 1, lastIndex: 10, commitIndex: 10, appliedIndex, effectHash: 0, incarnation: 1 },
-      ...{ dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [], repairing: false },
+      ...{
+        term: 1,
+        lastIndex: appliedIndex,
+        commitIndex: appliedIndex,
+        appliedIndex,
+        effectHash: 0,
+        incarnation: 1,
+      },
+      ...{
+        dbSizeBytes: 0,
+        storedBytes: this.storedBytes,
+        quotaBytes: 0,
+        alarms: [],
+        unsafeOptions: [],
+        repairing: false,
+      },
       ...{ version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },
       members: MEMBERS.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], role: "voter" })),
       integrity: { stateScrubs: 0, logScrubs: 0, hashChecks: 0 },

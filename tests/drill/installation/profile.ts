@@ -19,7 +19,7 @@ export const NODE_FLAGS = [
   ...["--auto-heal", "--auto-compaction-mode=periodic", "--auto-compaction-retention=20s"],
   ...SMALL_BALLAST,
 ];
-const BACKUP_SCHEDULES = ["--incremental-schedule=@every 3s", "--verify-schedule=@every 1m"];
+const BACKUP_SCHEDULES = ["--continuous", "--full-schedule=@every 2m", "--verify-schedule=@every 1m"];
 
 const COLLECTOR_PORT = 4318;
 export const TRACING = [

@@ -1,5 +1,6 @@
 import {
   alarmProblem,
+  backupLagText,
   durationText,
   growthText,
   historyText,
@@ -102,11 +103,13 @@ function backupText({ details, time }: Overview): string {
   if (details === undefined) return "Only users with the role root may see the backups.";
   if (details.backups === undefined)
     return "No backup agent runs. Start one: quorate backup agent --target DIRECTORY.";
-  const { last, target, late, lastFailure } = details.backups;
+  const { last, target, late, lastFailure, continuous } = details.backups;
+  const lag = backupLagText(details.backups);
   const age = durationText(Math.max(0, time - (last?.createdAt ?? 0)) / 1000);
   return [
     last ? `The last backup is ${age} old, and has revision ${last.revision}.` : "There is no backup yet.",
-    `Backups go to ${target}.`,
+    lag ? `${lag[0]!.toUpperCase()}${lag.slice(1)}.` : "",
+    `${continuous === true ? "Continuous backups" : "Backups"} go to ${target}.`,
     late ? "The next one is late." : "",
     lastFailure ? `The last failure: ${lastFailure.reason}.` : "",
   ].join(" ");

@@ -1,7 +1,5 @@
 import { messageOf } from "@quorate/base";
 import {
-  BlobStoreError,
-  chainOf,
   planRetention,
   type BackupCatalog,
   type BackupKind,
@@ -12,28 +10,33 @@ import {
   type BackupKey,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import { scratchHash } from "@quorate/restore";
 import type { Logger, Span, TraceContext, Tracer } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
 import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
-import { unlessAborted, type BackupRun } from "./backup-run";
+import type { BackupHealth, BackupHealthDependencies } from "./backup-health";
+import type { BackupRun } from "./backup-run";
+import type { ContinuousBackup } from "./continuous-backup";
 import type { DueRun, DueRuns } from "./due-runs";
 import { inSpan } from "./in-span";
 import type { MadeBackup } from "../backup-events";
+import type { PieceMerger } from "./piece-merger";
 import type { RevisionMarks } from "./revision-marks";
+import type { Verification } from "./verification";
 
 export interface BackupSchedulerOptions {
   readonly retention: RetentionPolicy;
-  /** Backups are late after this time without a new one, in milliseconds. */
-  readonly lateAfterMs: number;
-  readonly scratchDirectory: string;
   /** Time between attempts to list the backups in the store, in milliseconds. */
   readonly retryMs: number;
 }
 
 export interface BackupSchedulerDependencies {
   readonly run: BackupRun;
+  readonly verification: Verification;
+  /** `undefined` without continuous backup. */
+  readonly continuous: ContinuousBackup | undefined;
+  readonly merger: PieceMerger;
+  readonly health: BackupHealth;
   readonly repository: BackupRepository;
   /** Lists the backups of `repository`. */
   readonly catalog: BackupCatalog;
@@ -44,13 +47,12 @@ export interface BackupSchedulerDependencies {
   readonly logger: Logger;
   readonly tracer: Tracer;
   readonly metrics: () => AgentMetrics;
-  readonly publish: (event: BackupEventName, facts: Readonly<Record<string, unknown>>) => void;
+  /** Aborted by `stop`. */
+  readonly abort: AbortController;
+  readonly publish: BackupHealthDependencies["publish"];
   /** For the cluster's timeline. */
   readonly made: (backup: MadeBackup) => void;
-  readonly failed: (text: string) => void;
 }
-
-export type BackupEventName = "started" | "finished" | "failed" | "late" | "verified";
 
 /** A backup that a client requested. */
 export interface BackupRequest {
@@ -76,31 +78,22 @@ export class BackupScheduler {
   /** Replaces the encryption key before the next run. One run must write and verify with one key. */
   nextKey: BackupKey | undefined;
   readonly #requests: BackupRequest[] = [];
-  readonly #abort = new AbortController();
   #running: DueRun | "opening" | undefined;
   #work: Promise<void> = Promise.resolve();
   #isOpen = false;
   #openAt = -Infinity;
   #refreshedAt = -Infinity;
   #progressAt = 0;
-  #successAt: number | undefined;
-  /** Monotonic time of the last backup, or of the moment at which this agent became active. */
-  #lastGoodAt: number;
-  /**
-   * Monotonic time of the newest backup that was in the store at the start. After a failed run, lateness is measured from here. Before
-   * that, the backup may be old only because the cluster has not changed.
-   */
-  #foundAt = Infinity;
-  #failure: { readonly at: number; readonly reason: string } | undefined;
-  #targetFault: string | undefined;
-  #isLateReported = false;
   #waitingNoticeAt = 0;
 
   constructor(
     private readonly options: BackupSchedulerOptions,
     private readonly dependencies: BackupSchedulerDependencies,
-  ) {
-    this.#lastGoodAt = dependencies.clock.now();
+  ) {}
+
+  /** True if pieces may be written: the backups in the store are known, and no new key waits. */
+  get isOpen(): boolean {
+    return this.#isOpen && !(this.#hasNewKey && this.#running === undefined);
   }
 
   get running(): string | undefined {
@@ -112,48 +105,31 @@ export class BackupScheduler {
     return this.#running === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
   }
 
-  /** Says that backups are late, and why; `undefined` if they are not. */
-  get lateness(): string | undefined {
-    const lateMs = this.dependencies.clock.now() - this.#lastGoodAt;
-    if (lateMs <= this.options.lateAfterMs) return undefined;
-    const why = this.#failure === undefined ? "" : `; last failure: ${this.#failure.reason}`;
-    return `no backup for ${Math.floor(lateMs / 1000)} s${why}`;
-  }
-
   get last(): BackupRecord | undefined {
-    return this.dependencies.catalog.backups.at(-1);
+    const { catalog } = this.dependencies;
+    const last = catalog.backups.at(-1);
+    // The first pieces of a stream are written before its full backup is complete.
+    return last?.stream === undefined ? last : catalog.newestRestorable;
   }
 
   get count(): number {
     return this.dependencies.catalog.backups.length;
   }
 
-  /** Time of the last backup, in milliseconds since 1970. */
-  get successAt(): number | undefined {
-    return this.#successAt;
-  }
-
-  get failure(): { readonly at: number; readonly reason: string } | undefined {
-    return this.#failure;
-  }
-
-  get targetFault(): string | undefined {
-    return this.#targetFault;
-  }
-
   /** Called regularly while this agent is active. Starts the next run that is due. */
   tick(): void {
-    this.#reportLateness();
+    const { health, merger, abort, clock } = this.dependencies;
+    health.reportLateness();
+    if (this.isOpen) merger.tick();
     if (this.#running !== undefined) return this.#notifyWaiting();
-    if (this.#abort.signal.aborted) return;
-    this.#changeKey();
+    if (abort.signal.aborted || !this.#changeKey()) return;
     if (!this.#isOpen) {
-      if (this.dependencies.clock.now() < this.#openAt) return;
+      if (clock.now() < this.#openAt) return;
       return this.#begin("opening", () => this.#open());
     }
     const request = this.#requests.shift();
     if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request));
-    const run = this.dependencies.due.due(this.dependencies.wall.wallNow());
+    const run = this.#nextRun();
     if (run === "verify") this.#begin(run, () => this.#verify());
     else if (run !== undefined) this.#begin(run, () => this.#backUp({ kind: run, notify: () => undefined }));
   }
@@ -161,9 +137,7 @@ export class BackupScheduler {
   /** Called instead of `tick` while another agent is active. The current run still finishes. */
   tickStandby(): void {
     this.#isOpen = false;
-    this.#targetFault = undefined;
-    this.#isLateReported = false;
-    this.#lastGoodAt = this.dependencies.clock.now();
+    this.dependencies.health.standBy();
     this.dependencies.marks.clear();
     for (const { notify } of this.#requests.splice(0))
       notify({ kind: "failed", reason: "another agent took over" });
@@ -172,7 +146,7 @@ export class BackupScheduler {
   /** Called instead of `tick` while it is unknown which agent is active. Another one may make backups meanwhile. */
   tickUndecided(): void {
     this.#refreshedAt = -Infinity;
-    this.#reportLateness();
+    this.dependencies.health.reportLateness();
   }
 
   request(request: BackupRequest): void {
@@ -185,21 +159,41 @@ export class BackupScheduler {
 
   /** Aborts the current run, and waits for its end for three seconds. No further one starts. */
   async stop(): Promise<void> {
-    this.#abort.abort();
+    const { abort, continuous, merger } = this.dependencies;
+    abort.abort();
     for (const { notify } of this.#requests.splice(0)) notify({ kind: "failed", reason: "the agent stops" });
     await new Promise<void>((resolve) => {
       const timer = this.dependencies.clock.setTimer(STOP_MS, resolve);
-      void this.#work.finally(() => {
+      void Promise.all([this.#work, continuous?.work, merger.work]).finally(() => {
         timer.cancel();
         resolve();
       });
     });
   }
 
-  /** Lists the store anew, as a start with this key would. So the backups of the old key are neither continued nor removed. */
-  #changeKey(): void {
-    const { repository, catalog, logger } = this.dependencies;
-    if (this.nextKey === undefined || this.nextKey.id === repository.key?.id) return;
+  #nextRun(): DueRun | undefined {
+    const { continuous, due, wall, logger } = this.dependencies;
+    const because = continuous?.takeFullBackup();
+    if (because !== undefined) logger.info("making a full backup for the continuous one", { because });
+    const run = because === undefined ? due.due(wall.wallNow()) : "full";
+    if (run !== "full" || continuous?.endsWithFull !== true) return run;
+    due.done(run, wall.wallNow());
+    return undefined;
+  }
+
+  get #hasNewKey(): boolean {
+    return this.nextKey !== undefined && this.nextKey.id !== this.dependencies.repository.key?.id;
+  }
+
+  /**
+   * Lists the store anew, as a start with this key would. So the backups of the old key are neither continued nor removed.
+   *
+   * @returns False while a piece or a merge still uses the old key.
+   */
+  #changeKey(): boolean {
+    const { repository, catalog, continuous, merger, logger } = this.dependencies;
+    if (this.nextKey === undefined || !this.#hasNewKey) return true;
+    if (continuous?.work !== undefined || merger.work !== undefined) return false;
     logger.warn("the encryption key was replaced: keep the old key, because earlier backups need it", {
       oldKeyId: repository.key?.id,
       keyId: this.nextKey.id,
@@ -207,6 +201,7 @@ export class BackupScheduler {
     repository.key = this.nextKey;
     catalog.forgetAll();
     this.#isOpen = false;
+    return true;
   }
 
   /** Clients give up after a silence, and the current run may take hours. */
@@ -225,9 +220,10 @@ export class BackupScheduler {
 
   /** Lists the backups in the store. They show which runs were missed. */
   async #open(): Promise<void> {
-    const { catalog, clock, wall, logger, due } = this.dependencies;
+    const { catalog, continuous, health, clock, wall, logger, due } = this.dependencies;
     try {
       await this.#refresh();
+      await continuous?.resume();
       const now = wall.wallNow();
       const { last } = this;
       if (last !== undefined) {
@@ -235,8 +231,7 @@ export class BackupScheduler {
           logger.warn("the last backup is dated in the future: the clock was ahead, or is behind now", {
             id: last.id,
           });
-        this.#successAt = last.createdAt;
-        this.#foundAt = clock.now() - Math.max(0, now - last.createdAt);
+        health.found(last.createdAt);
       }
       due.takeOver(
         catalog.backups.findLast(({ kind }) => kind === "full")?.createdAt ?? 0,
@@ -244,11 +239,11 @@ export class BackupScheduler {
         now,
       );
       this.#isOpen = true;
-      this.#targetFault = undefined;
+      health.targetFault = undefined;
       logger.info("makes the backups now", { backups: this.count, newest: last?.id });
     } catch (error) {
       this.#openAt = clock.now() + this.options.retryMs;
-      const reason = this.#fail("the backups cannot be listed", error);
+      const reason = health.fail("the backups cannot be listed", error);
       for (const { notify } of this.#requests.splice(0)) notify({ kind: "failed", reason });
     }
   }
@@ -263,7 +258,7 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace }: BackupRequest): Promise<void> {
-    const { run, due, marks, clock, wall, logger, metrics, publish } = this.dependencies;
+    const { run, due, marks, health, abort, clock, wall, logger, metrics, publish } = this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
     publish("started", { kind });
@@ -274,16 +269,13 @@ export class BackupScheduler {
         this.#progressAt = clock.now();
         notify({ kind: "progress", phase, bytes });
       };
-      const outcome = await run.run(kind, this.#abort.signal, progress, span?.context);
+      const outcome = await run.run(kind, { signal: abort.signal, progress, trace: span?.context });
       span?.setAttribute("backup.outcome", outcome.kind);
-      this.#successAt = wallStartedAt;
-      this.#lastGoodAt = startedAt;
-      this.#foundAt = Infinity;
-      this.#targetFault = undefined;
-      this.#isLateReported = false;
-      metrics().runs[outcome.kind].value += 1;
+      health.succeeded(clock.now() - startedAt);
+      health.targetFault = undefined;
       due.done(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
       if (outcome.kind === "nothing-new") {
+        metrics().runs["nothing-new"].value += 1;
         logger.debug("nothing to back up", { since: outcome.since.id });
         publish("finished", { kind, made: false, since: outcome.since.id, revision: outcome.since.revision });
         return notify({ kind: "nothing-new", since: summaryOf(outcome.since) });
@@ -294,8 +286,7 @@ export class BackupScheduler {
       span?.setAttribute("backup.bytes", manifest.data.bytes);
       const tookMs = Math.round(clock.now() - startedAt);
       marks.forget(manifest.revision);
-      metrics().durations[manifest.kind].observe(tookMs / 1000);
-      metrics().bytes.value += manifest.data.bytes;
+      metrics().count(manifest, tookMs);
       const summary = summaryOf(manifest);
       logger.info("backed up", { ...summary, tookMs, traceparent: span?.context });
       publish("finished", { ...summary, made: true, tookMs });
@@ -304,9 +295,8 @@ export class BackupScheduler {
     } catch (error) {
       span?.fail(error);
       due.failed(kind, wallStartedAt);
-      this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#foundAt);
       metrics().runs.failed.value += 1;
-      notify({ kind: "failed", reason: this.#fail(`the ${kind} backup failed`, error, span) });
+      notify({ kind: "failed", reason: health.missed(`the ${kind} backup failed`, error, span) });
       return;
     } finally {
       span?.end();
@@ -346,37 +336,24 @@ export class BackupScheduler {
     }
   }
 
-  /** Restores the newest backup with its whole chain, and compares its HashKV with the member's. */
   async #verify(): Promise<void> {
-    const { repository, catalog, due, clock, wall, logger, metrics, publish } = this.dependencies;
+    const { verification, health, due, clock, wall, logger, metrics, publish } = this.dependencies;
     const now = wall.wallNow();
     const progress = (): void => void (this.#progressAt = clock.now());
     const span = this.#startTrace("verify");
     try {
       const newest = this.last;
       if (newest !== undefined) span?.setAttribute("backup.id", newest.id);
-      const chain = newest === undefined ? [] : chainOf(catalog.backups, newest.id).chain;
-      const last = chain.at(-1);
-      if (last !== undefined)
-        await scratchHash({
-          scratchDirectory: this.options.scratchDirectory,
-          backups: chain.map((manifest) => ({
-            kind: manifest.kind,
-            chunks: unlessAborted(repository.read(manifest, progress), this.#abort.signal),
-          })),
-          revision: last.revision,
-          expected: last.hashKv,
-        });
+      const facts = await verification.run(newest, progress);
       due.done("verify", now);
       metrics().verifications.passed.value += 1;
-      const facts = { backups: chain.map(({ id }) => id), isCompared: last?.hashKv !== undefined };
       logger.info("verified", { ...facts, traceparent: span?.context });
-      publish("verified", facts);
+      publish("verified", { ...facts });
     } catch (error) {
       span?.fail(error);
       due.failed("verify", now);
       metrics().verifications.failed.value += 1;
-      this.#fail("the verification failed", error, span);
+      health.fail("the verification failed", error, span);
     } finally {
       span?.end();
     }
@@ -385,27 +362,5 @@ export class BackupScheduler {
   #startTrace(name: "backup" | "verify" | "remove", parent?: TraceContext): Span | undefined {
     const kind = name === "backup" && parent !== undefined ? "server" : "internal";
     return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, { kind });
-  }
-
-  #fail(what: string, error: unknown, span?: Span): string {
-    const { wall, logger, publish } = this.dependencies;
-    const reason = messageOf(error);
-    this.#failure = { at: wall.wallNow(), reason };
-    if (error instanceof BlobStoreError) this.#targetFault = reason;
-    if (this.#abort.signal.aborted) logger.info(what, { reason });
-    else logger.error(what, { reason, traceparent: span?.context });
-    publish("failed", { what, reason });
-    if (!this.#abort.signal.aborted) this.dependencies.failed(`${what}: ${reason}`);
-    return reason;
-  }
-
-  /** Reports once that backups are late, until there is a new one. */
-  #reportLateness(): void {
-    const { logger, publish } = this.dependencies;
-    const { lateness } = this;
-    if (this.#isLateReported || lateness === undefined) return;
-    this.#isLateReported = true;
-    logger.error("backup is late", { reason: lateness, lastSuccessAt: this.#successAt });
-    publish("late", { lastSuccessAt: this.#successAt ?? null });
   }
 }

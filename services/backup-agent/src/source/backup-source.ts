@@ -8,6 +8,8 @@ export interface ClusterView {
   /** Members of an earlier build tell only the cluster id. */
   readonly lineage: Lineage;
   readonly members: NodeStatus["members"];
+  /** Of the members that have answered. */
+  readonly statuses: readonly NodeStatus[];
   /** The newest revision that a member has applied. */
   readonly revision: number;
   /** The last log entry that a member has applied. */

@@ -1,4 +1,4 @@
-import { StateSource } from "@quorate/state-source";
+import { readableMembers, StateSource, type WantedRows } from "@quorate/state-source";
 import { maxOf } from "@quorate/base";
 import type { EventRecord, TimelineQuery } from "@quorate/inspection";
 import { encodeNodeQuestion } from "@quorate/wire";
@@ -8,6 +8,8 @@ import { type ClusterView, type MemberHash, translated } from "./backup-source";
 
 /** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
 const HASH_MS = 6 * 60 * 60 * 1000;
+/** Longest wait for a hash that is needed now, in milliseconds. The hash of a large state takes minutes. */
+const HASH_WAIT_MS = 300_000;
 const TELL_MS = 1000;
 
 /** Reads the state of a cluster for backups. It never changes that state, and needs no quorum. */
@@ -27,7 +29,7 @@ export class MemberSource {
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
     const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex } = newest;
     const revision = maxOf(statuses.map((status) => status.revision));
-    return { clusterId, lineage, members, appliedIndex, revision };
+    return { clusterId, lineage, members, statuses, appliedIndex, revision };
   }
 
   /** Adds an event to the cluster's timeline. It is lost if no member answers. */
@@ -47,19 +49,40 @@ export class MemberSource {
   }
 
   /**
-   * Starts to read a member's state, if possible a follower's.
+   * Starts to read the state of a member that is as far as `view`, if possible a follower's.
    *
-   * @param since Reads only changes after this revision; 0: everything.
-   * @param appliedIndex A member that has applied this entry is preferred.
    * @throws {SourceError} No member can be read from.
    */
-  async open(since: number, appliedIndex: number): Promise<MemberReading> {
-    const { member, chunks } = await translated(this.#states.open(since, appliedIndex));
-    return await MemberReading.begin(chunks, member.memberId);
+  async open({ statuses, appliedIndex }: ClusterView, wanted: WantedRows): Promise<MemberReading> {
+    const { member, chunks } = await translated(this.#states.open(statuses, wanted, appliedIndex));
+    return await MemberReading.begin(chunks, member);
   }
 
   /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */
   hashKv(member: MemberId, revision: number): Promise<MemberHash | undefined> {
     return this.#states.hashKv(member, revision, HASH_MS);
+  }
+
+  /** Waits for a hash for five minutes. */
+  withinLimit(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
+    const late = new Promise<undefined>((resolve) => {
+      const timer = this.dependencies.clock.setTimer(HASH_WAIT_MS, () => resolve(undefined));
+      void hash.then(() => timer.cancel());
+    });
+    return Promise.race([hash, late]);
+  }
+
+  /** Returns any member's hash at `revision`; `undefined` if none has that revision. @throws {SourceError} No member answered. */
+  async hashAt(clusterId: bigint, revision: number): Promise<MemberHash | undefined> {
+    const { statuses } = await this.survey();
+    const [member] = readableMembers(
+      statuses.filter((one) => one.clusterId === clusterId && one.revision >= revision),
+    );
+    if (member === undefined) return undefined;
+    // The revision of a compaction can be hashed only as the newest one.
+    const isCompacted = member.compactRevision >= revision;
+    if (isCompacted && member.revision > revision) return undefined;
+    const hash = await this.withinLimit(this.hashKv(member.memberId, isCompacted ? 0 : revision));
+    return hash?.revision === revision ? hash : undefined;
   }
 }

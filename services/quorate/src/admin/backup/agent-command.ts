@@ -10,11 +10,13 @@ export function agentCommand(): Command {
     .helpOption(false)
     .allowUnknownOption()
     .allowExcessArguments()
+    .option("--data-dir <dir>", "data directory of the member whose cluster is backed up")
     .argument("[flags...]")
-    .action(async (argv: readonly string[]) => {
+    .action(async (argv: readonly string[], { dataDir }: { readonly dataDir?: string }) => {
       const isAlone = argv.some((word) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(word));
       const { QUORATE_NATS_URL, QUORATE_CLUSTER } = process.env;
-      const found = isAlone || QUORATE_NATS_URL || QUORATE_CLUSTER ? {} : await clusterHere();
+      const isNamed = dataDir === undefined && (isAlone || QUORATE_NATS_URL || QUORATE_CLUSTER);
+      const found = isNamed ? {} : await clusterHere(dataDir);
       runStateless(
         "quorate-backup-agent",
         // This command often runs in a member's environment, and must not take the member's metrics port.
@@ -25,8 +27,11 @@ export function agentCommand(): Command {
 }
 
 /** Returns the variables by which the agent reaches the cluster on this machine, with the secret that its member has for agents. */
-async function clusterHere(): Promise<Record<string, string>> {
-  const { servers, cluster, flags } = await clusterAddressOf({}, "backup");
+async function clusterHere(dataDir: string | undefined): Promise<Record<string, string>> {
+  const { servers, cluster, flags } = await clusterAddressOf(
+    dataDir === undefined ? {} : { dataDir },
+    "backup",
+  );
   const { brokerCredentials } = flags;
   return {
     QUORATE_NATS_URL: servers,

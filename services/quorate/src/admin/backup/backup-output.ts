@@ -1,7 +1,7 @@
 import { linksOf, type BackupLink, type Manifest } from "@quorate/backup";
 import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
-import { sizeText } from "@quorate/inspection";
+import { durationText, sizeText } from "@quorate/inspection";
 import { jsonLine, table, type JsonObject } from "../../output/output-format";
 
 const MINUTE_MS = 60_000;
@@ -30,7 +30,7 @@ export function renderBackups(manifests: readonly Manifest[], now: number, isJso
 
 export function renderStatus(status: AgentStatus, now: number, isJson: boolean): Uint8Array {
   if (isJson) return jsonLine(JSON.parse(JSON.stringify(status)) as JsonObject);
-  const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next } = status;
+  const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next, lagMs } = status;
   const when = (time: number | undefined): string =>
     time === undefined ? "never" : `${timeText(time)} (${ageText(now - time)})`;
   return table(
@@ -41,6 +41,14 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
       ["target", target],
       ["running", running ?? "nothing"],
       ["late", late ? "yes" : "no"],
+      ...(lagMs === undefined
+        ? []
+        : [
+            [
+              "not backed up",
+              lagMs === 0 ? "nothing" : `the writes of the last ${durationText(lagMs / 1000)}`,
+            ],
+          ]),
       ["last success", when(lastSuccessAt)],
       ["last backup", last === undefined ? "none" : summaryText(last)],
       [
@@ -48,7 +56,7 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
         lastFailure === undefined ? "none" : `${timeText(lastFailure.at)}: ${lastFailure.reason}`,
       ],
       ["next full", when(next.full)],
-      ["next incremental", when(next.incremental)],
+      ["next incremental", status.continuous === true ? "continuous" : when(next.incremental)],
       ["next verification", when(next.verify)],
     ],
   );
@@ -69,6 +77,7 @@ function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined):
     chain: link?.length ?? null,
     encryptionKeyId: encryption?.keyId,
     hashKv: hashKv?.hash,
+    pieces: manifest.stream?.pieces,
   };
 }
 

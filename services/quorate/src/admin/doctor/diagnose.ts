@@ -1,6 +1,7 @@
 import { hexId, maxOf } from "@quorate/base";
 import type { Alarm, Member, MemberStatus } from "@quorate/client";
 import {
+  backupLagText,
   backupProblem,
   isUp,
   memoryText,
@@ -226,5 +227,6 @@ function backupFindings({ overview, backups, isOfKubernetes }: ClusterFacts): Fi
     ];
   // `problemsOf` has judged the backups of an overview.
   const problem = overview?.details?.backups ? undefined : backupProblem(backups);
-  return [problem ?? ok("backups", `the last one has revision ${backups.last?.revision}`)];
+  const texts = [`the last one has revision ${backups.last?.revision}`, backupLagText(backups) ?? []].flat();
+  return [problem ?? ok("backups", texts.join(", and "))];
 }

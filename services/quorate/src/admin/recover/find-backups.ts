@@ -1,3 +1,4 @@
+import { linksOf, readEnd } from "@quorate/backup";
 import { targetAddressOf } from "@quorate/backup-agent";
 import { messageOf, parseHexId } from "@quorate/base";
 import { BACKUP } from "@quorate/lifecycle";
@@ -41,7 +42,10 @@ export async function findBackups(
     const newest = await openBackup(BACKUP, choice, stack);
     if (backup !== undefined || newest.copy.lineage.clusterId === stored?.clusterId) return [newest];
     const { manifests } = await newest.point.repository.list();
-    const own = manifests.findLast(({ clusterId }) => clusterId === stored?.clusterId);
+    const restorable = linksOf(manifests);
+    const own = manifests.findLast(
+      ({ id, clusterId, stream }) => clusterId === stored?.clusterId && (!stream || restorable.has(id)),
+    );
     if (own === undefined) return [newest];
     const name = `older-${BACKUP}`;
     const older = await openBackup(name, { ...choice, backup: own.id }, stack).catch((error: unknown) => ({
@@ -61,8 +65,9 @@ async function openBackup(
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
   const point = stack.use(await openRestorePoint(choice));
   const manifest = point.point.chain.at(-1)!;
-  const { revision, appliedTerm: term, appliedIndex: index, createdAt: madeAt } = manifest;
-  const row = await membershipIn(point.repository.read(manifest));
+  const { revision, index, createdAt: madeAt } = point.point;
+  const term = manifest.appliedTerm;
+  const row = await membershipIn(readEnd(point.repository, point.point));
   const members = row?.members.map((member) =>
     named({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
   );

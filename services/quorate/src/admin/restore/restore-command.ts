@@ -1,3 +1,4 @@
+import { readEnd } from "@quorate/backup";
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
 import { restoreMembers } from "@quorate/raft-node";
@@ -81,9 +82,9 @@ async function restore(given: RestoreFlags): Promise<void> {
   const { chain } = point;
   const last = chain.at(-1)!;
   const flags =
-    given.sameMembers === true ? withMembers(given, await formerMembers(repository.read(last))) : given;
+    given.sameMembers === true ? withMembers(given, await formerMembers(readEnd(repository, point))) : given;
   const layout = layoutOf(flags, (cluster, id) =>
-    cluster === clusterOf ? restoredId(id, last.id, clusterIds, printWarning) : id,
+    cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
   );
   const total = chain.reduce((sum, { rows }) => sum + rows, 0);
   const progress = new ProgressLine(process.stderr, "rows");
@@ -95,7 +96,7 @@ async function restore(given: RestoreFlags): Promise<void> {
         clusterId: layout.clusterId,
         members: layout.members,
         bumpRevision,
-        source: last.id,
+        source: point.id,
         formerIds: [last.clusterId],
       },
       places: placesIn(layout, directory),
@@ -124,13 +125,18 @@ function report(
     newest === revision
       ? ""
       : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
-  const commands = commandsForOthers(flags, layout, chain.at(-1)!.id);
+  const [base] = chain;
+  const isContinuous = base?.stream !== undefined && chain.length > 1;
+  const sources = isContinuous
+    ? `${base.id} and the changes up to ${point.id}`
+    : chain.map(({ id }) => id).join(", ");
+  const commands = commandsForOthers(flags, layout, point.id);
   const others =
     layout.places.length === layout.members.length
       ? ""
       : ` Every other member must be restored from the same backup, with the same flags${commands.map((line, at) => `${at === 0 ? ":" : ""}\n  ${printable(line)}`).join("") || "."}`;
   return (
-    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${chain.map(({ id }) => id).join(", ")}.\n` +
+    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${sources}.\n` +
     `It had been written by ${timeText(time)}.\n` +
     `${bumped}HashKV at revision ${revision}: ${hash}.${others}\n` +
     `Start it:\n  ${printable(layout.next)}\n`

@@ -5,6 +5,7 @@ import {
   chainTo,
   clustersIn,
   openBlobStore,
+  readChain,
   type BlobStore,
   type RestorePoint,
 } from "@quorate/backup";
@@ -40,7 +41,7 @@ export async function openRestorePoint(
   const point = pointFor(contents, wanted);
   const clusterIds = new Set(contents.manifests.map(({ clusterId }) => clusterId));
   const { chain, revision } = point;
-  const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
+  const backups = readChain(repository, point);
   const state = { backups, revision, expected: chain.at(-1)!.hashKv };
   const owned = stack.move();
   return {
@@ -67,7 +68,7 @@ function pointFor(
   const problem = problems.find(({ id }) => id === wanted.id);
   if (problem !== undefined) throw problem.error;
   const found = chainOf(manifests, wanted.id);
-  return { ...found, time: found.chain.at(-1)!.createdAt, next: undefined };
+  return { ...found, time: found.createdAt, next: undefined };
 }
 
 /** @throws {CommandError} The store has backups of no cluster, or of several. */

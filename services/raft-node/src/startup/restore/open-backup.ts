@@ -1,12 +1,13 @@
 import {
   BackupKey,
   BackupRepository,
-  chainOf,
   clustersIn,
+  findChain,
   NoSuchBackupError,
   openBlobStore,
+  readChain,
+  type BackupChain,
   type BlobStore,
-  type RestorePoint,
 } from "@quorate/backup";
 import type { RestoreRequest } from "@quorate/restore";
 
@@ -24,16 +25,12 @@ export async function openBackup(
 ): Promise<Pick<RestoreRequest, "backups" | "revision" | "expected"> & AsyncDisposable> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   await using stack = new AsyncDisposableStack();
-  const { repository, chain, revision } = await findBackup(
-    id,
-    stack.use(await openBlobStore(from, { warn })),
-    key,
-  );
+  const { repository, point } = await findBackup(id, stack.use(await openBlobStore(from, { warn })), key);
   const owned = stack.move();
   return {
-    backups: chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) })),
-    revision,
-    expected: chain.at(-1)!.hashKv,
+    backups: readChain(repository, point),
+    revision: point.revision,
+    expected: point.chain.at(-1)!.hashKv,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }
@@ -43,14 +40,15 @@ async function findBackup(
   id: string,
   store: BlobStore,
   key: BackupKey | undefined,
-): Promise<Pick<RestorePoint, "chain" | "revision"> & { readonly repository: BackupRepository }> {
+): Promise<{ readonly point: BackupChain; readonly repository: BackupRepository }> {
   const newest: string[] = [];
   for (const cluster of await clustersIn(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
     const { manifests, problems } = await repository.list();
     const problem = problems.find((one) => one.id === id);
     if (problem !== undefined) throw problem.error;
-    if (manifests.some((one) => one.id === id)) return { repository, ...chainOf(manifests, id) };
+    const point = findChain(manifests, id);
+    if (point !== undefined) return { repository, point };
     if (manifests.length > 0) newest.push(`The newest one of ${cluster} is ${manifests.at(-1)!.id}.`);
   }
   throw new NoSuchBackupError(

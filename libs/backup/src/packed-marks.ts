@@ -1,0 +1,29 @@
+import type { RevisionMark } from "./manifest";
+
+/*
+ * A continuous backup has a mark for each second, and a restore reads those of days. So its manifests hold each mark as three short numbers:
+ * how far the time, the revision and the index are from the last ones. The third is 0 for a mark without an index.
+ */
+
+export const PACKED_MARK_LENGTH = 3;
+
+export function packMarks(marks: readonly RevisionMark[]): number[] {
+  let last = { time: 0, revision: 0, index: 0 };
+  return marks.flatMap(({ time, revision, index = last.index }) => {
+    const steps = [time - last.time, revision - last.revision, index - last.index];
+    last = { time, revision, index };
+    return steps;
+  });
+}
+
+export function unpackMarks(steps: readonly number[]): RevisionMark[] {
+  const marks: RevisionMark[] = [];
+  let [time, revision, index] = [0, 0, 0];
+  for (let at = 0; at + PACKED_MARK_LENGTH <= steps.length; at += PACKED_MARK_LENGTH) {
+    time += steps[at]!;
+    revision += steps[at + 1]!;
+    index += steps[at + 2]!;
+    marks.push(steps[at + 2] === 0 ? { time, revision } : { time, revision, index });
+  }
+  return marks;
+}

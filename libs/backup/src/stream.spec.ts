@@ -1,0 +1,189 @@
+import { MemoryBlobStore } from "../testing/memory-blob-store";
+import { manifestOf, NOON } from "../testing/sample-backups";
+import { SampleStream } from "../testing/sample-stream";
+import { BackupCatalog } from "./backup-catalog";
+import { chainOf, chainTo } from "./chain";
+import type { Manifest } from "./manifest";
+import { planMerge } from "./merge-plan";
+import { mergeBackups } from "./pieces";
+import { planRetention } from "./retention";
+import { coveredIn, isInStream } from "./stream";
+
+const HOUR_MS = 3_600_000;
+
+async function build(pieces: number) {
+  const store = new MemoryBlobStore();
+  const stream = new SampleStream(store);
+  const { repository } = stream;
+  const full = await stream.write(undefined);
+  const written: Manifest[] = [];
+  while (written.length < pieces) written.push(await stream.piece());
+  const listed = async () => (await repository.list()).manifests;
+  const merge = async (parts = written): Promise<Manifest> => {
+    const merged = await mergeBackups(repository, parts.filter(isInStream), stream.drawName());
+    for (const part of parts) await repository.remove(part);
+    return merged;
+  };
+  return { store, stream, repository, full, written, listed, merge };
+}
+
+/** A manifest of the entries after `since`, up to `index`, which are also its revisions and its seconds after noon. */
+function inStream(
+  since: number | undefined,
+  index: number,
+  fields: Parameters<typeof manifestOf>[0] = {},
+): Manifest {
+  const stream = {
+    id: "00000000000000aa",
+    sinceIndex: since ?? 0,
+    pieces: index - (since ?? index - 1),
+    ...fields.stream,
+  };
+  const manifest = manifestOf({
+    revision: index,
+    appliedIndex: index,
+    createdAt: NOON + 1000 * index,
+    compactRevision: index,
+    ...fields,
+  });
+  const kind = since === undefined ? "full" : "incremental";
+  return {
+    ...manifest,
+    id: manifest.id.replace("full", kind.slice(0, 4)),
+    kind,
+    stream,
+    sinceRevision: since ?? 0,
+  };
+}
+
+describe("a stream of backups", () => {
+  it("gives a point the same id before and after its merge, and accepts that id", async () => {
+    const { stream, written, listed, merge } = await build(5);
+    const targets = [
+      { time: written[2]!.createdAt + 10 },
+      { revision: written[3]!.revision - 1 },
+      "newest",
+    ] as const;
+    const points = async () => Promise.all(targets.map(async (target) => chainTo(await listed(), target)));
+    const before = (await points()).map(({ id, index, revision, time }) => ({ id, index, revision, time }));
+    await merge();
+    expect(await points()).toMatchObject(before);
+    for (const { id, index, revision } of before) {
+      const point = chainOf(await listed(), id);
+      expect([point.id, point.revision, await stream.restore(point)]).toEqual([id, revision, index]);
+    }
+    const yesterday = written[2]!.id.replace("20261123", "20261122");
+    await expect(async () => chainOf(await listed(), yesterday)).rejects.toThrow("There is no backup");
+  });
+
+  it("is restored although its pieces are merged and removed meanwhile", async () => {
+    const { stream, written, listed, merge } = await build(6);
+    const point = chainTo(await listed(), { revision: written[4]!.revision });
+    await merge([await merge(written.slice(1, 3)), await merge(written.slice(3))]);
+    expect(await stream.restore(point)).toBe(written[4]!.appliedIndex);
+  });
+
+  it("fails a restore if a piece is removed without a merge, or if the end of a merged backup is damaged", async () => {
+    const { store, stream, repository, written, listed, merge } = await build(4);
+    const [first, newest] = [
+      chainTo(await listed(), { revision: written[0]!.revision }),
+      chainTo(await listed(), "newest"),
+    ];
+    await repository.remove(written[2]!);
+    await expect(stream.restore(newest)).rejects.toThrow(`${written[2]!.id} was removed`);
+    expect(chainTo(await listed(), "newest").revision).toBe(written[1]!.revision);
+    const { id } = await merge(written.slice(0, 2));
+    store.tamper(`north/${id}/data`, (bytes) => bytes.subarray(0, -1));
+    await expect(stream.restore(first)).rejects.toThrow("cut short");
+  });
+
+  it("is listed again if a piece vanishes between the listing and the reading", async () => {
+    const { store, written, listed, merge } = await build(3);
+    const list = store.list.bind(store);
+    jest.spyOn(store, "list").mockImplementationOnce(async function* (prefix) {
+      yield* list(prefix);
+      await merge();
+    });
+    expect(chainTo(await listed(), "newest").revision).toBe(written[2]!.revision);
+  });
+
+  it("stays whole in a catalog that is refreshed while a piece is added", async () => {
+    const { store, stream, repository } = await build(1);
+    const catalog = new BackupCatalog({ repository });
+    const list = store.list.bind(store);
+    jest.spyOn(store, "list").mockImplementationOnce(async function* (prefix) {
+      yield* list(prefix);
+      catalog.add(await stream.piece());
+    });
+    await catalog.refresh();
+    expect(catalog.newestRestorable?.revision).toBe(stream.state.revision);
+  });
+
+  it("restores from the last full backup before the point, also within a merged backup", () => {
+    const ends = [20, 30, 40].map((index) => ({ time: NOON + 1000 * index, revision: index, index }));
+    const [first, merged, second] = [
+      inStream(undefined, 10),
+      inStream(10, 40, { marks: ends }),
+      inStream(undefined, 25),
+    ];
+    const chain = (all: Manifest[], revision: number) => chainTo(all, { revision }).chain;
+    expect(chain([first, second, merged], 20)).toEqual([first, merged]);
+    expect(chain([first, second, merged], 27)).toEqual([second, merged]);
+    expect(() => chain([second, merged], 20)).toThrow("Available: 25 to 40");
+  });
+
+  it("never continues another stream of its cluster", () => {
+    const other = inStream(10, 20, { stream: { id: "00000000000000bb", sinceIndex: 10, pieces: 1 } });
+    expect(chainTo([inStream(undefined, 10), other], "newest").revision).toBe(10);
+    expect(() => chainOf([inStream(undefined, 10), other], other.id)).toThrow("no full backup leads to it");
+  });
+
+  it("keeps exactly one of two merges of the same pieces, whoever looks", () => {
+    const [one, other] = [inStream(10, 20), inStream(10, 20, { random: "00000002" })];
+    expect([...coveredIn([one, other]), ...coveredIn([other, one])]).toEqual([other, other]);
+  });
+});
+
+describe("planMerge", () => {
+  const pieces = (from: number, count: number, size = 1, rowBytes = 100) =>
+    Array.from({ length: count }, (_, at) =>
+      inStream(from + at * size, from + (at + 1) * size, { rowBytes }),
+    );
+
+  it.each<[string, Manifest[], number[]]>([
+    ["waits for a minute of pieces", pieces(1, 59), []],
+    ["merges a minute", pieces(1, 75), [1, 61]],
+    ["merges an hour", [...pieces(1, 60, 60), ...pieces(3601, 5)], [1, 3601]],
+    ["leaves hours alone", pieces(1, 100, 3600), []],
+    ["stops at 256 MiB", pieces(1, 60, 60, 100 << 20), [1, 181]],
+    ["merges what lies before a hole, and nothing across it", [...pieces(1, 3), ...pieces(5, 70)], [1, 4]],
+    ["merges the rest of a stream that has ended", [...pieces(1, 3), manifestOf({ revision: 9 })], [1, 4]],
+  ])("%s", (_, backups, range) => {
+    const parts = planMerge(backups);
+    expect(parts.length > 0 ? [parts[0]!.sinceRevision, parts.at(-1)!.revision] : []).toEqual(range);
+  });
+});
+
+describe("the retention of a stream", () => {
+  it("keeps each piece of two days, and of earlier days only a full backup", () => {
+    const backups = [inStream(undefined, 1)];
+    for (let hour = 0; hour < 30 * 24; hour += 1) {
+      if (hour % 12 === 1) backups.push(inStream(undefined, hour * 3600 + 100));
+      backups.push(inStream(hour * 3600 + 1, (hour + 1) * 3600 + 1));
+    }
+    const now = backups.at(-1)!.createdAt;
+    const policy = { last: 300, hourly: 48, daily: 14, weekly: 8, monthly: 12 };
+    const kept = planRetention(backups, policy, now).keep.map(({ backup }) => backup);
+    const changes = kept.filter(({ kind }) => kind === "incremental");
+    expect((now - changes[0]!.createdAt) / HOUR_MS).toBe(58);
+    expect([changes.length, kept.length - changes.length]).toEqual([59, 19]);
+  });
+
+  it("keeps the pieces that wait for their full backup, and those behind a hole, but not those of an abandoned start", () => {
+    const of = (id: string, since: number) =>
+      inStream(since, since + 1, { stream: { id: id.padStart(16, "0"), sinceIndex: since, pieces: 1 } });
+    const backups = [inStream(undefined, 1), inStream(1, 2), inStream(3, 4), of("b", 10), of("c", 20)];
+    const policy = { last: 0, hourly: 1, daily: 0, weekly: 0, monthly: 0 };
+    expect(planRetention(backups, policy, NOON + HOUR_MS).drop).toEqual([backups[3]]);
+  });
+});

@@ -1,0 +1,133 @@
+/**
+ * Finds the way through the backups of a stream.
+ *
+ * A continuous backup writes a small piece each second, and later merges the pieces. It also makes full backups without stopping. So an
+ * incremental backup can't name its parent: the parent will be merged, and a better one may be finished minutes later. Instead, all backups
+ * of one unbroken history share a stream id, and each incremental one says which log entries it covers. Any full backup and any incremental
+ * ones that leave no hole after it make a chain. They may overlap, because a restore skips what it has already.
+ */
+import { backupId, type BackupRecord, type Manifest, type RevisionMark, type StreamPlace } from "./manifest";
+
+export type InStream<B extends BackupRecord> = B & { readonly stream: StreamPlace };
+
+/** The end of a piece: a state that a restore can reach with its users and leases. */
+export type PieceEnd = Required<RevisionMark>;
+
+/** A restorable backup and the one before it in its chain. */
+export interface BackupLink<B extends BackupRecord> {
+  readonly backup: B;
+  readonly before: BackupLink<B> | undefined;
+  /** The number of backups that a restore needs. */
+  readonly length: number;
+  /** In a stream: the oldest full backup that leads here. Full backups may lie within a merged one, whose earlier pieces need this one. */
+  readonly oldestBase?: B;
+}
+
+export function isInStream<B extends BackupRecord>(backup: B): backup is InStream<B> {
+  return backup.stream !== undefined;
+}
+
+/** The backups of each stream, by the last entry that they have. */
+export function streamsOf<B extends BackupRecord>(backups: readonly B[]): InStream<B>[][] {
+  const streams = new Map<string, InStream<B>[]>();
+  for (const backup of backups.filter(isInStream)) {
+    const name = `${backup.clusterId} ${backup.stream.id}`;
+    if (streams.get(name)?.push(backup) === undefined) streams.set(name, [backup]);
+  }
+  return [...streams.values()].map((stream) => stream.sort((a, b) => a.appliedIndex - b.appliedIndex));
+}
+
+/**
+ * Returns the incremental backups whose entries another one has, too: mostly pieces that were merged. Nothing needs them. Of two with the same
+ * entries, the id decides, so two agents never each remove the other's.
+ */
+export function coveredIn<B extends BackupRecord>(backups: readonly B[]): ReadonlySet<B> {
+  const covered = new Set<B>();
+  for (const stream of streamsOf(backups)) {
+    let reach = 0;
+    const widestFirst = changesIn(stream).sort(
+      (a, b) =>
+        a.stream.sinceIndex - b.stream.sinceIndex ||
+        b.appliedIndex - a.appliedIndex ||
+        (a.id < b.id ? -1 : 1),
+    );
+    for (const backup of widestFirst) {
+      if (backup.appliedIndex <= reach) covered.add(backup);
+      else reach = backup.appliedIndex;
+    }
+  }
+  return covered;
+}
+
+export function withoutCovered<B extends BackupRecord>(backups: readonly B[]): B[] {
+  const covered = coveredIn(backups);
+  return backups.filter((backup) => !covered.has(backup));
+}
+
+export function changesIn<B extends BackupRecord>(stream: readonly B[]): B[] {
+  return stream.filter(({ kind }) => kind === "incremental");
+}
+
+/** The links of the restorable backups of one stream. @param stream From {@link streamsOf}, without covered backups. */
+export function linksInStream<B extends BackupRecord>(stream: readonly InStream<B>[]): BackupLink<B>[] {
+  const fulls = stream.filter(({ kind }) => kind === "full");
+  const links: BackupLink<B>[] = fulls.map((backup) => ({ backup, before: undefined, length: 1 }));
+  let previous: BackupLink<B> | undefined;
+  for (const backup of changesIn(stream)) {
+    const { sinceIndex } = backup.stream;
+    const first = fulls.findIndex(({ appliedIndex }) => appliedIndex >= sinceIndex);
+    const last = fulls.findLastIndex(({ appliedIndex }) => appliedIndex <= backup.appliedIndex);
+    const hasBase = first >= 0 && first <= last;
+    if (previous !== undefined && previous.backup.appliedIndex < sinceIndex) previous = undefined;
+    const before = hasBase ? links[last] : previous;
+    if (before === undefined) continue;
+    previous = {
+      backup,
+      before,
+      length: before.length + 1,
+      oldestBase: previous?.oldestBase ?? fulls[first]!,
+    };
+    links.push(previous);
+  }
+  return links;
+}
+
+/**
+ * Returns the shortest chain to a log entry, which may lie within its last backup; `undefined` if it has a hole.
+ *
+ * @param of Any backup of the stream.
+ */
+export function chainInStream<B extends BackupRecord>(
+  backups: readonly B[],
+  of: B,
+  index: number,
+): B[] | undefined {
+  const [stream = []] = streamsOf(backups.filter((one) => isSameStream(one, of)));
+  const base = stream.findLast(({ kind, appliedIndex }) => kind === "full" && appliedIndex <= index);
+  if (base === undefined) return undefined;
+  const chain: B[] = [base];
+  for (const backup of changesIn(stream)) {
+    const reach = chain.at(-1)!.appliedIndex;
+    if (reach < index && backup.stream.sinceIndex <= reach && backup.appliedIndex > reach) chain.push(backup);
+  }
+  return chain.at(-1)!.appliedIndex >= index ? chain : undefined;
+}
+
+export function isSameStream(one: BackupRecord, other: BackupRecord): boolean {
+  return one.stream !== undefined && one.stream.id === other.stream?.id && one.clusterId === other.clusterId;
+}
+
+/** The ends of all pieces of a backup. One that was not merged is a single piece. */
+export function pieceEndsOf(backup: BackupRecord & Partial<Pick<Manifest, "marks">>): PieceEnd[] {
+  const ends = (backup.marks ?? []).filter((mark): mark is PieceEnd => mark.index !== undefined);
+  return ends.length > 0 ? ends : [endOf(backup)];
+}
+
+export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): PieceEnd {
+  return { time: createdAt, revision, index: appliedIndex };
+}
+
+/** Names the end of a piece in the same way before and after a merge. Members that are restored minutes apart must agree on it. */
+export function idOfEnd({ time, revision, index }: PieceEnd): string {
+  return backupId("incremental", time, revision, (index % 2 ** 32).toString(16).padStart(8, "0"));
+}

@@ -1,0 +1,104 @@
+import { BlobStoreError } from "@quorate/backup";
+import { messageOf, type Clock } from "@quorate/base";
+import type { Logger, Span } from "@quorate/service";
+import type { WallClock } from "../wall-clock";
+
+export type BackupEventName = "started" | "finished" | "failed" | "late" | "verified";
+
+export interface BackupHealthDependencies {
+  readonly clock: Clock;
+  readonly wall: WallClock;
+  readonly logger: Logger;
+  /** Aborted when the agent stops. */
+  readonly signal: AbortSignal;
+  readonly publish: (event: BackupEventName, facts: Readonly<Record<string, unknown>>) => void;
+  /** For the cluster's timeline. */
+  readonly failed: (text: string) => void;
+}
+
+/** Knows whether backups succeed, and reports when they fail or are late. */
+export class BackupHealth {
+  /** Time of the last backup, in milliseconds since 1970. */
+  successAt: number | undefined;
+  failure: { readonly at: number; readonly reason: string } | undefined;
+  /** Why the store can't be used, until it could be again. */
+  targetFault: string | undefined;
+  /** Monotonic time of the last backup, or of the moment at which this agent became active. */
+  #lastGoodAt: number;
+  /**
+   * Monotonic time of the newest backup that was in the store at the start. After a failed run, lateness is measured from here. Before
+   * that, the backup may be old only because the cluster has not changed.
+   */
+  #foundAt = Infinity;
+  #isLateReported = false;
+
+  /** @param lateAfterMs Backups are late after this time without a new one. */
+  constructor(
+    private readonly lateAfterMs: number,
+    private readonly dependencies: BackupHealthDependencies,
+  ) {
+    this.#lastGoodAt = dependencies.clock.now();
+  }
+
+  /** Says that backups are late, and why; `undefined` if they are not. */
+  get lateness(): string | undefined {
+    const lateMs = this.dependencies.clock.now() - this.#lastGoodAt;
+    if (lateMs <= this.lateAfterMs) return undefined;
+    const why = this.failure === undefined ? "" : `; last failure: ${this.failure.reason}`;
+    return `no backup for ${Math.floor(lateMs / 1000)} s${why}`;
+  }
+
+  /** Another agent answers for the backups. */
+  standBy(): void {
+    this.targetFault = undefined;
+    this.#isLateReported = false;
+    this.#lastGoodAt = this.dependencies.clock.now();
+  }
+
+  /** @param createdAt Of the newest backup in the store. */
+  found(createdAt: number): void {
+    const { clock, wall } = this.dependencies;
+    this.successAt = createdAt;
+    this.#foundAt = clock.now() - Math.max(0, wall.wallNow() - createdAt);
+  }
+
+  /** The backups have everything that the cluster had so many milliseconds ago. */
+  succeeded(agoMs: number): void {
+    const { clock, wall } = this.dependencies;
+    // Pieces go on while a full backup runs.
+    if (clock.now() - agoMs >= this.#lastGoodAt || this.successAt === undefined)
+      this.successAt = wall.wallNow() - Math.round(agoMs);
+    this.#lastGoodAt = Math.max(this.#lastGoodAt, clock.now() - agoMs);
+    this.#foundAt = Infinity;
+    this.#isLateReported = false;
+  }
+
+  /** A backup was needed and could not be made. @returns The reason. */
+  missed(what: string, error: unknown, span?: Span): string {
+    this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#foundAt);
+    return this.fail(what, error, span);
+  }
+
+  /** @returns The reason. */
+  fail(what: string, error: unknown, span?: Span): string {
+    const { wall, logger, publish, signal, failed } = this.dependencies;
+    const reason = messageOf(error);
+    this.failure = { at: wall.wallNow(), reason };
+    if (error instanceof BlobStoreError) this.targetFault = reason;
+    if (signal.aborted) logger.info(what, { reason });
+    else logger.error(what, { reason, traceparent: span?.context });
+    publish("failed", { what, reason });
+    if (!signal.aborted) failed(`${what}: ${reason}`);
+    return reason;
+  }
+
+  /** Reports once that backups are late, until there is a new one. */
+  reportLateness(): void {
+    const { logger, publish } = this.dependencies;
+    const { lateness } = this;
+    if (this.#isLateReported || lateness === undefined) return;
+    this.#isLateReported = true;
+    logger.error("backup is late", { reason: lateness, lastSuccessAt: this.successAt });
+    publish("late", { lastSuccessAt: this.successAt ?? null });
+  }
+}

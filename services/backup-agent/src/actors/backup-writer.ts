@@ -1,0 +1,184 @@
+import {
+  backupId,
+  formatOf,
+  STREAM_FORMAT,
+  type BackupHead,
+  type BackupRecord,
+  type BackupRepository,
+  type Manifest,
+  type RepositoryProgress,
+  type RevisionMark,
+} from "@quorate/backup";
+import { isLearnerRole } from "@quorate/quorum";
+import { type Logger, QUORATE_VERSION, type TraceContext, type Tracer } from "@quorate/service";
+import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
+import type { MemberReading } from "../source/member-reading";
+import type { MemberSource } from "../source/member-source";
+import type { WallClock } from "../wall-clock";
+import { inSpan } from "./in-span";
+
+export interface BackupWriterDependencies {
+  readonly repository: BackupRepository;
+  readonly source: MemberSource;
+  readonly wall: WallClock;
+  readonly logger: Logger;
+  readonly tracer: Tracer;
+  /** Returns 8 random hex digits. */
+  readonly drawName: () => string;
+  readonly marksUpTo: (revision: number) => readonly RevisionMark[];
+}
+
+/** What a new backup continues. */
+export interface BackupPlace {
+  /** `undefined`: the backup is a full one. */
+  readonly since: Pick<BackupRecord, "revision" | "appliedIndex"> | undefined;
+  /** Its parent, unless it is in a stream. */
+  readonly parent?: BackupRecord | undefined;
+  readonly stream: string | undefined;
+  /** Whether the member hashes its whole state for it. */
+  readonly isHashed: boolean;
+}
+
+/** How a run is ended and watched. */
+export interface RunControl {
+  readonly signal: AbortSignal;
+  readonly progress: (progress: RepositoryProgress) => void;
+  /** The parent of the spans for calls to the cluster. */
+  readonly trace?: TraceContext | undefined;
+}
+
+/** A piece is a mark itself, so it leaves out the marks of so many milliseconds before it. */
+const OWN_MARK_MS = 500;
+
+/** The agent or the command was stopped during the backup. */
+export class BackupAbortedError extends Error {
+  override readonly name = "BackupAbortedError";
+  readonly code = "backup-aborted";
+
+  constructor() {
+    super("The backup was aborted because its process is stopping");
+  }
+}
+
+/** Stores the state that a member sends as a backup. */
+export class BackupWriter {
+  constructor(
+    private readonly cluster: string,
+    private readonly dependencies: BackupWriterDependencies,
+  ) {}
+
+  /**
+   * @throws {SourceError} The member stopped sending, or has nothing after `since`.
+   * @throws {BackupAbortedError} The signal was aborted.
+   * @throws As {@link BackupRepository} does.
+   */
+  async write(
+    view: ClusterView,
+    reading: MemberReading,
+    place: BackupPlace,
+    { signal, progress, trace }: RunControl,
+  ): Promise<Manifest> {
+    const { repository, source, tracer, marksUpTo } = this.dependencies;
+    const { since } = place;
+    if (
+      since &&
+      (reading.revision < since.revision ||
+        (reading.revision === since.revision && reading.appliedIndex <= since.appliedIndex))
+    )
+      throw behind("the last backup");
+    const head = this.#headOf(view, reading, place);
+    // The hash is requested now, because the revision may be compacted later.
+    const hash = place.isHashed
+      ? inSpan(tracer.startSpan("backup-agent hash", trace), () =>
+          source.hashKv(reading.member, reading.revision),
+        )
+      : undefined;
+    const end = async () => {
+      const { keys, ...total } = reading.total;
+      const marks = marksUpTo(total.revision);
+      return {
+        ...total,
+        keys: since === undefined ? keys : 0,
+        compactRevision: reading.compactRevision,
+        hashKv: hash && (await this.#awaitHash(hash)),
+        marks: head.stream
+          ? marks.filter(({ time }) => Math.abs(head.createdAt - time) > OWN_MARK_MS)
+          : marks,
+      };
+    };
+    const progressUnlessAborted = (step: RepositoryProgress): void => {
+      if (signal.aborted) throw new BackupAbortedError();
+      progress(step);
+    };
+    try {
+      const chunks = unlessAborted(reading.chunks(), signal);
+      return await inSpan(tracer.startSpan("backup-agent transfer", trace), () =>
+        repository.write({ ...head, lineage: view.lineage }, chunks, end, progressUnlessAborted),
+      );
+    } catch (error) {
+      await this.#discard(head);
+      throw error;
+    }
+  }
+
+  #headOf(view: ClusterView, reading: MemberReading, { since, parent, stream }: BackupPlace): BackupHead {
+    const { wall, drawName } = this.dependencies;
+    const kind = since === undefined ? "full" : "incremental";
+    const createdAt = wall.wallNow();
+    return {
+      id: backupId(kind, createdAt, reading.revision, drawName()),
+      ...{ kind, cluster: this.cluster, version: QUORATE_VERSION, createdAt },
+      ...(stream === undefined
+        ? {
+            formatVersion: formatOf(reading.revision, parent),
+            parent: parent && { id: parent.id, sha256: parent.data.sha256 },
+          }
+        : {
+            formatVersion: STREAM_FORMAT,
+            parent: undefined,
+            stream: { id: stream, sinceIndex: since?.appliedIndex ?? 0, pieces: 1 },
+          }),
+      clusterId: view.clusterId,
+      memberId: reading.member,
+      members: view.members.map(({ id, name, role }) => ({ id, name, learner: isLearnerRole(role) })),
+      sinceRevision: since?.revision ?? 0,
+    };
+  }
+
+  async #awaitHash(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
+    const { source, logger } = this.dependencies;
+    const received = await source.withinLimit(hash);
+    if (received === undefined)
+      logger.warn(
+        "the member sent no HashKV in time, so a state restored from this backup can't be compared with the member's",
+      );
+    return received;
+  }
+
+  /** Removes the data of the failed backup. If that fails, a later sweep does it: data without a manifest don't count as a backup. */
+  async #discard(head: BackupHead): Promise<void> {
+    const { repository, logger } = this.dependencies;
+    // A dead target fails a piece each second.
+    const level = head.stream && head.kind === "incremental" ? "debug" : "warn";
+    await repository
+      .remove(head)
+      .catch((error: unknown) =>
+        logger[level]("data of a failed backup could not be removed", { id: head.id, error }),
+      );
+  }
+}
+
+export function behind(what: string): SourceError {
+  return new SourceError("lost", `The member is not as far as ${what}`);
+}
+
+/** Passes chunks on. @throws {BackupAbortedError} `signal` was aborted. */
+export async function* unlessAborted(
+  chunks: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    if (signal.aborted) throw new BackupAbortedError();
+    yield chunk;
+  }
+}

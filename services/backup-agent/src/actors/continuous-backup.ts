@@ -1,0 +1,236 @@
+/**
+ * Stores the changes of each second as a piece of a stream (see `stream.ts` of libs/backup).
+ *
+ * It runs beside the scheduler, because a full backup or a verification takes minutes, and the pieces must not wait for those. It keeps no
+ * changes in memory: the member's history is its buffer, and after a slow or failed write the next piece is simply larger.
+ */
+import type { BackupCatalog, BackupRecord, BackupRepository } from "@quorate/backup";
+import { messageOf, type Clock } from "@quorate/base";
+import type { Logger, Span, Tracer } from "@quorate/service";
+import type { AgentMetrics } from "../agent-metrics";
+import type { ClusterView } from "../source/backup-source";
+import type { MemberReading } from "../source/member-reading";
+import type { MemberSource } from "../source/member-source";
+import type { BackupHealth } from "./backup-health";
+import type { BackupWriter } from "./backup-writer";
+import type { RevisionMarks } from "./revision-marks";
+import { breakOf, chainToEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
+
+export interface ContinuousBackupDependencies {
+  readonly repository: BackupRepository;
+  readonly catalog: BackupCatalog;
+  readonly source: MemberSource;
+  readonly writer: BackupWriter;
+  readonly health: BackupHealth;
+  readonly marks: RevisionMarks;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly tracer: Tracer;
+  readonly metrics: () => AgentMetrics;
+  /** Aborted when the agent stops. */
+  readonly signal: AbortSignal;
+  /** Returns 16 random hex digits. */
+  readonly drawStream: () => string;
+}
+
+interface OpenEnd extends StreamEnd {
+  /** Of users, roles, members and the like; `undefined`: not known yet. */
+  metaDigest?: string;
+  /** Up to this entry nothing has changed that is worth a piece, such as by an election. */
+  checkedIndex: number;
+}
+
+/** A piece may fail when a member restarts, and the next one makes up for it. Only failures that last are reported. */
+const PATIENCE_MS = 10_000;
+const REPORT_MS = 60_000;
+/** A client that often compacts all history breaks each new stream. So full backups in a row wait longer each time. */
+const FULL_WAIT_MS = { min: 1000, max: 60_000 };
+
+export class ContinuousBackup {
+  #end: OpenEnd | undefined;
+  #whyNoStream = "continuous backup begins";
+  #work: Promise<void> | undefined;
+  #progressAt = 0;
+  /** Monotonic times. */
+  #seenAt = -Infinity;
+  #reportFailureAt: number | undefined;
+  #lastFull = { at: -Infinity, waitMs: 0 };
+  /** The chain changes only with the list of backups or the end, but is asked for at each tick. */
+  #cached:
+    { backups: readonly BackupRecord[]; end: StreamEnd; chain: BackupRecord[] | undefined } | undefined;
+
+  constructor(private readonly dependencies: ContinuousBackupDependencies) {}
+
+  /** The piece that is being written. */
+  get work(): Promise<void> | undefined {
+    return this.#work;
+  }
+
+  /** Time since the last progress of that piece, in milliseconds. */
+  get stillMs(): number {
+    return this.#work === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
+  }
+
+  /** True if another full backup would be the same as the last one. */
+  get endsWithFull(): boolean {
+    return this.#chain?.length === 1 && this.#work === undefined && this.#reportFailureAt === undefined;
+  }
+
+  /** Continues the stream of the newest backup, if that has one. The catalog must be fresh. */
+  async resume(): Promise<void> {
+    const { catalog, repository } = this.dependencies;
+    await this.#work;
+    this.#end = undefined;
+    const last = catalog.backups.at(-1);
+    if (last?.stream === undefined || last.encryption?.keyId !== repository.key?.id) return;
+    const { revision, appliedIndex } = last;
+    const lineage = await repository.lineageOf(last);
+    this.#end = { stream: last.stream.id, revision, appliedIndex, lineage, checkedIndex: appliedIndex };
+  }
+
+  /** No restore gets past this backup. If the newest changes need it, a new stream begins. */
+  distrust(backup: BackupRecord): void {
+    const [base] = this.#chain ?? [];
+    const isMadeUp = base !== undefined && base.id !== backup.id && base.appliedIndex >= backup.appliedIndex;
+    if (backup.stream?.id === this.#end?.stream && !isMadeUp)
+      this.#restart(`backup ${backup.id} can't be restored`);
+  }
+
+  /** Gives up the stream. A full backup then begins another one. */
+  #restart(why: string): void {
+    this.#end = undefined;
+    this.#whyNoStream = why;
+  }
+
+  /** Returns why a full backup is to be made now, or `undefined`. The caller must make it. */
+  takeFullBackup(): string | undefined {
+    const now = this.dependencies.clock.now();
+    const { at, waitMs } = this.#lastFull;
+    if (now < at + waitMs || this.#seenAt <= at) return undefined;
+    const chain = this.#chain;
+    if (chain !== undefined && !hasOutgrownBase(chain)) return undefined;
+    const isInRow = now - at < 5 * FULL_WAIT_MS.max;
+    this.#lastFull = { at: now, waitMs: isInRow ? Math.min(2 * waitMs, FULL_WAIT_MS.max) : FULL_WAIT_MS.min };
+    if (this.#end === undefined) return this.#whyNoStream;
+    return chain
+      ? "the changes have grown larger than the last full backup"
+      : "no full backup leads to the newest changes";
+  }
+
+  /** Returns the stream for a full backup that is about to be written. Without one, a new stream begins at this state. */
+  join(view: ClusterView, { revision, appliedIndex }: MemberReading): string {
+    this.#check(view);
+    const { lineage } = view;
+    this.#end ??= {
+      stream: this.dependencies.drawStream(),
+      revision,
+      appliedIndex,
+      lineage,
+      checkedIndex: appliedIndex,
+    };
+    return this.#end.stream;
+  }
+
+  /** Called each second. Stores what has changed, unless the last piece is still being written. */
+  step(view: ClusterView): void {
+    const { clock, signal } = this.dependencies;
+    this.#seenAt = clock.now();
+    if (this.#work !== undefined || signal.aborted) return;
+    this.#check(view);
+    const end = this.#end;
+    if (end === undefined || view.appliedIndex < end.appliedIndex) return;
+    if (view.appliedIndex <= end.checkedIndex && end.metaDigest !== undefined)
+      return this.#succeeded(clock.now());
+    this.#progressAt = clock.now();
+    this.#work = this.#backUp(view, end).finally(() => (this.#work = undefined));
+  }
+
+  get #chain(): BackupRecord[] | undefined {
+    const [{ backups }, end] = [this.dependencies.catalog, this.#end];
+    if (end === undefined) return undefined;
+    if (this.#cached?.backups !== backups || this.#cached.end !== end)
+      this.#cached = { backups, end, chain: chainToEnd(backups, end) };
+    return this.#cached.chain;
+  }
+
+  #check(view: ClusterView): void {
+    const why = this.#end && breakOf(this.#end, view);
+    if (why !== undefined) this.#restart(why);
+  }
+
+  async #backUp(view: ClusterView, end: OpenEnd): Promise<void> {
+    const { clock, tracer, logger, health, metrics } = this.dependencies;
+    const startedAt = clock.now();
+    const span = tracer.startRequest("backup-agent piece", undefined, undefined, { kind: "internal" });
+    try {
+      if (view.revision > end.revision || (await this.#hasOtherChanges(view, end)))
+        await this.#write(view, end, span);
+      this.#succeeded(startedAt);
+    } catch (error) {
+      span?.fail(error);
+      logger.debug("a piece could not be written", { reason: messageOf(error) });
+      this.#reportFailureAt ??= startedAt + PATIENCE_MS;
+      if (clock.now() < this.#reportFailureAt) return;
+      this.#reportFailureAt = clock.now() + REPORT_MS;
+      metrics().runs.failed.value += 1;
+      health.missed("the continuous backup failed", error, span);
+    } finally {
+      span?.end();
+    }
+  }
+
+  #succeeded(startedAt: number): void {
+    const { clock, health } = this.dependencies;
+    this.#reportFailureAt = undefined;
+    if (this.#chain !== undefined) health.succeeded(clock.now() - startedAt);
+  }
+
+  #open(view: ClusterView, { revision, appliedIndex }: StreamEnd): Promise<MemberReading> {
+    return this.dependencies.source.open(view, { since: revision, sinceIndex: appliedIndex });
+  }
+
+  /** Users, leases and more change without a new revision, but the log also grows in an idle cluster. So the rows are compared. */
+  async #hasOtherChanges(view: ClusterView, end: OpenEnd): Promise<boolean> {
+    using reading = await this.#open(view, end);
+    if (reading.revision !== end.revision || reading.appliedIndex < end.appliedIndex) return true;
+    const { metaDigest, changesLeases } = await reading.otherChanges(end.appliedIndex);
+    if (reading.appliedIndex === end.appliedIndex) end.metaDigest = metaDigest;
+    else if (changesLeases || metaDigest !== end.metaDigest) return true;
+    end.checkedIndex = reading.appliedIndex;
+    return false;
+  }
+
+  async #write(view: ClusterView, end: OpenEnd, span: Span | undefined): Promise<void> {
+    const { writer, catalog, marks, health, clock, logger, metrics, signal } = this.dependencies;
+    using reading = await this.#open(view, end);
+    if (reading.compactRevision > end.revision) return this.#reportGap(end, reading.compactRevision);
+    const startedAt = clock.now();
+    const progress = (): void => void (this.#progressAt = clock.now());
+    const place = { since: end, stream: end.stream, isHashed: false };
+    const piece = await writer.write(view, reading, place, { signal, progress, trace: span?.context });
+    const { id, revision, appliedIndex, data } = piece;
+    catalog.add(piece);
+    if (this.#end === end)
+      this.#end = {
+        ...end,
+        revision,
+        appliedIndex,
+        checkedIndex: appliedIndex,
+        metaDigest: reading.metaDigest,
+      };
+    marks.forget(revision);
+    health.targetFault = undefined;
+    metrics().count(piece, clock.now() - startedAt);
+    span?.setAttribute("backup.id", id);
+    logger.debug("stored a piece", { id, revision, bytes: data.bytes });
+  }
+
+  #reportGap(end: StreamEnd, compactRevision: number): void {
+    if (this.#end !== end) return;
+    const { health, metrics } = this.dependencies;
+    metrics().runs.failed.value += 1;
+    const reason = `the history was compacted up to revision ${compactRevision}, but the backups end at ${end.revision}. The revisions between can't be restored`;
+    health.fail("the continuous backup has a gap", new Error(reason));
+    this.#restart("what changed has been compacted");
+  }
+}

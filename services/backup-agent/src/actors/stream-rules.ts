@@ -1,0 +1,60 @@
+/** The decisions of a continuous backup: whether its stream may go on, and when it needs a full backup. */
+import { chainInStream, type BackupRecord } from "@quorate/backup";
+import { orderedAt, type Lineage } from "@quorate/lifecycle";
+import type { ClusterView } from "../source/backup-source";
+
+/** How far a stream has got. */
+export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex"> {
+  readonly stream: string;
+  readonly lineage: Lineage;
+}
+
+/** Changes of fewer bytes are restored in seconds, however small the full backup is. */
+const CHANGED_BYTES_MIN = 256 * 1024 * 1024;
+
+/** Says why the cluster's next changes don't continue the stream; `undefined` if they do. */
+export function breakOf(
+  end: StreamEnd,
+  view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses">,
+): string | undefined {
+  const [own, now] = [end.lineage, view.lineage];
+  // Members of an earlier build tell no mark.
+  if (own.clusterId !== now.clusterId || (own.mark ?? now.mark) !== (now.mark ?? own.mark))
+    return "the last backup is of another cluster";
+  if (lastOrderIn(now) > lastOrderIn(own)) return KEPT_IN_PLACE;
+  // Members that lag are no reason. But a leader has every committed entry, and a later entry never has an earlier revision.
+  const hasLostEntries =
+    view.appliedIndex < end.appliedIndex &&
+    view.statuses.some(
+      ({ memberId, leader, lastIndex }) => leader === memberId && lastIndex < end.appliedIndex,
+    );
+  const hasLostRevisions = view.appliedIndex >= end.appliedIndex && view.revision < end.revision;
+  return hasLostEntries || hasLostRevisions ? "the cluster has lost writes that the backups have" : undefined;
+}
+
+/** A restore ranks clusters by their newest backups, so even an idle cluster must store a new rank. */
+export const KEPT_IN_PLACE = "the cluster was kept in place of another one since the last backup";
+
+/** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
+export function lastOrderIn(lineage: Lineage): number {
+  return (lineage.outlived ?? []).reduce((last, one) => Math.max(last, one.orderedAt), orderedAt(lineage));
+}
+
+/** Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there. */
+export function chainToEnd(backups: readonly BackupRecord[], end: StreamEnd): BackupRecord[] | undefined {
+  const member = backups.find(({ stream }) => stream?.id === end.stream);
+  return member && chainInStream(backups, member, end.appliedIndex);
+}
+
+/**
+ * True if the changes of a chain are larger than its full backup. A new full backup then limits the time and the disk space of a restore,
+ * and at most doubles the bytes that are stored.
+ */
+export function hasOutgrownBase([base, ...changes]: readonly BackupRecord[]): boolean {
+  const bytes = changes.reduce((sum, { rowBytes, appliedIndex, stream }) => {
+    // A merged backup may begin long before the full one.
+    const share = (appliedIndex - base!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
+    return sum + rowBytes * Math.min(1, share);
+  }, 0);
+  return bytes > Math.max(base!.rowBytes, CHANGED_BYTES_MIN);
+}

@@ -1,0 +1,149 @@
+/**
+ * Proves that the backups restore to what the cluster had.
+ *
+ * A member needs minutes to hash a large store, so only full backups and those of small stores carry its hash. The other changes are
+ * checked here: the newest chain against a hash that a member computes now, and each earlier chain against the full backup that follows it.
+ */
+import {
+  chainInStream,
+  chainOf,
+  linksOf,
+  readChain,
+  type BackupCatalog,
+  type BackupChain,
+  type BackupRecord,
+  type BackupRepository,
+} from "@quorate/backup";
+import { hasErrorCode } from "@quorate/base";
+import { scratchHash } from "@quorate/restore";
+import type { Logger } from "@quorate/service";
+import { SourceError, type MemberHash } from "../source/backup-source";
+import type { MemberSource } from "../source/member-source";
+import type { WallClock } from "../wall-clock";
+import { unlessAborted } from "./backup-writer";
+
+export interface VerificationDependencies {
+  readonly repository: BackupRepository;
+  readonly catalog: BackupCatalog;
+  readonly source: MemberSource;
+  readonly wall: WallClock;
+  readonly logger: Logger;
+  /** Aborted when the agent stops. */
+  readonly signal: AbortSignal;
+  /** No restore gets past this backup's chain. */
+  readonly foundDamage: (backup: BackupRecord) => void;
+}
+
+export interface Verified {
+  /** The ids of the newest chain. */
+  readonly backups: readonly string[];
+  readonly isCompared: boolean;
+  /** The number of chains before the newest one that were restored too. */
+  readonly earlierChains: number;
+}
+
+type Point = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "index">;
+
+/** Backups don't record verifications. So an agent's first one goes back a day, with an hour to spare. */
+const FIRST_LOOK_BACK_MS = 25 * 60 * 60 * 1000;
+/** These errors say that the backups are wrong, and not that the store or the scratch directory has failed. */
+const DAMAGE = ["backup-damaged", "hash-mismatch", "replay-mismatch", "restore", "event-format"];
+
+export class Verification {
+  /** Chains that ended before this time are not checked, in milliseconds since 1970. */
+  #since: number | undefined;
+  /** The full backups whose preceding chain was checked. A damaged one is reported once, since no later run can mend it. */
+  readonly #checked = new Set<string>();
+
+  /** @param scratchDirectory Holds the temporary state. */
+  constructor(
+    private readonly scratchDirectory: string,
+    private readonly dependencies: VerificationDependencies,
+  ) {}
+
+  /** @param newest `undefined` if there is no backup. @throws Why a chain can't be restored, or differs. */
+  async run(newest: BackupRecord | undefined, progress: () => void): Promise<Verified> {
+    if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0 };
+    const { catalog, foundDamage } = this.dependencies;
+    const point = chainOf(catalog.backups, newest.id);
+    const expected = newest.hashKv ?? (await this.#hashOfMember(newest));
+    await this.#restore(point, expected, progress).catch((error: unknown) => {
+      if (hasErrorCode(error, DAMAGE)) foundDamage(newest);
+      throw error;
+    });
+    const earlierChains = await this.#checkEarlierChains(progress);
+    return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, earlierChains };
+  }
+
+  async #hashOfMember({ id, clusterId, revision }: BackupRecord): Promise<MemberHash | undefined> {
+    const { source, logger } = this.dependencies;
+    const hash = await source.hashAt(clusterId, revision).catch((error: unknown) => {
+      if (!(error instanceof SourceError)) throw error;
+      return undefined;
+    });
+    if (hash === undefined)
+      logger.warn(
+        "no member has hashed the revision of the newest backup, so it is restored but not compared",
+        { id },
+      );
+    return hash;
+  }
+
+  async #checkEarlierChains(progress: () => void): Promise<number> {
+    const { catalog, wall } = this.dependencies;
+    const since = (this.#since ??= wall.wallNow() - FIRST_LOOK_BACK_MS);
+    const fulls = catalog.backups.filter(({ kind, createdAt }) => kind === "full" && createdAt >= since);
+    for (const id of this.#checked) if (!fulls.some((full) => full.id === id)) this.#checked.delete(id);
+    let count = 0;
+    for (const full of fulls.filter(({ id }) => !this.#checked.has(id))) {
+      try {
+        if (await this.#checkChainBefore(full, progress)) count += 1;
+      } catch (error) {
+        if (hasErrorCode(error, DAMAGE)) this.#checked.add(full.id);
+        throw error;
+      }
+      this.#checked.add(full.id);
+    }
+    return count;
+  }
+
+  /** @returns False if there is no such chain, or if a restore of it would compare a hash by itself. */
+  async #checkChainBefore(full: BackupRecord, progress: () => void): Promise<boolean> {
+    const { backups } = this.dependencies.catalog;
+    const { revision, appliedIndex: index, compactRevision } = full;
+    const chain = chainInStream(
+      backups.filter(({ id }) => id !== full.id),
+      full,
+      index,
+    );
+    if (chain !== undefined) {
+      if (chain.length > 1) await this.#restore({ chain, revision, index }, full.hashKv, progress);
+      return chain.length > 1;
+    }
+    const last = backups[backups.findIndex(({ id }) => id === full.id) - 1];
+    if (last?.clusterId !== full.clusterId || last.kind === "full" || last.hashKv !== undefined) return false;
+    if (!linksOf(backups).has(last.id)) return false;
+    // The full backup has the history back to its compact revision, so it can tell the hash of an earlier state.
+    const hash =
+      compactRevision <= last.revision && last.revision <= revision
+        ? await this.#restore({ chain: [full], revision: last.revision, index }, undefined, progress)
+        : undefined;
+    const expected = hash === undefined ? undefined : { hash, revision: last.revision, compactRevision };
+    await this.#restore(chainOf(backups, last.id), expected, progress);
+    return true;
+  }
+
+  #restore(point: Point, expected: MemberHash | undefined, progress: () => void): Promise<number> {
+    const { repository, signal } = this.dependencies;
+    return scratchHash({
+      scratchDirectory: this.scratchDirectory,
+      backups: readChain(repository, point).map(({ kind, chunks }) => ({
+        kind,
+        chunks: unlessAborted(chunks, signal),
+      })),
+      revision: point.revision,
+      expected,
+      progress,
+    });
+  }
+}
