@@ -15,7 +15,7 @@ import { renderTimeToLive } from "./output/lease-output";
 import { renderAddition, renderMembers, renderStatus } from "./admin/members/member-output";
 import type { OutputFormat } from "./output/output-format";
 import { resultEscaper } from "./output/simple-text";
-import { renderDeleted } from "./admin/restore/undelete-command";
+import { renderDeleted } from "./admin/undelete/undelete-command";
 import { renderEvent } from "./client/watch-command";
 import { renderNames, renderRole, renderUser } from "./admin/users/auth-output";
 

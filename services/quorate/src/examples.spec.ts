@@ -13,7 +13,7 @@ import { quotaCommand } from "./admin/quotas/quota-command";
 import { queueCommand } from "./admin/queues/queue-command";
 import { eventsCommand } from "./admin/inspect/events-command";
 import { usageCommand } from "./admin/inspect/usage-command";
-import { undeleteCommand } from "./admin/restore/undelete-command";
+import { undeleteCommand } from "./admin/undelete/undelete-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
 import { kvCommands } from "./etcdctl-commands";
 import { recoverCommand } from "./admin/recover/recover-command";

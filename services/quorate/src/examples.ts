@@ -30,6 +30,8 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     "quorate undelete --prefix jobs/",
     "quorate undelete --prefix jobs/ --yes",
     "quorate undelete --prefix jobs/ --from ./backups",
+    "quorate undelete --prefix config/ --as-of 2026-01-31T12:00:00Z",
+    "quorate undelete --kubernetes-namespace shop --as-of 2026-01-31T12:00:00Z --yes",
   ],
   "lease grant": ["quorate lease grant 60"],
   "lease list": ["quorate lease list"],

@@ -15,7 +15,7 @@ import { queueCommand } from "./admin/queues/queue-command";
 import { quotaCommand } from "./admin/quotas/quota-command";
 import { recoverCommand } from "./admin/recover/recover-command";
 import { restoreCommand } from "./admin/restore/restore-command";
-import { undeleteCommand } from "./admin/restore/undelete-command";
+import { undeleteCommand } from "./admin/undelete/undelete-command";
 import { siteCommand } from "./admin/sites/site-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
 import { witnessCommand } from "./admin/witness/witness-command";

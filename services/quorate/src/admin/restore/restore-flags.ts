@@ -43,14 +43,21 @@ export function selectionOf({ backup, toRevision, toTime }: BackupChoice): Resto
   if (toRevision !== undefined)
     return { kind: "moment", target: { revision: countOf("--to-revision", toRevision) } };
   if (toTime === undefined) return { kind: "moment", target: "newest" };
-  const time = Date.parse(toTime);
+  return { kind: "moment", target: { time: timeOf("--to-time", toTime) } };
+}
+
+/** Returns milliseconds since 1970. @param orElse What else the flag takes, for the message. @throws {CommandError} */
+export function timeOf(flag: string, text: string, orElse = ""): number {
+  const time = Date.parse(text);
   if (
     Number.isNaN(time) ||
-    !/^\d{4}-\d\d-\d\dT.*(?:Z|[+-]\d\d:\d\d)$/.test(toTime) ||
-    !isDay(toTime.slice(0, 10))
+    !/^\d{4}-\d\d-\d\dT.*(?:Z|[+-]\d\d:\d\d)$/.test(text) ||
+    !isDay(text.slice(0, 10))
   )
-    throw usageError(`--to-time needs a time with its zone, such as 2026-01-31T12:00:00Z, not "${toTime}"`);
-  return { kind: "moment", target: { time } };
+    throw usageError(
+      `${flag} needs ${orElse}a time with its zone, such as 2026-01-31T12:00:00Z, not "${text}"`,
+    );
+  return time;
 }
 
 /** Returns whether the day exists. `Date` would read the 31st of February as the 3rd of March. */

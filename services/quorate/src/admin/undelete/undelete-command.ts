@@ -1,9 +1,9 @@
-import type { DeletedKey, DeletedKeys, KeyRange, QuorateClient } from "@quorate/client";
+import type { DeletedKey, DeletedKeys, KeyRange, KeyValue, QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { wordBytes } from "../../terminal/word-bytes";
-import type { BackupChoice } from "./restore-flags";
-import { type OutputFlags, keyOptions, clusterCommand } from "../../connection/cluster-command";
+import type { BackupChoice } from "../restore/restore-flags";
+import { keyOptions, clusterCommand } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { keyValueFields } from "../../output/kv-fields";
 import { keyValueJson } from "../../output/kv-json";
@@ -16,31 +16,41 @@ import {
   type OutputFormat,
 } from "../../output/output-format";
 import { periodText, timeCell, timeJson } from "../../output/revision-times";
-import { keyRange, type KeyFlags } from "../../client/range-flags";
-import { bringBack, endedLeases, needsLease } from "./undelete-writes";
+import { keyRange } from "../../client/range-flags";
+import { bringBack, endedLeases, keysText, needsLease } from "./undelete-writes";
+import { deletionWarning, isEncrypted } from "./kubernetes-objects";
 import { missingKeys } from "./missing-keys";
+import { undo, type UndoFlags } from "./undo";
+import { UNDO_LIMITS } from "./undo-plan";
+import { printWarning } from "../../output/print-warning";
 import { wholeNumber } from "../../terminal/whole-number";
 
-interface UndeleteFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
-  readonly rev?: string;
-  readonly yes?: boolean;
-}
+type UndeleteFlags = Omit<UndoFlags, "asOf"> & { readonly asOf?: string };
 
-/** One mistake can delete a whole application's keys. Their values are in memory here. */
-const KEYS_MAX = 100_000;
 const READ_MS = 300_000;
 
 export function undeleteCommand(): Command {
   return keyOptions(clusterCommand("undelete"))
-    .description("show the keys that the last deletion removed, and bring them back with --yes")
-    .argument("<key>", 'if you don\'t know it: --prefix ""', wordBytes)
+    .description(
+      "show the keys that were deleted or, with --as-of, overwritten, and bring them back with --yes",
+    )
+    .argument("[key]", 'if you don\'t know it: --prefix ""', wordBytes)
+    .option(
+      "--as-of <time|revision>",
+      "put the keys back as they were then, such as 2026-01-31T12:00:00Z; reads the backups if the history is compacted",
+    )
+    .option(
+      "--kubernetes-namespace <name>",
+      "with --as-of: all keys of this namespace; <key> is then the API server's prefix (/registry)",
+    )
+    .option("--plan <name>", "with --as-of: leave the keys alone that have changed since this plan was shown")
     .option(
       "--rev <revision>",
       "all keys that were deleted after this revision, in place of the last deletion",
     )
     .option(
       "--from <url>",
-      "store of backups; brings back the keys that its newest backup has and the cluster lacks",
+      "store of backups; without --as-of, brings back the keys that its newest backup has and the cluster lacks",
     )
     .option("--backup <id>", "with --from: this backup")
     .option("--to-revision <revision>", "with --from: the state at this revision")
@@ -48,41 +58,63 @@ export function undeleteCommand(): Command {
     .option("--cluster-of <name>", "with --from: the cluster that was backed up (the only one in the store)")
     .option("--encryption-key-file <file>", "with --from: file with the key of the backups")
     .option("--yes", "write the keys again, with the values that they had")
-    .action(async (key: Uint8Array, flags: UndeleteFlags) => {
-      const format = parseOutputFormat(flags.writeOut);
-      const range = keyRange(key, flags);
-      const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
-      const { from } = flags;
-      checkSource(flags);
-      await withClient(flags, async (client) => {
-        const { keys: found, advice } = await (from === undefined
-          ? inHistory(range, after, client)
-          : inBackup(range, { ...flags, from }, client));
-        const lastValues = found.map(({ previous }) => previous);
-        const ended = await endedLeases(lastValues, client);
-        const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));
-        const values = keys.map(({ previous }) => previous);
-        const done = flags.yes === true ? await bringBack(values, client, ended) : undefined;
-        process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
-        const leftOut = found.length - keys.length + (done?.leftOut ?? 0);
-        if (leftOut > 0)
-          process.stderr.write(
-            `Left out ${countOf(leftOut)} whose lease has ended, such as that of a lock.\n`,
-          );
-        const withoutLease = done?.withoutLease ?? values.filter(({ lease }) => ended.has(lease)).length;
-        if (withoutLease > 0)
-          process.stderr.write(
-            `${countOf(withoutLease)} whose lease has ended ${done ? "came" : "would come"} back without a lease. Such keys stay until they are deleted.\n`,
-          );
-        if (format !== "simple" && format !== "table") return;
-        for (const line of [resultText(keys.length, done?.written), ...advice])
-          process.stderr.write(`${line}\n`);
-        if (found.length === 0 && range.end === undefined)
-          process.stderr.write(
-            "Only this one key was looked for. Add --prefix for all keys that begin with it.\n",
-          );
-      });
+    .action(async (key: Uint8Array | undefined, flags: UndeleteFlags, command: Command) => {
+      const { asOf, kubernetesNamespace, plan } = flags;
+      if (asOf === undefined && (kubernetesNamespace ?? plan) !== undefined)
+        throw usageError(
+          "--kubernetes-namespace and --plan need --as-of, the time or revision to go back to.",
+        );
+      if (key === undefined && kubernetesNamespace === undefined)
+        command.error("error: missing required argument 'key'", { code: "commander.missingArgument" });
+      await (asOf === undefined ? undelete(key!, flags) : undo(key, { ...flags, asOf }));
     });
+}
+
+/** Brings back the keys that are missing, with the last values that they had. */
+async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
+  const format = parseOutputFormat(flags.writeOut);
+  const range = keyRange(key, flags);
+  const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
+  const { from } = flags;
+  checkSource(flags);
+  await withClient(flags, async (client) => {
+    const { keys: found, advice } = await (from === undefined
+      ? inHistory(range, after, client)
+      : inBackup(range, { ...flags, from }, client));
+    const lastValues = found.map(({ previous }) => previous);
+    const ended = await endedLeases(lastValues, client);
+    const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));
+    const values = keys.map(({ previous }) => previous);
+    const done = flags.yes === true ? await bringBack(values, client, ended) : undefined;
+    process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
+    const leftOut = found.length - keys.length + (done?.leftOut ?? 0);
+    if (leftOut > 0)
+      process.stderr.write(`Left out ${keysText(leftOut)} whose lease has ended, such as that of a lock.\n`);
+    const withoutLease = done?.withoutLease ?? values.filter(({ lease }) => ended.has(lease)).length;
+    if (withoutLease > 0)
+      process.stderr.write(
+        `${keysText(withoutLease)} whose lease has ended ${done ? "came" : "would come"} back without a lease. Such keys stay until they are deleted.\n`,
+      );
+    warnOfKubernetes(values, from === undefined);
+    if (format !== "simple" && format !== "table") return;
+    for (const line of [resultText(keys.length, done?.written), ...advice]) process.stderr.write(`${line}\n`);
+    if (found.length === 0 && range.end === undefined)
+      process.stderr.write(
+        "Only this one key was looked for. Add --prefix for all keys that begin with it.\n",
+      );
+  });
+}
+
+/** @param areLast True for the last values before a deletion, of which Kubernetes has marked many. */
+function warnOfKubernetes(values: readonly KeyValue[], areLast: boolean): void {
+  const remedy =
+    "To get the objects from before their deletion began, give --as-of with an earlier time or revision";
+  const warning = deletionWarning(values, remedy);
+  if (warning !== undefined) printWarning(warning);
+  else if (areLast && values.some(isEncrypted))
+    printWarning(
+      `Some values are encrypted. If they have a deletionTimestamp, Kubernetes will delete them again. ${remedy}`,
+    );
 }
 
 /** @throws {CommandError} Flags for the history and for a backup are mixed. */
@@ -100,7 +132,11 @@ interface Found {
 }
 
 async function inHistory(range: KeyRange, after: number | undefined, client: QuorateClient): Promise<Found> {
-  const deleted = await client.deletedKeys(range, { limit: KEYS_MAX, timeoutMs: READ_MS, times: true });
+  const deleted = await client.deletedKeys(range, {
+    limit: UNDO_LIMITS.keys,
+    timeoutMs: READ_MS,
+    times: true,
+  });
   const chosen = choose(deleted, after);
   const hint = deleted.compactRevision > 0 ? ["--from DIRECTORY or --from s3://… looks in a backup."] : [];
   const period = periodText(chosen.keys);
@@ -109,7 +145,7 @@ async function inHistory(range: KeyRange, after: number | undefined, client: Quo
 }
 
 async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateClient): Promise<Found> {
-  const { revision, keyValues, more } = await missingKeys(choice, { range, keysMax: KEYS_MAX }, client);
+  const { revision, keyValues, more } = await missingKeys(choice, range, client);
   return {
     keys: keyValues.map((previous) => ({ key: previous.key, revision, previous })),
     advice: [
@@ -180,7 +216,7 @@ export function adviceFor({ compactRevision, more }: DeletedKeys, { lost, earlie
   const lines: string[] = [];
   if (lost > 0)
     lines.push(
-      `${countOf(lost)} can't come back, because the values were compacted. A backup may have them.`,
+      `${keysText(lost)} can't come back, because the values were compacted. A backup may have them.`,
     );
   if (earlier !== undefined)
     lines.push(
@@ -197,12 +233,8 @@ export function adviceFor({ compactRevision, more }: DeletedKeys, { lost, earlie
 
 /** @param written `undefined`: nothing was to be written. */
 export function resultText(found: number, written: number | undefined): string {
-  if (written !== undefined) return `${countOf(written)} came back.`;
+  if (written !== undefined) return `${keysText(written)} came back.`;
   return found > 0
-    ? `${countOf(found)} can come back. Add --yes to write them.`
+    ? `${keysText(found)} can come back. Add --yes to write them.`
     : "No deleted key can come back.";
-}
-
-function countOf(keys: number): string {
-  return keys === 1 ? "1 key" : `${keys} keys`;
 }

@@ -69,3 +69,7 @@ export async function bringBack(
   await Promise.all(writes);
   return counts;
 }
+
+export function keysText(keys: number): string {
+  return keys === 1 ? "1 key" : `${keys} keys`;
+}

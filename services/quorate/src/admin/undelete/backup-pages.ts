@@ -1,0 +1,28 @@
+import { tmpdir } from "node:os";
+import { KeyValue, type KeyRange } from "@quorate/client";
+import { scratchRange } from "@quorate/restore";
+import { CommandError } from "../../terminal/command-error";
+import type { BackupChoice } from "../restore/restore-flags";
+import { openRestorePoint } from "../restore/restore-point";
+
+export interface KeyPage {
+  readonly revision: number;
+  readonly keyValues: readonly KeyValue[];
+}
+
+/** Restores a backup into a temporary directory, and reads a range of it. @throws {CommandError} The backup can't be read. */
+export async function* backupPages(
+  choice: BackupChoice,
+  { start, end }: KeyRange,
+): AsyncGenerator<KeyPage, void> {
+  try {
+    await using opened = await openRestorePoint(choice);
+    const request = { ...opened.state, scratchDirectory: tmpdir() };
+    for await (const page of scratchRange(request, { key: start, rangeEnd: end }))
+      yield { revision: request.revision, keyValues: page.map((fields) => new KeyValue(fields)) };
+  } catch (error) {
+    // An error without a code is unexpected, and its stack is shown.
+    if (error instanceof CommandError || !(error instanceof Error && "code" in error)) throw error;
+    throw new CommandError(error.message, 1, { cause: error });
+  }
+}

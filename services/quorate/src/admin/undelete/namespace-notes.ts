@@ -1,0 +1,50 @@
+import { textOf } from "@quorate/base";
+import type { QuorateClient } from "@quorate/client";
+import { isBeingDeleted, placeInNamespace } from "./kubernetes-objects";
+import { isWrite, type UndoStep } from "./undo-plan";
+
+export interface Namespace {
+  /** Of all keys of the API server. It ends with a slash. */
+  readonly prefix: string;
+  readonly name: string;
+}
+
+/** Says what the keys of a namespace don't bring back, and what stands in their way. */
+export async function namespaceNotes(
+  { prefix, name }: Namespace,
+  steps: readonly UndoStep[],
+  client: Pick<QuorateClient, "get">,
+): Promise<string[]> {
+  const places = steps
+    .filter(isWrite)
+    .flatMap(({ past }) => placeInNamespace(textOf(past.key).slice(prefix.length), name) ?? []);
+  if (places.length === 0) return [];
+  const has = (resource: string): boolean => places.some((place) => place.resource === resource);
+  const notes = [
+    "Only objects in the namespace come back, and nothing outside the store: not the data of volumes, the files and memory of pods, " +
+      "or what a controller has removed elsewhere, such as load balancers and DNS records.",
+  ];
+  if (has("persistentvolumeclaims"))
+    notes.push(
+      "A claim gets its volume back only if that still exists, as with the reclaim policy Retain. Otherwise the claim is Lost.",
+    );
+  if (has("services/specs"))
+    notes.push(
+      "A Service keeps its cluster IP and node ports. Check that no other one has taken them since.",
+    );
+  for (const definition of new Set(
+    places.flatMap(({ resource, group }) => (group ? `${resource}.${group}` : [])),
+  )) {
+    const key = `${prefix}apiextensions.k8s.io/customresourcedefinitions/${definition}`;
+    if ((await client.get(key)) === undefined)
+      notes.push(
+        `There is no definition of ${definition}. If that is a custom resource, put the key ${key} back first.`,
+      );
+  }
+  const current = await client.get(`${prefix}namespaces/${name}`);
+  if (current !== undefined && isBeingDeleted(current.value))
+    notes.push(
+      `Kubernetes is still deleting ${name}, and may delete what comes back. Wait until the namespace is gone, and plan again.`,
+    );
+  return notes;
+}
