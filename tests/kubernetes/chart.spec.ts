@@ -76,7 +76,7 @@ describe.each(["stacked", "external"])("the chart, %s,", (topology) => {
 
   scene.step("shrinks to three in an upgrade that also restarts the others", async () => {
     await release.upgrade(
-      "members.replicas=3,members.settings.auto-compaction-retention=1h,backups.claimName=backups",
+      "members.replicas=3,members.settings.auto-compaction-retention=1h,backups.claimName=backups,backups.settings.continuous=true",
     );
     await expectLeaving(3);
   });

@@ -85,7 +85,7 @@ export async function restoreCommand(cluster: Kubernetes, snapshot: string): Pro
   const { first, machines } = cluster;
   await onAll(cluster, `cp ${first.disk}${snapshot} /var/tmp/snapshot.db`);
   const members = machines.map(({ name, address }) => `${name}=https://${address}:2380`).join();
-  return KUBEADM_MANUAL.quote("quorate-kubeadm restore", {
+  return KUBEADM_MANUAL.quote("quorate-kubeadm restore SNAPSHOT", {
     SNAPSHOT: "/var/tmp/snapshot.db",
     "NODE=https://ADDRESS:2380,…": members,
   });
