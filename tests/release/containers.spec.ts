@@ -22,7 +22,7 @@ settings() { printf 'QUORATE_%s\n' CLUSTER=prod NATS_URL=nats://127.0.0.1:4222 L
 settings raft-node-n1
 settings kv-gateway-g1 AUDIT_LOG=/var/lib/quorate/audit.log
 settings watch-fanout-f1
-settings backup-agent-a1 TARGET=/var/lib/quorate-backups CONTINUOUS=true`;
+settings backup-agent-a1 "TARGET=/var/lib/quorate-backups CONTINUOUS=true"`;
 
 // Goal: what isn't for npm works, too. Method: in containers that reach no network and no file of this machine but the release.
 (isSkipped ? describe.skip : describe)("a release in containers", () => {
