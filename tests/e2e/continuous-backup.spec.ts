@@ -168,7 +168,7 @@ describe("a continuous backup", () => {
     );
   }, 60_000);
 
-  it("finds an altered change at its verification, also one that a later full backup has replaced", async () => {
+  it("finds an altered or a lost change at its verification, also one that a later full backup has replaced", async () => {
     await backedUp((await client.put("checked", "the-right-value")).revision);
     const verify = ["--continuous", "--verify-schedule", "@every 2s"];
     await agent.kill();
@@ -192,9 +192,16 @@ describe("a continuous backup", () => {
       async () => (await quorate("backup", "now", "--full", "--data-dir", dataDir())).exitCode === 0,
     );
     await agent.kill();
+    cpSync(path("earlier"), path("holed"), { recursive: true });
     await alter("earlier", "the-right-value", "the-wrong-value");
     agent = startAgent("earlier", ...verify);
     await logged("earlier", /The restored data differs[^]*"verified"/);
+    await agent.kill();
+
+    const [, firstPiece] = await listed("holed");
+    await withRepository("holed", (repository) => repository.remove(firstPiece!));
+    agent = startAgent("holed", ...verify);
+    await logged("holed", /the changes before it, up to revision \d+, are missing/);
     await agent.kill();
   }, 180_000);
 

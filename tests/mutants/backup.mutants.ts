@@ -110,4 +110,28 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     replace: "",
     ...BACKUP,
   },
+  {
+    name: "backup-merged-across-a-hole",
+    breaks: "a merged backup never hides a missing piece",
+    file: "libs/backup/src/merge-plan.ts",
+    find: " || backup.stream.sinceIndex > (run.at(-1)?.appliedIndex ?? Infinity)",
+    replace: "",
+    ...BACKUP,
+  },
+  {
+    name: "backup-stream-read-across-a-hole",
+    breaks: "a chain of a stream has every entry after its full backup",
+    file: "libs/backup/src/stream.ts",
+    find: "backup.stream.sinceIndex <= reach && ",
+    replace: "",
+    ...BACKUP,
+  },
+  {
+    name: "backup-window-loses-its-base",
+    breaks: "retention keeps the full backup before the oldest piece that it keeps",
+    file: "libs/backup/src/retention.ts",
+    find: "fulls.findLast(({ createdAt }) => createdAt <= start) ?? fulls[0]",
+    replace: "fulls.find(({ createdAt }) => createdAt > start) ?? fulls[0]",
+    ...BACKUP,
+  },
 ];

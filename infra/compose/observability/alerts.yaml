@@ -185,7 +185,8 @@ groups:
           summary: There was no backup for too long.
           description: "`quorate backup status` says what the last attempt failed with."
       - alert: QuorateBackupBehind
-        expr: max(quorate_backup_lag_seconds * quorate_backup_continuous) > 60
+        # An agent without a broker counts only if no other agent is up to date.
+        expr: min(quorate_backup_lag_seconds and quorate_backup_continuous == 1) > 60
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -6,11 +6,13 @@ import type { BackupRecord, Manifest } from "./manifest";
 import { coveredIn, isSameStream } from "./stream";
 
 /**
- * The manifests of all backups in a repository. A backup never changes, so each manifest is read once. One more backup costs the
- * same with a thousand others as with none.
+ * The manifests of all backups in a repository. A backup never changes, so each manifest is read once. One more backup takes as many
+ * requests with a thousand others as with none.
  */
 export class BackupCatalog {
   readonly #records = new Map<string, BackupRecord>();
+  /** The backups of other keys. There may be hundreds, and they stay until somebody deletes them. */
+  readonly #foreign = new Map<string, RepositoryProblem>();
   #ordered: readonly BackupRecord[] = [];
   #covered: ReadonlySet<BackupRecord> = new Set();
   /** The last backup that this process made. It or its stream is the newest, whatever its time is, until another process makes one. */
@@ -56,7 +58,13 @@ export class BackupCatalog {
     const { repository } = this.dependencies;
     // Backups that this process adds meanwhile may be missing from the listing.
     const before = [...this.#records.keys()];
-    const { ids, manifests, problems } = await repository.loadAll((id) => this.#records.has(id));
+    const { ids, manifests, problems } = await repository.loadAll(
+      (id) => this.#records.has(id) || this.#foreign.has(id),
+    );
+    for (const id of this.#foreign.keys()) if (!ids.has(id)) this.#foreign.delete(id);
+    const unusable = [...this.#foreign.values(), ...problems];
+    for (const problem of problems)
+      if (problem.error.code === "backup-key") this.#foreign.set(problem.id, problem);
     const known = [...this.#records.values()].filter(({ id }) => ids.has(id));
     this.#lineages = await repository.lineagesOf([...known, ...manifests]);
     for (const id of before) if (!ids.has(id)) this.#records.delete(id);
@@ -64,7 +72,7 @@ export class BackupCatalog {
     for (const manifest of manifests) this.#records.set(manifest.id, recordOf(manifest));
     this.#isLoaded = true;
     this.#sort();
-    return problems;
+    return unusable;
   }
 
   /** Sets the running cluster. Its backups count as the newest, whatever the times of others are. */
@@ -96,6 +104,7 @@ export class BackupCatalog {
   /** Makes the next `refresh` read all backups again, also those that `backups` leaves out. */
   forgetAll(): void {
     this.#records.clear();
+    this.#foreign.clear();
     this.#ordered = [];
     this.#covered = new Set();
   }

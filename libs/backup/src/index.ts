@@ -36,7 +36,7 @@ export {
 } from "./manifest";
 export { planMerge } from "./merge-plan";
 export { mergeBackups, readChain, readEnd } from "./pieces";
-export { chainInStream, type BackupLink } from "./stream";
+export { chainInStream, isSameStream, type BackupLink } from "./stream";
 export { planRetention, type RetentionPolicy } from "./retention";
 export type { BlobInfo, BlobStore } from "./blobs/blob-store";
 export { DeferredBlobStore } from "./blobs/deferred-blob-store";

@@ -1,4 +1,4 @@
-export { RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/state-machine";
+export { loadPosition, RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/state-machine";
 export { restoreState, type RestoreRequest } from "./restore-state";
 export { openState } from "./open-state";
 export { scratchHash, scratchRange } from "./scratch-state";

@@ -137,8 +137,11 @@ export class BackupAgent {
       { retention, retryMs: STORE_RETRY_MS },
       {
         ...{ ...shared, abort, continuous, merger: this.#merger, due: this.#due },
-        run: new BackupRun(options, { ...shared, writer, join: continuous?.join.bind(continuous) }),
-        verification: new Verification(scratchDirectory, shared),
+        run: new BackupRun(options, { ...shared, writer, joining: continuous?.joining.bind(continuous) }),
+        verification: new Verification(scratchDirectory, {
+          ...shared,
+          mustYield: () => continuous?.lacksBase === true,
+        }),
         made: (backup) => void this.#source.tell(events.made(backup)),
       },
     );
@@ -229,6 +232,7 @@ export class BackupAgent {
 
   #standBy(): void {
     this.#scheduler.tickStandby();
+    this.#lag.reset(this.dependencies.wall.wallNow());
     if (!this.#server.isOpen) return;
     const { logger } = this.dependencies;
     const others = this.#election.others.map(({ name }) => name);
@@ -249,6 +253,7 @@ export class BackupAgent {
       contained("metrics", () => this.#report(view.members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
+      this.#continuous?.failed(error);
     } finally {
       this.#isMarking = false;
     }

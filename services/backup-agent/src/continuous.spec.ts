@@ -242,6 +242,52 @@ describe("a continuous backup", () => {
     await bed.write(130);
     expect(chainTo(await bed.manifests(), "newest").chain[0]!.revision).toBeGreaterThan(60);
     expect((await bed.fulls()).length).toBe(2);
+    expect(bed.timeline.filter((text) => /damaged|missing/.test(text))).toHaveLength(1);
+  });
+
+  it("makes one full backup of a cluster that is idle after writes and an election, also if the first attempt fails", async () => {
+    const bed = new ContinuousBed();
+    await bed.begin({
+      schedules: schedules("* * * * *"),
+      retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 },
+    });
+    await bed.write(3);
+    await bed.pass(2 * SECOND);
+    bed.cluster.appliedIndex += 1;
+    jest.spyOn(bed.store, "write").mockRejectedValueOnce(new BlobStoreError("memory", "it is away"));
+    await bed.pass(10 * MINUTE);
+    expect(bed.timeline.filter((text) => text.startsWith("full backup"))).toHaveLength(2);
+  });
+
+  it("assumes that there are writes while no member answers", async () => {
+    const bed = new ContinuousBed();
+    await bed.begin();
+    await bed.pass(5 * SECOND);
+    for (const member of [1n, 2n, 3n]) bed.cluster.silent.add(member);
+    await bed.pass(100 * SECOND);
+    expect(bed.metric("lag_seconds")).toBeCloseTo(100, -1);
+    expect((await bed.status())?.lastFailure?.reason).toContain("No member");
+    bed.cluster.silent.clear();
+    await bed.pass(5 * SECOND);
+    expect(bed.metric("lag_seconds")).toBe(0);
+  });
+
+  it("keeps its stream if pieces overtake the start of a full backup", async () => {
+    const bed = new ContinuousBed();
+    await bed.begin();
+    bed.cluster.fullDelayMs = 1900;
+    bed.requestBackup(true);
+    await bed.write(10);
+    const streams = (await bed.manifests()).map(({ stream }) => stream?.id);
+    expect([(await bed.fulls()).length, new Set(streams).size]).toEqual([2, 1]);
+  });
+
+  it("reports a target that refuses deletions", async () => {
+    const bed = new ContinuousBed();
+    await bed.begin();
+    jest.spyOn(bed.store, "delete").mockRejectedValue(new BlobStoreError("memory", "access denied"));
+    await bed.write(200);
+    expect(bed.timeline.at(-1)).toContain("merged pieces could not be removed");
   });
 
   it("makes a full backup when the changes have outgrown the last one", async () => {

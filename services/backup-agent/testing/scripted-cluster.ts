@@ -29,6 +29,10 @@ const IDLE_MS = 30_000;
 /** HashKV of all members. */
 export const HASH = 77;
 
+type OpenState = Pick<ScriptedCluster, "appliedIndex" | "rows" | "revision" | "compactRevision"> & {
+  readonly since: number;
+};
+
 /** A cluster of three fake members with the same rows. Member 1 is the leader. */
 export class ScriptedCluster {
   revision = 5;
@@ -50,10 +54,13 @@ export class ScriptedCluster {
   rowBytes = 50;
   /** The size of the store. */
   storedBytes = 0;
+  /** Time until each chunk of a full backup is sent, in milliseconds. */
+  fullDelayMs = 0;
   /** Time that a hash takes, in milliseconds. */
   hashMs = 0;
   readonly opened: { readonly member: bigint; readonly since: number }[] = [];
-  readonly #since = new Map<number, number>();
+  /** The state that each transfer has opened. */
+  readonly #states = new Map<number, OpenState>();
   readonly #readAt = new Map<number, number>();
 
   constructor(
@@ -89,23 +96,24 @@ export class ScriptedCluster {
       const { transfer, sequence, since } = request;
       if (sequence === 0) {
         this.opened.push({ member, since });
-        this.#since.set(transfer, since);
+        const { appliedIndex, rows } = this.lagging.get(member) ?? this;
+        const { revision, compactRevision } = this;
+        this.#states.set(transfer, { since, appliedIndex, rows, revision, compactRevision });
       }
       const idleMs = this.clock.now() - (this.#readAt.get(transfer) ?? this.clock.now());
       this.#readAt.set(transfer, idleMs > IDLE_MS ? -Infinity : this.clock.now());
       const isBroken = idleMs > IDLE_MS || (sequence > 0 && this.breaking.has(member));
-      transport.publish(
-        reply!,
-        isBroken ? encodeSnapshotGone(transfer, sequence) : this.#chunk(member, transfer, sequence),
-      );
+      const answer = isBroken ? encodeSnapshotGone(transfer, sequence) : this.#chunk(transfer, sequence);
+      if (since > 0 || this.fullDelayMs === 0) transport.publish(reply!, answer);
+      else this.clock.setTimer(this.fullDelayMs, () => transport.publish(reply!, answer));
     });
   }
 
-  #chunk(member: MemberId, transfer: number, sequence: number): Uint8Array {
-    const { appliedIndex, rows: others } = this.lagging.get(member) ?? this;
-    const isWhole = this.#since.get(transfer) === 0;
+  #chunk(transfer: number, sequence: number): Uint8Array {
+    const { since, appliedIndex, rows: others, revision, compactRevision } = this.#states.get(transfer)!;
+    const isWhole = since === 0;
     const applied = new Uint8Array(APPLIED_BYTES);
-    [appliedIndex, 1, this.revision, this.compactRevision + 1].forEach((value, at) =>
+    [appliedIndex, 1, revision, compactRevision + 1].forEach((value, at) =>
       writeUint64(applied, at * 8, value),
     );
     const parts = [
@@ -126,7 +134,7 @@ export class ScriptedCluster {
       bytes: this.rowBytes,
       index: appliedIndex,
       term: 1,
-      revision: this.revision,
+      revision,
       effectHash: 0,
     };
     return encodeSnapshotChunk({

@@ -1,5 +1,6 @@
 import {
   BackupDamagedError,
+  chainOf,
   linksOf,
   type BackupCatalog,
   type BackupKind,
@@ -21,7 +22,7 @@ import {
   type RunControl,
 } from "./backup-writer";
 import { inSpan } from "./in-span";
-import { KEPT_IN_PLACE, lastOrderIn } from "./stream-rules";
+import { hasOutgrownBase, KEPT_IN_PLACE, lastOrderIn } from "./stream-rules";
 
 export interface BackupRunOptions {
   /**
@@ -39,9 +40,11 @@ export interface BackupRunDependencies {
   readonly writer: BackupWriter;
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Under continuous backup: returns the stream of a full backup. */
-  readonly join?: ((view: ClusterView, reading: MemberReading) => string) | undefined;
+  /** Under continuous backup: see `ContinuousBackup.joining`. */
+  readonly joining?: (() => Join) | undefined;
 }
+
+type Join = (view: ClusterView, reading: MemberReading) => string;
 
 export type BackupOutcome =
   | { readonly kind: "made"; readonly manifest: Manifest }
@@ -85,7 +88,7 @@ export class BackupRun {
     for (let attempt = 1; ; attempt += 1) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const known = new Set(catalog.backups);
+        const [known, join] = [new Set(catalog.backups), this.dependencies.joining?.()];
         const view = await this.#step("survey", trace, () => source.survey());
         this.#refuseReplacement(view);
         catalog.follow(view.lineage);
@@ -105,7 +108,12 @@ export class BackupRun {
           isFullWanted = true;
           continue; // the open state has only the changes
         }
-        const manifest = await writer.write(view, reading, this.#placeOf(view, reading, parent), control);
+        const manifest = await writer.write(
+          view,
+          reading,
+          placeOf(reading, parent, () => join?.(view, reading)),
+          control,
+        );
         catalog.add(manifest);
         return { kind: "made", manifest };
       } catch (error) {
@@ -116,17 +124,6 @@ export class BackupRun {
         });
       }
     }
-  }
-
-  #placeOf(view: ClusterView, reading: MemberReading, parent: BackupRecord | undefined): BackupPlace {
-    if (parent === undefined)
-      return { since: undefined, stream: this.dependencies.join?.(view, reading), isHashed: true };
-    return {
-      since: parent,
-      parent,
-      stream: parent.stream?.id,
-      isHashed: reading.storedBytes <= HASHED_BYTES_MAX,
-    };
   }
 
   #step<T>(name: string, trace: TraceContext | undefined, work: () => Promise<T>): Promise<T> {
@@ -169,8 +166,10 @@ export class BackupRun {
       return this.#makeFullInstead(KEPT_IN_PLACE);
     const link = linksOf(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
-    if (link.length > CHAIN_MAX && parent.stream === undefined)
-      return this.#makeFullInstead("the last full backup has too many incremental ones");
+    const isLong = parent.stream
+      ? hasOutgrownBase(chainOf(catalog.backups, parent.id).chain)
+      : link.length > CHAIN_MAX;
+    if (isLong) return this.#makeFullInstead("the last full backup has too many incremental ones");
     return parent;
   }
 
@@ -226,4 +225,13 @@ export class BackupRun {
     this.dependencies.logger.info("making a full backup in place of an incremental one", { because });
     return undefined;
   }
+}
+
+function placeOf(
+  { storedBytes }: MemberReading,
+  parent: BackupRecord | undefined,
+  streamOfFull: () => string | undefined,
+): BackupPlace {
+  if (parent === undefined) return { since: undefined, stream: streamOfFull(), isHashed: true };
+  return { since: parent, parent, stream: parent.stream?.id, isHashed: storedBytes <= HASHED_BYTES_MAX };
 }

@@ -344,8 +344,8 @@ export class BackupScheduler {
     try {
       const newest = this.last;
       if (newest !== undefined) span?.setAttribute("backup.id", newest.id);
-      const facts = await verification.run(newest, progress);
-      due.done("verify", now);
+      const { isComplete, ...facts } = await verification.run(newest, progress);
+      if (isComplete) due.done("verify", now);
       metrics().verifications.passed.value += 1;
       logger.info("verified", { ...facts, traceparent: span?.context });
       publish("verified", { ...facts });

@@ -49,6 +49,8 @@ const FULL_WAIT_MS = { min: 1000, max: 60_000 };
 export class ContinuousBackup {
   #end: OpenEnd | undefined;
   #whyNoStream = "continuous backup begins";
+  /** The last stream whose end could be restored. */
+  #restorableStream: string | undefined;
   #work: Promise<void> | undefined;
   #progressAt = 0;
   /** Monotonic times. */
@@ -69,6 +71,11 @@ export class ContinuousBackup {
   /** Time since the last progress of that piece, in milliseconds. */
   get stillMs(): number {
     return this.#work === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
+  }
+
+  /** True if new writes can't be restored until a full backup is made. */
+  get lacksBase(): boolean {
+    return this.#chain === undefined;
   }
 
   /** True if another full backup would be the same as the last one. */
@@ -98,6 +105,7 @@ export class ContinuousBackup {
 
   /** Gives up the stream. A full backup then begins another one. */
   #restart(why: string): void {
+    this.dependencies.logger.info("the stream of the continuous backup ends", { because: why });
     this.#end = undefined;
     this.#whyNoStream = why;
   }
@@ -112,14 +120,29 @@ export class ContinuousBackup {
     const isInRow = now - at < 5 * FULL_WAIT_MS.max;
     this.#lastFull = { at: now, waitMs: isInRow ? Math.min(2 * waitMs, FULL_WAIT_MS.max) : FULL_WAIT_MS.min };
     if (this.#end === undefined) return this.#whyNoStream;
+    if (chain === undefined && this.#restorableStream === this.#end.stream) {
+      this.#restorableStream = undefined;
+      this.#reportLoss("a backup that the newest ones need is missing from the target, or can't be read");
+    }
     return chain
       ? "the changes have grown larger than the last full backup"
       : "no full backup leads to the newest changes";
   }
 
-  /** Returns the stream for a full backup that is about to be written. Without one, a new stream begins at this state. */
-  join(view: ClusterView, { revision, appliedIndex }: MemberReading): string {
-    this.#check(view);
+  /**
+   * Called before the cluster is surveyed for a full backup. The result returns the stream for that backup. Without one, a new stream begins
+   * at its state.
+   */
+  joining(): (view: ClusterView, reading: MemberReading) => string {
+    // Later pieces would make the survey look like a cluster that has lost writes.
+    const before = this.#end;
+    return (view, reading) => {
+      this.#check(view, before?.stream === this.#end?.stream ? before : this.#end);
+      return this.#join(view, reading);
+    };
+  }
+
+  #join(view: ClusterView, { revision, appliedIndex }: MemberReading): string {
     const { lineage } = view;
     this.#end ??= {
       stream: this.dependencies.drawStream(),
@@ -135,6 +158,8 @@ export class ContinuousBackup {
   step(view: ClusterView): void {
     const { clock, signal } = this.dependencies;
     this.#seenAt = clock.now();
+    // Full backups report their own failures.
+    if (this.#end === undefined) this.#reportFailureAt = undefined;
     if (this.#work !== undefined || signal.aborted) return;
     this.#check(view);
     const end = this.#end;
@@ -145,21 +170,33 @@ export class ContinuousBackup {
     this.#work = this.#backUp(view, end).finally(() => (this.#work = undefined));
   }
 
+  /** A piece could not be written, or no member has answered. @param since When the attempt began. */
+  failed(error: unknown, since = this.dependencies.clock.now(), span?: Span): void {
+    const { clock, logger, health, metrics } = this.dependencies;
+    logger.debug("a piece could not be written", { reason: messageOf(error) });
+    this.#reportFailureAt ??= since + PATIENCE_MS;
+    if (clock.now() < this.#reportFailureAt) return;
+    this.#reportFailureAt = clock.now() + REPORT_MS;
+    metrics().runs.failed.value += 1;
+    health.missed("the continuous backup failed", error, span);
+  }
+
   get #chain(): BackupRecord[] | undefined {
     const [{ backups }, end] = [this.dependencies.catalog, this.#end];
     if (end === undefined) return undefined;
     if (this.#cached?.backups !== backups || this.#cached.end !== end)
       this.#cached = { backups, end, chain: chainToEnd(backups, end) };
+    if (this.#cached.chain !== undefined) this.#restorableStream = end.stream;
     return this.#cached.chain;
   }
 
-  #check(view: ClusterView): void {
-    const why = this.#end && breakOf(this.#end, view);
+  #check(view: ClusterView, end = this.#end): void {
+    const why = end && breakOf(end, view);
     if (why !== undefined) this.#restart(why);
   }
 
   async #backUp(view: ClusterView, end: OpenEnd): Promise<void> {
-    const { clock, tracer, logger, health, metrics } = this.dependencies;
+    const { clock, tracer } = this.dependencies;
     const startedAt = clock.now();
     const span = tracer.startRequest("backup-agent piece", undefined, undefined, { kind: "internal" });
     try {
@@ -168,12 +205,7 @@ export class ContinuousBackup {
       this.#succeeded(startedAt);
     } catch (error) {
       span?.fail(error);
-      logger.debug("a piece could not be written", { reason: messageOf(error) });
-      this.#reportFailureAt ??= startedAt + PATIENCE_MS;
-      if (clock.now() < this.#reportFailureAt) return;
-      this.#reportFailureAt = clock.now() + REPORT_MS;
-      metrics().runs.failed.value += 1;
-      health.missed("the continuous backup failed", error, span);
+      this.failed(error, startedAt, span);
     } finally {
       span?.end();
     }
@@ -227,10 +259,15 @@ export class ContinuousBackup {
 
   #reportGap(end: StreamEnd, compactRevision: number): void {
     if (this.#end !== end) return;
+    this.#reportLoss(
+      `the history was compacted up to revision ${compactRevision}, but the backups end at ${end.revision}. The revisions between can't be restored`,
+    );
+    this.#restart("what changed has been compacted");
+  }
+
+  #reportLoss(reason: string): void {
     const { health, metrics } = this.dependencies;
     metrics().runs.failed.value += 1;
-    const reason = `the history was compacted up to revision ${compactRevision}, but the backups end at ${end.revision}. The revisions between can't be restored`;
     health.fail("the continuous backup has a gap", new Error(reason));
-    this.#restart("what changed has been compacted");
   }
 }

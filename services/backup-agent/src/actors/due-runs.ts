@@ -21,6 +21,7 @@ export class DueRuns {
   #backupAt = 0;
   #verifiedAt = 0;
   #failed: { readonly run: DueRun; readonly at: number } | undefined;
+  #failedVerifications = 0;
 
   constructor(private readonly options: DueRunsOptions) {}
 
@@ -33,11 +34,13 @@ export class DueRuns {
   }
 
   done(run: DueRun, at: number): void {
+    if (run === "verify") this.#failedVerifications = 0;
     if (this.#failed?.run === run || run !== "verify") this.#failed = undefined;
     this.#ran(run, at);
   }
 
   failed(run: DueRun, at: number): void {
+    if (run === "verify") this.#failedVerifications += 1;
     this.#failed = { run, at };
     this.#ran(run, at);
   }
@@ -58,7 +61,9 @@ export class DueRuns {
     };
     if (this.#failed === undefined) return times;
     const { run, at } = this.#failed;
-    return { ...times, [run]: Math.min(times[run] ?? Infinity, at + retryMs) };
+    // Each verification may make a member hash its whole store, so they wait twice as long each time.
+    const waitMs = run === "verify" ? retryMs * 2 ** (this.#failedVerifications - 1) : retryMs;
+    return { ...times, [run]: Math.min(times[run] ?? Infinity, at + waitMs) };
   }
 
   /** Returns the run that is due. A full backup comes first, because it makes an incremental one unnecessary. */

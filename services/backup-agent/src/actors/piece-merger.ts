@@ -6,8 +6,9 @@ import {
   type BackupRecord,
   type BackupRepository,
 } from "@quorate/backup";
-import { messageOf, type Clock } from "@quorate/base";
+import type { Clock } from "@quorate/base";
 import type { Logger, Tracer } from "@quorate/service";
+import type { AgentMetrics } from "../agent-metrics";
 import type { BackupHealth } from "./backup-health";
 import { unlessAborted } from "./backup-writer";
 import { inSpan } from "./in-span";
@@ -19,6 +20,7 @@ export interface PieceMergerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tracer: Tracer;
+  readonly metrics: () => AgentMetrics;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
   /** Returns 8 random hex digits. */
@@ -70,14 +72,18 @@ export class PieceMerger {
   }
 
   async #round(): Promise<void> {
-    const { catalog, clock, logger, signal } = this.dependencies;
+    const { catalog, health, metrics, clock, signal } = this.dependencies;
     const attempt = (what: string, work: () => Promise<void>): Promise<void> =>
       work().catch((error: unknown) => {
-        if (!signal.aborted) logger.warn(what, { reason: messageOf(error) });
+        if (signal.aborted) return;
+        // Without merges and removals, the target and the agent's memory fill with pieces.
+        metrics().runs.failed.value += 1;
+        health.fail(what, error);
       });
     await attempt("pieces could not be merged", async () => {
       await catalog.refresh();
       this.#refreshedAt = clock.now();
+      health.targetFault = undefined;
       await attempt("merged pieces could not be removed", () => this.#removeCovered());
       for (let parts = this.#plan(); parts.length > 0; parts = this.#plan()) await this.#merge(parts);
     });

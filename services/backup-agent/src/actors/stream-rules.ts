@@ -42,8 +42,9 @@ export function lastOrderIn(lineage: Lineage): number {
 
 /** Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there. */
 export function chainToEnd(backups: readonly BackupRecord[], end: StreamEnd): BackupRecord[] | undefined {
-  const member = backups.find(({ stream }) => stream?.id === end.stream);
-  return member && chainInStream(backups, member, end.appliedIndex);
+  const base = backups.findLast(({ kind, stream }) => kind === "full" && stream?.id === end.stream);
+  // In an idle cluster, the full backup may be some elections ahead of the last piece.
+  return base && chainInStream(backups, base, Math.max(end.appliedIndex, base.appliedIndex));
 }
 
 /**

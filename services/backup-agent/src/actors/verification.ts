@@ -5,8 +5,10 @@
  * checked here: the newest chain against a hash that a member computes now, and each earlier chain against the full backup that follows it.
  */
 import {
+  BackupDamagedError,
   chainInStream,
   chainOf,
+  isSameStream,
   linksOf,
   readChain,
   type BackupCatalog,
@@ -32,6 +34,8 @@ export interface VerificationDependencies {
   readonly signal: AbortSignal;
   /** No restore gets past this backup's chain. */
   readonly foundDamage: (backup: BackupRecord) => void;
+  /** True if a full backup is urgent. The run then ends after its current chain. */
+  readonly mustYield: () => boolean;
 }
 
 export interface Verified {
@@ -40,6 +44,8 @@ export interface Verified {
   readonly isCompared: boolean;
   /** The number of chains before the newest one that were restored too. */
   readonly earlierChains: number;
+  /** False if further chains wait for the next run. */
+  readonly isComplete: boolean;
 }
 
 type Point = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "index">;
@@ -63,7 +69,7 @@ export class Verification {
 
   /** @param newest `undefined` if there is no backup. @throws Why a chain can't be restored, or differs. */
   async run(newest: BackupRecord | undefined, progress: () => void): Promise<Verified> {
-    if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0 };
+    if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0, isComplete: true };
     const { catalog, foundDamage } = this.dependencies;
     const point = chainOf(catalog.backups, newest.id);
     const expected = newest.hashKv ?? (await this.#hashOfMember(newest));
@@ -71,8 +77,8 @@ export class Verification {
       if (hasErrorCode(error, DAMAGE)) foundDamage(newest);
       throw error;
     });
-    const earlierChains = await this.#checkEarlierChains(progress);
-    return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, earlierChains };
+    const earlier = await this.#checkEarlierChains(progress);
+    return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, ...earlier };
   }
 
   async #hashOfMember({ id, clusterId, revision }: BackupRecord): Promise<MemberHash | undefined> {
@@ -89,13 +95,14 @@ export class Verification {
     return hash;
   }
 
-  async #checkEarlierChains(progress: () => void): Promise<number> {
-    const { catalog, wall } = this.dependencies;
+  async #checkEarlierChains(progress: () => void): Promise<Pick<Verified, "earlierChains" | "isComplete">> {
+    const { catalog, wall, mustYield } = this.dependencies;
     const since = (this.#since ??= wall.wallNow() - FIRST_LOOK_BACK_MS);
     const fulls = catalog.backups.filter(({ kind, createdAt }) => kind === "full" && createdAt >= since);
     for (const id of this.#checked) if (!fulls.some((full) => full.id === id)) this.#checked.delete(id);
     let count = 0;
     for (const full of fulls.filter(({ id }) => !this.#checked.has(id))) {
+      if (count > 0 && mustYield()) return { earlierChains: count, isComplete: false };
       try {
         if (await this.#checkChainBefore(full, progress)) count += 1;
       } catch (error) {
@@ -104,7 +111,7 @@ export class Verification {
       }
       this.#checked.add(full.id);
     }
-    return count;
+    return { earlierChains: count, isComplete: true };
   }
 
   /** @returns False if there is no such chain, or if a restore of it would compare a hash by itself. */
@@ -120,9 +127,25 @@ export class Verification {
       if (chain.length > 1) await this.#restore({ chain, revision, index }, full.hashKv, progress);
       return chain.length > 1;
     }
-    const last = backups[backups.findIndex(({ id }) => id === full.id) - 1];
+    const earlier = backups.slice(
+      0,
+      backups.findIndex(({ id }) => id === full.id),
+    );
+    const [last, links] = [earlier.at(-1), linksOf(backups)];
+    // Retention removes a chain from its end, so only a loss leaves pieces behind a hole.
+    const base = earlier.findLast((backup) => backup.kind === "full" && isSameStream(backup, full));
+    const cutOff =
+      base &&
+      earlier
+        .slice(earlier.indexOf(base))
+        .find((backup) => isSameStream(backup, full) && !links.has(backup.id));
+    if (cutOff)
+      throw new BackupDamagedError(
+        cutOff.id,
+        `the changes before it, up to revision ${cutOff.sinceRevision}, are missing`,
+      );
     if (last?.clusterId !== full.clusterId || last.kind === "full" || last.hashKv !== undefined) return false;
-    if (!linksOf(backups).has(last.id)) return false;
+    if (!links.has(last.id)) return false;
     // The full backup has the history back to its compact revision, so it can tell the hash of an earlier state.
     const hash =
       compactRevision <= last.revision && last.revision <= revision

@@ -152,11 +152,16 @@ function verifyCommand(): Command {
 }
 
 async function verify(repository: BackupRepository, id: string | undefined, all: boolean): Promise<void> {
-  const { manifests, problems } = await repository.list();
+  const { manifests: listed, problems } = await repository.list();
+  // A continuous backup writes its first pieces while its full backup still runs.
+  const based = new Set(listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])));
+  const manifests = listed.filter(({ stream }) => stream === undefined || based.has(stream.id));
+  if (manifests.length < listed.length)
+    printWarning("the newest changes can't be restored until the full backup before them is complete");
   const faults = problems.filter((problem) => all || id === undefined || problem.id === id);
   for (const { error } of faults) process.stderr.write(textLine(error.message));
   const last = id ?? manifests.at(-1)?.id;
-  if (id !== undefined && faults.length === 0 && findChain(manifests, id) === undefined)
+  if (id !== undefined && faults.length === 0 && findChain(listed, id) === undefined)
     await repository.find(id);
   const wanted: readonly Manifest[] = all
     ? manifests

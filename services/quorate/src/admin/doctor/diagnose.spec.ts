@@ -222,4 +222,13 @@ describe("quorate doctor", () => {
     expect(troubles({ backups: { silence: "no agent is active" }, isOfKubernetes: true })).toEqual([]);
     expect(troubles({ backups: agent })).toEqual(["warning backups: the last one is missing: no space"]);
   });
+
+  it("warns if a continuous backup lacks a write for more than a minute", () => {
+    const agent = { late: false, last: { revision: 7 }, continuous: true } as AgentStatus;
+    expect(troubles({ backups: { ...agent, lagMs: 60_000 } })).toEqual([]);
+    expect(troubles({ backups: { ...agent, lagMs: 90_000, continuous: false } })).toEqual([]);
+    expect(troubles({ backups: { ...agent, lagMs: 90_000 } })).toEqual([
+      "warning backups: the oldest write that isn't backed up is 90 s old",
+    ]);
+  });
 });

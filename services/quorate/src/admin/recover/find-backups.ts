@@ -7,7 +7,7 @@ import { ownDirectoryIn, readMember } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "../backup/broker-connection";
-import { membershipIn } from "../restore/former-members";
+import { membershipIn, termIn } from "../restore/former-members";
 import type { BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { named, type SurveyAnswer } from "./survey-answer";
@@ -66,14 +66,18 @@ async function openBackup(
   const point = stack.use(await openRestorePoint(choice));
   const manifest = point.point.chain.at(-1)!;
   const { revision, index, createdAt: madeAt } = point.point;
-  const term = manifest.appliedTerm;
+  // A merged backup names only the term of its last piece.
+  const term =
+    index === manifest.appliedIndex
+      ? manifest.appliedTerm
+      : await termIn(readEnd(point.repository, point.point));
   const row = await membershipIn(readEnd(point.repository, point.point));
   const members = row?.members.map((member) =>
     named({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
   );
   const copy = {
     name,
-    where: `${manifest.id} in ${choice.from}`,
+    where: `${point.point.id} in ${choice.from}`,
     lineage: await point.repository.lineageOf(manifest),
     revision,
     last: { term, index },

@@ -1,5 +1,6 @@
 import { textOf } from "@quorate/base";
 import { hasVote, roleIn } from "@quorate/quorum";
+import { loadPosition } from "@quorate/restore";
 import { decodeSnapshotRows } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
 
@@ -32,11 +33,22 @@ export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<
 }
 
 export async function membershipIn(chunks: AsyncIterable<Uint8Array>): Promise<MembershipRow | undefined> {
+  const row = await metaRow(chunks, "membership");
+  return row && (JSON.parse(textOf(row)) as MembershipRow);
+}
+
+/** The term of the last entry that a backup has. */
+export async function termIn(chunks: AsyncIterable<Uint8Array>): Promise<number> {
+  const row = await metaRow(chunks, "applied");
+  return loadPosition({ get: () => row }).term;
+}
+
+async function metaRow(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array | undefined> {
   for await (const chunk of chunks) {
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (column !== "meta") return undefined;
-      const at = keys.findIndex((key) => textOf(key) === "membership");
-      if (at >= 0) return JSON.parse(textOf(values[at]!)) as MembershipRow;
+      const at = keys.findIndex((key) => textOf(key) === name);
+      if (at >= 0) return values[at];
     }
   }
   return undefined;

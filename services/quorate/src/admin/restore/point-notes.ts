@@ -9,6 +9,7 @@ export function notesOn(
   manifests: readonly Manifest[],
   target: RestoreTarget,
   { chain, revision, time, next }: RestorePoint,
+  withRevision = "restore again with --to-revision",
 ): string[] {
   const notes: string[] = [];
   const [{ clusterId }] = chain as [Manifest];
@@ -27,7 +28,7 @@ export function notesOn(
   else if (next.revision > revision)
     notes.push(
       `Revision ${revision} is the last one that was certainly written by ${wanted}. Revisions ${revision + 1} to ${next.revision} were written between ` +
-        `${timeText(time)} and ${timeText(next.time)}. To include one of them, restore again with --to-revision.`,
+        `${timeText(time)} and ${timeText(next.time)}. To include one of them, ${withRevision}.`,
     );
   const last = chain.at(-1)!;
   const later = manifests.find((backup) => backup.parent?.id === last.id && backup.revision === revision);

@@ -10,6 +10,8 @@ export interface BackupChoice {
   readonly toRevision?: string;
   readonly toTime?: string;
   readonly encryptionKeyFile?: string;
+  /** Set if `--as-of` has chosen the point, so that advice names this flag. */
+  readonly asOf?: string;
 }
 
 /** The flags of `quorate restore`. */

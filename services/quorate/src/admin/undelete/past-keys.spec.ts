@@ -12,14 +12,22 @@ function timeOf(revision: number) {
   return { revision, earliest, latest: earliest + length };
 }
 
-async function sourceOf(moment: Moment, { compacted = 0, hasBackups = false } = {}): Promise<string> {
+async function sourceOf(
+  moment: Moment,
+  { compacted = 0, hasBackups = false, failsAt = 0 } = {},
+): Promise<string> {
   const client = {
     range: async (_range: unknown, { revision = 100 }) => {
       if (revision < compacted) throw new QuorateError("OUT_OF_RANGE", "compacted", "definite");
       return { revision };
     },
     pages: () => [{ keyValues: [] }],
-    inspection: { revisionTimes: async ([revision = 0]) => new Map([[revision, timeOf(revision)]]) },
+    inspection: {
+      revisionTimes: async ([revision = 0]) => {
+        if (revision === failsAt) throw new QuorateError("INTERNAL", "no answer", "definite");
+        return new Map([[revision, timeOf(revision)]]);
+      },
+    },
   } as unknown as QuorateClient;
   const request = { moment, selection: { range: exactly("k") }, hasBackups, needsBackups: false };
   const { source, pages, notes } = await pastKeys(
@@ -44,6 +52,10 @@ describe("the keys of the past", () => {
   ])("are found for %s", async (_, moment, options, expected) =>
     expect(await sourceOf(moment, options)).toBe(expected),
   );
+
+  it("are not guessed if the cluster fails to tell a time", async () => {
+    await expect(sourceOf({ time: 90 * MINUTE }, { failsAt: 75 })).rejects.toThrow("no answer");
+  });
 
   it("are refused for the future, and for a time without its zone", async () => {
     await expect(sourceOf({ revision: 101 })).rejects.toThrow("the cluster is at 100");

@@ -103,9 +103,14 @@ async function inHistory(
     if (moment.revision <= newest) return moment;
     throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
   }
-  // etcd and earlier builds tell no times.
-  const timeOf = async (revision: number) =>
-    (await client.inspection.revisionTimes([revision]).catch(() => undefined))?.get(revision);
+  const timeOf = async (revision: number) => {
+    const asked = withRetries((options) => client.inspection.revisionTimes([revision], options));
+    // etcd and earlier builds tell no times. Any other failure would lead the search to a wrong revision.
+    const times = await asked.catch((error: unknown) => {
+      if (!(error instanceof QuorateError) || error.code !== "UNIMPLEMENTED") throw error;
+    });
+    return times?.get(revision);
+  };
   // The oldest revisions may have no time, and the very newest may not have one yet.
   let [before, after, isTimed] = [0, newest + 1, false];
   while (after - before > 1) {

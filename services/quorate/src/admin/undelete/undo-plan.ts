@@ -27,6 +27,8 @@ export interface UndoPlan {
   readonly unchanged: number;
   /** The number of keys that exist now and didn't then. An undo deletes nothing. */
   readonly newer: number;
+  /** True if an earlier plan's revision is compacted, so that nothing tells which keys were deleted after it. */
+  readonly missesDeletions: boolean;
 }
 
 /** The values are in memory until they are written. */
@@ -113,6 +115,7 @@ export async function planUndo(
     steps: await withoutEndedLeases(steps, client),
     unchanged,
     newer,
+    missesDeletions: earlierPlanAt !== undefined && !canLookBack,
   };
 }
 

@@ -60,7 +60,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       moment: earlier?.source === "history" ? { revision: earlier.past } : moment,
       selection,
       hasBackups: flags.from !== undefined,
-      needsBackups: earlier?.source === "backups",
+      needsBackups: earlier?.source === "backups" || flags.clusterOf !== undefined,
       findBackups: (why: string) => backupsOf(flags, cluster, why),
     };
     const past = await pastKeys(request, client);
@@ -124,7 +124,12 @@ async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: str
       `${why}, and no backup agent answers here. Name the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`,
     );
   process.stderr.write(textLine(`Reading the backups in ${from} ...`));
-  return { from, ...(clusterOf && { clusterOf }), ...(encryptionKeyFile && { encryptionKeyFile }) };
+  return {
+    from,
+    asOf: flags.asOf,
+    ...(clusterOf && { clusterOf }),
+    ...(encryptionKeyFile && { encryptionKeyFile }),
+  };
 }
 
 async function agentTarget(flags: OutputFlags): Promise<string | undefined> {
@@ -186,7 +191,7 @@ async function show(
 }
 
 export function summaryOf(
-  { pastRevision, steps, unchanged, newer }: UndoPlan,
+  { pastRevision, steps, unchanged, newer, missesDeletions }: UndoPlan,
   source: PastKeys["source"],
 ): string[] {
   const count = (action: UndoAction): number => steps.filter((step) => step.action === action).length;
@@ -197,6 +202,9 @@ export function summaryOf(
       ? [`${keysText(leased)} can't come back: the lease has expired, or the key is a place in a lock.`]
       : []),
     ...(changed > 0 ? [`${keysText(changed)} changed after the plan, and won't be written.`] : []),
+    ...(missesDeletions && count("create") > 0
+      ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
+      : []),
     ...(newer > 0 ? [`${keysText(newer)} didn't exist then, and won't be deleted.`] : []),
   ];
 }

@@ -3,6 +3,7 @@ import {
   BackupRepository,
   clustersIn,
   findChain,
+  linksOf,
   NoSuchBackupError,
   openBlobStore,
   readChain,
@@ -16,6 +17,11 @@ export interface BackupPlace {
   /** The directory or URL of the store. */
   readonly from: string;
   readonly keyFile: string | undefined;
+}
+
+interface Found {
+  readonly point: BackupChain;
+  readonly repository: BackupRepository;
 }
 
 /** Opens a backup with all backups before it. Their chunks can be read once. @throws {NoSuchBackupError} */
@@ -36,21 +42,26 @@ export async function openBackup(
 }
 
 /** Searches the backups of all clusters in the store, because the new cluster may have another name. */
-async function findBackup(
-  id: string,
-  store: BlobStore,
-  key: BackupKey | undefined,
-): Promise<{ readonly point: BackupChain; readonly repository: BackupRepository }> {
+async function findBackup(id: string, store: BlobStore, key: BackupKey | undefined): Promise<Found> {
   const newest: string[] = [];
+  const near: Found[] = [];
   for (const cluster of await clustersIn(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
     const { manifests, problems } = await repository.list();
     const problem = problems.find((one) => one.id === id);
     if (problem !== undefined) throw problem.error;
     const point = findChain(manifests, id);
-    if (point !== undefined) return { repository, point };
-    if (manifests.length > 0) newest.push(`The newest one of ${cluster} is ${manifests.at(-1)!.id}.`);
+    if (point?.id === id || point?.chain.at(-1)!.id === id) return { repository, point };
+    if (point !== undefined) near.push({ repository, point });
+    const last = [...linksOf(manifests).keys()].at(-1);
+    if (last !== undefined) newest.push(`The newest one of ${cluster} is ${last}.`);
   }
+  // The id of a piece that was merged is known only by its second and its revision, which another cluster may have too.
+  if (near.length === 1) return near[0]!;
+  if (near.length > 1)
+    throw new NoSuchBackupError(
+      `Backup ${id} (--initial-backup) was merged, and fits several clusters. Give one of ${near.map(({ point }) => point.id).join(", ")}, or use quorate restore with --cluster-of.`,
+    );
   throw new NoSuchBackupError(
     `There is no backup ${id} (--initial-backup). ${newest.join(" ") || "The store has no readable backup."}`,
   );
