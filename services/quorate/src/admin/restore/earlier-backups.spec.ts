@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BackupKey, BackupRepository, chainTo, DirectoryBlobStore } from "@quorate/backup";
+import { BackupKey, BackupRepository, chainTo, DirectoryBlobStore, readChain } from "@quorate/backup";
 import { restoreState, scratchHash } from "@quorate/restore";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-earlier-"));
@@ -72,5 +72,23 @@ describe("backups of format 2", () => {
     const state = join(directory, "state");
     const stored = readdirSync(state).map((name) => readFileSync(join(state, name), "latin1"));
     expect(stored.join()).toContain('"name":"joiner"');
+  });
+});
+
+// A full backup, 60 merged pieces and two single ones. A lease is granted at revision 3, and revoked at 62. These files must never change.
+describe("backups of format 3", () => {
+  it.each([
+    [3, 2645865002, 2],
+    [30, 2554173335, 2],
+    [63, 704716050, 4],
+  ])("are restored to revision %d", async (revision, hash, length) => {
+    const place = join(root, `format-3-${revision}`);
+    cpSync(join(__dirname, "testdata/format-3"), place, { recursive: true });
+    await using store = await DirectoryBlobStore.open(place);
+    const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
+    const point = chainTo((await repository.list()).manifests, { revision });
+    expect(point.chain.map(({ formatVersion }) => formatVersion)).toEqual(Array(length).fill(3));
+    const backups = readChain(repository, point);
+    expect(await scratchHash({ scratchDirectory: root, backups, revision })).toBe(hash);
   });
 });
