@@ -1,6 +1,7 @@
 import type { Share } from "@quorate/protocol";
 import type { AnswerParts } from "../call/answer-parts";
 import { fail, type AnswerCallback, type CallContext } from "../call/api-method";
+import { unknownOutcome } from "../call/request-failure";
 import { shareOf } from "../call/shares";
 import { AnswerBudget, answerHolding, type AnswerClaim } from "./answer-budget";
 import { FETCHING_BYTES, PassingAnswers } from "./passing-answers";
@@ -84,7 +85,9 @@ export class LargeAnswerDelivery {
         if (whole !== header) return add();
         if (part.totalBytes > Math.max(this.wholeBytesMax, this.budget.bytesMax)) {
           parts.close();
-          return parts.isOfWrite ? fail(done, "internal", NOT_SENT) : fail(done, "answer-too-large");
+          if (!parts.isOfWrite) return fail(done, "answer-too-large");
+          // A definite failure would tell the client that it may repeat the write.
+          return done({ kind: "failed", failure: { ...unknownOutcome("internal"), detail: NOT_SENT } });
         }
         const bytes = header.length + part.totalBytes;
         const isApart =

@@ -35,5 +35,12 @@ export function settleFromResult(
     );
   else if (result.ok)
     call.succeed(result.bytes, result.next, isLasting && result.bytes.length > COPIED_BYTES_MAX);
-  else call.fail(definite(result.failure.code, result.failure.detail));
+  else {
+    const { code, detail } = result.failure;
+    // A member may fail to encode the answer of a write that it has applied. Only for a write is `lost` an unknown outcome.
+    call.fail({
+      ...definite(code, detail),
+      unknownOutcome: code === "internal" && source.lost.unknownOutcome,
+    });
+  }
 }
