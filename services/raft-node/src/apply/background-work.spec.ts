@@ -22,11 +22,14 @@ class Bench {
   readonly work: BackgroundWork;
   #nextId = 1;
 
-  constructor(readonly disk = new MemoryDisk<StateColumn>(STATE_COLUMNS)) {
+  constructor(
+    readonly disk = new MemoryDisk<StateColumn>(STATE_COLUMNS),
+    pace?: { quotaBytes: number; phase: number },
+  ) {
     this.store = new MemoryKeyValueStore<StateColumn>(disk);
     this.stateMachine = new StateMachine({}, { view: this.store, sawKey: this.queues.sawKey });
     this.work = new BackgroundWork(
-      { stepWork: 4, stepPauseMs: PAUSE_MS },
+      { stepWork: 4, stepPauseMs: PAUSE_MS, pace },
       {
         state: this,
         encoder: new ResponseEncoder({ clusterId: 1n, memberId: 2n }),
@@ -101,6 +104,21 @@ function put(key: string, value: string): Command {
 }
 
 describe("BackgroundWork", () => {
+  it("delays a paced compaction until somebody waits for it, and hashes as other members do meanwhile", () => {
+    const [paced, other] = [new Bench(undefined, { quotaBytes: Infinity, phase: 1 }), new Bench()];
+    const [hash, otherHash] = [paced, other].map((bench) => {
+      bench.overwrite(20).compact(21);
+      bench.work.applied();
+      const id = bench.ask({ kind: "hash-kv", revision: 21 as Revision });
+      bench.time.advance(300);
+      return bench.hash(id);
+    });
+    expect([hash, paced.historyRows > 0, other.historyRows]).toEqual([otherHash ?? "a hash", true, 0]);
+    const waiter = paced.awaitCompacted(21);
+    paced.time.advance(100);
+    expect([paced.answer(waiter), paced.historyRows]).toEqual([new Uint8Array(0), 0]);
+  });
+
   it("compacts in small steps with pauses, and then answers the waiting requests", () => {
     const bench = new Bench().overwrite(20);
     const waiter = bench.awaitCompacted(21);

@@ -9,6 +9,7 @@ import type {
   CompactionReport,
   MaintenanceReport,
 } from "../messages/applier-messages";
+import { CompactionPace, type CompactionPaceOptions } from "./compaction-pace";
 import { UsageQueries } from "./usage-queries";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
@@ -20,6 +21,8 @@ export interface BackgroundWorkOptions {
   /** Limit of one step in rows of ordinary size, and the pause between steps in milliseconds. */
   readonly stepWork: number;
   readonly stepPauseMs: number;
+  /** Default: a compaction works at full speed. */
+  readonly pace?: CompactionPaceOptions | undefined;
 }
 
 /** A step takes one or two milliseconds. `background-work.bench.ts` measures how much it delays batches of writes. */
@@ -42,6 +45,8 @@ type MaintenanceMessage = Extract<ApplierMessage, { kind: "maintenance" }>;
 
 /** Hashes that may wait for the running one. Further ones are refused as overloaded. */
 const HASHES_MAX = 8;
+/** A step of a paced compaction does this share of a usual step's work. */
+const PACED_WORK = 0.25;
 
 interface HashJob {
   readonly message: MaintenanceMessage & {
@@ -76,7 +81,8 @@ export class BackgroundWork {
   readonly #hashes: HashJob[] = [];
   #hash: RunningHash | undefined;
   readonly #waiters = new Set<Waiter>();
-  #scheduled = false;
+  #next: { readonly timer: Timer; readonly at: number } | undefined;
+  readonly #pace: CompactionPace | undefined;
   #hashNext = false;
   #isPaused = false;
   readonly #keyCounting: KeyCounting;
@@ -86,6 +92,7 @@ export class BackgroundWork {
     private readonly options: BackgroundWorkOptions,
     private readonly dependencies: BackgroundWorkDependencies,
   ) {
+    this.#pace = options.pace && new CompactionPace(options.pace);
     this.#keyCounting = new KeyCounting(options, dependencies);
     const { state, clock, reports } = dependencies;
     this.#usage = new UsageQueries({
@@ -99,11 +106,13 @@ export class BackgroundWork {
 
   /** Called after the store has changed. */
   applied(): void {
+    this.#pace?.applied(this.dependencies.clock.now());
     this.#keyCounting.goOn();
   }
 
   /** Called after a logical compaction of the store. */
   compact(): void {
+    if (!this.#compacting) this.#pace?.begin(this.dependencies.clock.now());
     this.#compacting = true;
     this.#schedule();
   }
@@ -138,7 +147,7 @@ export class BackgroundWork {
         const waiter: Waiter = { id, revision: query.revision, timeout };
         this.#waiters.add(waiter);
         this.#answerWaiters();
-        return;
+        return this.#schedule();
       }
       case "hash":
       case "hash-kv":
@@ -172,22 +181,39 @@ export class BackgroundWork {
     }
   }
 
-  #schedule(): void {
-    if (this.#scheduled) return;
-    this.#scheduled = true;
-    this.dependencies.clock.setTimer(this.options.stepPauseMs, () => this.#turn());
+  #schedule(waitMs = 0): void {
+    const { clock } = this.dependencies;
+    const delayMs = Math.max(waitMs, this.options.stepPauseMs);
+    const at = clock.now() + delayMs;
+    if (this.#next !== undefined && this.#next.at <= at) return;
+    this.#next?.timer.cancel();
+    this.#next = { at, timer: clock.setTimer(delayMs, () => this.#turn()) };
   }
 
   #turn(): void {
-    this.#scheduled = false;
+    this.#next = undefined;
     if (this.#isPaused) return;
-    const hashing = this.#hash !== undefined || this.#hashes.length > 0;
-    if (hashing && (this.#hashNext || !this.#compacting)) this.#tryHashStep();
-    else if (this.#compacting) this.#tryCompactionStep();
+    const { stepWork } = this.options;
+    const waitMs = this.#compactionWaitMs();
+    const compacts = this.#compacting && (waitMs ?? 0) === 0;
+    if (this.#isHashing && (this.#hashNext || !compacts)) this.#tryHashStep();
+    else if (compacts)
+      this.#tryCompactionStep(waitMs === undefined ? stepWork : Math.ceil(stepWork * PACED_WORK));
     this.#hashNext = !this.#hashNext;
-    this.#usage.step(this.options.stepWork);
-    if (this.#compacting || this.#hash !== undefined || this.#hashes.length > 0 || !this.#usage.isIdle)
-      this.#schedule();
+    this.#usage.step(stepWork);
+    if (this.#isHashing || !this.#usage.isIdle) this.#schedule();
+    else if (this.#compacting) this.#schedule(this.#compactionWaitMs());
+  }
+
+  get #isHashing(): boolean {
+    return this.#hash !== undefined || this.#hashes.length > 0;
+  }
+
+  /** See `CompactionPace.waitMs`. */
+  #compactionWaitMs(): number | undefined {
+    const { clock, state } = this.dependencies;
+    if (!this.#compacting || this.#waiters.size > 0) return undefined;
+    return this.#pace?.waitMs(clock.now(), state.stateMachine.condition);
   }
 
   #tryHashStep(): void {
@@ -201,9 +227,12 @@ export class BackgroundWork {
   }
 
   /** After an exception compaction stops until the next logical compaction. */
-  #tryCompactionStep(): void {
+  #tryCompactionStep(work: number): void {
+    const { clock } = this.dependencies;
+    const startedAt = clock.now();
     try {
-      this.#compactionStep();
+      this.#compactionStep(work);
+      this.#pace?.stepped(startedAt, clock.now());
     } catch (error) {
       answerFailed(this.dependencies.reports, "a step of compaction", error);
       this.#compacting = false;
@@ -211,7 +240,7 @@ export class BackgroundWork {
     }
   }
 
-  #compactionStep(): void {
+  #compactionStep(work: number): void {
     const { state, reports, kept, answers } = this.dependencies;
     const { stateMachine, store } = state;
     const before = stateMachine.physicallyCompacted;
@@ -222,7 +251,7 @@ export class BackgroundWork {
     ) as Revision;
     if (before >= upTo && upTo < compactRevision) return;
     const batch = store.batch();
-    this.#compacting = stateMachine.compactStep(batch, this.options.stepWork, upTo) || upTo < compactRevision;
+    this.#compacting = stateMachine.compactStep(batch, work, upTo) || upTo < compactRevision;
     // A client that waits for the compaction must get its answer only when the result is durable, as in etcd.
     const isAwaited = stateMachine.physicallyCompacted > before && this.#waiters.size > 0;
     if (batch.size > 0) {

@@ -142,7 +142,10 @@ export function startApplier(
     options: {
       clusterId,
       memberId,
-      background: BACKGROUND_WORK_DEFAULTS,
+      background: {
+        ...BACKGROUND_WORK_DEFAULTS,
+        pace: { quotaBytes: options.quotaBytes, phase: randomInt(1000) / 1000 },
+      },
       firstAnswerId: BigInt(randomInt(2 ** 32)) << 32n,
       scrubIntervalMs: options.scrubIntervalMs,
       voidEntry: options.voidEntry,
