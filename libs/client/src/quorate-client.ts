@@ -640,6 +640,7 @@ export class QuorateClient implements AsyncDisposable {
       wallClock: wallClockOf(this.#dependencies.clock),
       expiring: this.#shared.expiring,
       spans: this.#shared.spans,
+      scheduler: this.#scheduler,
       opened: (opened) => this.#opened(opened),
       ended: this.#watchDependencies().ended,
     });

@@ -16,6 +16,9 @@ export class RecipeBench {
   });
   #ids = 100n;
 
+  /** @param promiseTurns The steps of a chain of promises that run in each millisecond. */
+  constructor(private readonly promiseTurns = 10) {}
+
   client(
     name: string,
     options: {
@@ -42,7 +45,7 @@ export class RecipeBench {
     const done = (): void => void (isDone = true);
     promise.then(done, done);
     for (let turn = 0; turn < 60_000 && !isDone; turn += 1) {
-      await turnOfPromises();
+      await turnOfPromises(this.promiseTurns);
       if (!isDone) this.time.advance(1);
     }
     if (!isDone) throw new Error("It has not settled within a minute");
@@ -51,13 +54,13 @@ export class RecipeBench {
 
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 1) {
-      await turnOfPromises();
+      await turnOfPromises(this.promiseTurns);
       this.time.advance(1);
     }
   }
 }
 
 /** Lets chains of promises run until they wait for a timer. */
-async function turnOfPromises(): Promise<void> {
-  for (let turn = 0; turn < 10; turn += 1) await Promise.resolve();
+async function turnOfPromises(turns: number): Promise<void> {
+  for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();
 }

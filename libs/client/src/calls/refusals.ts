@@ -37,3 +37,13 @@ export function isBusy(error: unknown): boolean {
   const refusal = refusalIn(error);
   return isExhausted(error) && (refusal === "too-many-requests" || refusal === "too-much-history");
 }
+
+/** Whether a transaction was refused for its size, so that a smaller one may pass. */
+export function isOversized(error: unknown): boolean {
+  return isRefusal(error, "too-many-operations") || isRefusal(error, "too-large");
+}
+
+/** False also for a failure without a name: released gateways call some of those definite although the write has happened. */
+export function hasHadNoEffect(error: unknown): boolean {
+  return error instanceof QuorateError && error.outcome === "definite" && error.code !== "UNKNOWN";
+}

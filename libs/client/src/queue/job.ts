@@ -11,7 +11,8 @@ import type { Condition, TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
 import type { TransactOptions } from "../transact/transact";
-import { hasRoomFor, hasWritten, type Transaction, isReading } from "../transact/transaction-scope";
+import { SHARING } from "../transact/shared-commits";
+import { assume, hasRoomFor, hasWritten, type Transaction, isReading } from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
@@ -58,8 +59,10 @@ showTexts(StoredJob.prototype);
 /** For each transaction of `finish`, the job's key in `jobs`. That transaction may add the next job with the same id. */
 export const FINISHED_BY = new WeakMap<Transaction, string>();
 
+const NO_RESULT = (): undefined => undefined;
+
 /** What a take has read. */
-interface TakenKeys {
+export interface TakenKeys {
   readonly job: KeyValue;
   readonly excused: KeyValue | undefined;
   /** The key in `names`. Also missing if the answer of the take was lost. */
@@ -72,12 +75,12 @@ interface TakenKeys {
  * A job that this worker has taken, until it is finished, given back or lost. Disposing of it gives it back.
  *
  * It is finished once, but it may be worked on more than once. So its result belongs into the transaction of `finish`. Give
- * other systems `id` or `fencingToken`, so that they can refuse a repetition.
+ * other systems `id`, so that they can refuse a repetition, and with it `fencingToken`, so that they can refuse an earlier attempt.
  */
 export class Job extends StoredJob implements AsyncDisposable {
   /** 1, plus the earlier attempts that have failed. A stop, an outage and `release` use up no attempt. */
   readonly attempt: number;
-  /** The revision at which the job was taken. Every later attempt has a higher one. */
+  /** The revision at which the job was taken. Every later attempt has a higher one. Jobs that were taken together have the same. */
   readonly fencingToken: number;
   /** The W3C trace context of a sampled `add`. `work` continues it; after `take`, use `inTraceOf`. */
   declare readonly traceparent?: string | undefined;
@@ -159,28 +162,30 @@ export class Job extends StoredJob implements AsyncDisposable {
    */
   finish(): Promise<void>;
   finish<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
-  async finish(
-    run: (tx: Transaction) => unknown = () => undefined,
-    options?: TransactOptions,
-  ): Promise<unknown> {
+  async finish(run: (tx: Transaction) => unknown = NO_RESULT, options?: TransactOptions): Promise<unknown> {
     if (typeof run !== "function")
       throw invalidArgument(
         "finish needs a function that writes the result: finish((tx) => tx.put(key, value))",
       );
     if (options !== undefined) checkOptions("transact", options);
-    const { client, keys } = this.#context;
+    const { client, keys, commits } = this.#context;
     const claim = keys.of("taken", this.#storedId);
     // Only a refused commit waits for room. An error of `run` goes to the caller, also if its reason is a full store.
     let isCommitting = true;
     const notes = [keys.of("excused", this.#storedId), keys.nameOf(this.#storedId) ?? []].flat();
     let deletesNotes = true;
     let isRunning = false;
+    // A function of the caller must not run for a job that is lost. Without one, the first attempt needs no read.
+    let isClaimAssumed = run === NO_RESULT && options === undefined;
     const finish = async (tx: Transaction): Promise<unknown> => {
       this.#mustBeHeld();
       isCommitting = isRunning = false;
       this.#finishWaitsFor = "cluster";
-      // The transaction depends on this read, so it fails if the job is lost before it commits.
-      if ((await tx.get(claim))?.modRevision !== this.fencingToken) throw this.#lose("its key was deleted");
+      // The transaction depends on the claim, so it fails if the job is lost before it commits.
+      if (isClaimAssumed) assume(tx, this.guard);
+      else if ((await tx.get(claim))?.modRevision !== this.fencingToken)
+        throw this.#lose("its key was deleted");
+      isClaimAssumed = false;
       isRunning = true;
       this.#finishWaitsFor = tx;
       FINISHED_BY.set(tx, keys.of("jobs", this.#storedId));
@@ -199,7 +204,8 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#inTurn(async () => {
       this.#hasTriedToFinish = true;
       this.#finishWaitsFor = "cluster";
-      const commit = (): Promise<unknown> => client.transact(finish, options);
+      const commit = (): Promise<unknown> =>
+        client.transact(finish, { ...options, [SHARING]: { commits, ownConditionsMax: 1 } });
       const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit)
         .catch((error: unknown) => {
           // A timeout inside `run` is the job's own failure.

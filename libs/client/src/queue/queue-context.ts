@@ -1,10 +1,11 @@
-import type { Clock } from "@quorate/base";
+import type { Clock, Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
 import type { ExpiringLeases } from "../kv/expiring-leases";
 import type { Admission } from "../policy/admission";
 import type { RecipeClient } from "../recipes/recipe-dependencies";
 import type { CommitDependencies } from "../transact/commit-with-known-outcome";
-import type { TransactOptions } from "../transact/transact";
+import type { SharedCommits } from "../transact/shared-commits";
+import type { InnerTransactOptions } from "../transact/transact";
 import type { Transaction } from "../transact/transaction-scope";
 import type { LooseEnds } from "./loose-ends";
 import type { QueueKeys } from "./queue-keys";
@@ -12,13 +13,14 @@ import type { QueueKeys } from "./queue-keys";
 export interface QueueDependencies extends CommitDependencies {
   readonly admission?: Admission | undefined;
   readonly client: RecipeClient & {
-    transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
+    transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: InnerTransactOptions): Promise<T>;
   };
   /** Takes and finishes jobs. The writes of this client may use the margin beyond the space quota. */
   readonly workerClient: QueueDependencies["client"];
   /** Like `workerClient`, and still works while the client is being closed. It releases the jobs that are held then. */
   readonly closingClient: RecipeClient;
   readonly clock: Clock;
+  readonly scheduler: Scheduler;
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;
   readonly expiring: Pick<ExpiringLeases, "write">;
@@ -32,6 +34,8 @@ export interface QueueDependencies extends CommitDependencies {
 export interface QueueContext extends QueueDependencies {
   readonly keys: QueueKeys;
   readonly looseEnds: LooseEnds;
+  /** Lets the commits of `client` share transactions. */
+  readonly commits: SharedCommits;
   readonly ttlSeconds: number;
   readonly attemptsMax: number;
   /** Reports a job that this client has moved to `dead`. */

@@ -89,26 +89,24 @@ export class QueueKeys {
 
   /**
    * Takes the first of `ids` that is still ready, and reads it. So workers that have seen the same jobs all get one. If somebody
-   * has deleted the job's payload, it only deletes the rest of the job.
+   * has deleted a job's payload, it only deletes the rest of that job.
    */
   take([id, ...others]: readonly [string, ...string[]], lease: bigint): TransactionPlan {
-    const [job, name] = [this.of("jobs", id), this.nameOf(id)];
-    const claim = [
-      operation.put(this.of("taken", id), "", { lease }),
-      operation.put(job, "", { ignoreValue: true }),
-      operation.get(job),
-      operation.get(this.of("excused", id)),
-      ...(name === undefined ? [] : [operation.get(name)]),
-    ];
+    const [ready, job, name] = [this.of("ready", id), this.of("jobs", id), this.nameOf(id)];
     const [next, ...rest] = others;
     return {
-      conditions: [compare.exists(this.of("ready", id))],
+      conditions: [compare.exists(ready), compare.exists(job)],
       then: [
-        operation.get(this.of("ready", id)),
-        operation.delete(this.of("ready", id)),
-        operation.txn({ conditions: [compare.exists(job)], then: claim, otherwise: [] }),
+        operation.delete(ready, { previous: true }),
+        operation.put(job, "", { ignoreValue: true, previous: true }),
+        operation.put(this.of("taken", id), "", { lease }),
+        operation.get(this.of("excused", id)),
+        ...(name === undefined ? [] : [operation.get(name)]),
       ],
-      otherwise: next === undefined ? [] : [operation.txn(this.take([next, ...rest], lease))],
+      otherwise: [
+        operation.delete(ready),
+        ...(next === undefined ? [] : [operation.txn(this.take([next, ...rest], lease))]),
+      ],
     };
   }
 

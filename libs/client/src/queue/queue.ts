@@ -7,6 +7,7 @@ import { invalidArgument, QuorateError } from "../errors";
 import { rangePages } from "../kv/range-pages";
 import { PLACE } from "../policy/admission";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
+import { SharedCommits, SHARING } from "../transact/shared-commits";
 import { during, hasWritten, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
@@ -89,7 +90,7 @@ const ID_SECONDS = 3600;
 /**
  * A work queue that all clients of the cluster share by its name. Made by `QuorateClient.queue`.
  *
- * Jobs are taken in the order in which they were added. One worker at a time has a job, and each job is finished once.
+ * Jobs are taken in the order in which they were added, except that busy workers spread over the oldest ones. One worker at a time has a job, and each job is finished once.
  */
 export class Queue {
   readonly #context: QueueContext;
@@ -116,10 +117,12 @@ export class Queue {
       attemptsMax,
       died,
       looseEnds: new LooseEnds(dependencies),
+      commits: new SharedCommits(dependencies),
     };
     this.#stored = new StoredJobs(this.#context);
     this.#ids = new JobIds(this.#context);
-    this.#takers = new Takers({ ...this.#context, client: dependencies.workerClient });
+    const ofWorker = { ...this.#context, client: dependencies.workerClient };
+    this.#takers = new Takers({ ...ofWorker, commits: new SharedCommits(ofWorker) });
   }
 
   /**
@@ -134,13 +137,13 @@ export class Queue {
   async add(payload: Payload, options: AddOptions & WaitOptions = {}): Promise<string | AddResult> {
     checkOptions("queue.add", options);
     const value = payloadBytes(payload);
-    const { client, clock, admission, expiring, spans, keys } = this.#context;
+    const { client, clock, admission, expiring, spans, keys, commits } = this.#context;
     const span = spans.startAdd(keys.name);
     const { timeoutMs = ADD_MS, id } = options;
     const deadline = clock.now() + timeoutMs;
     let storedId = "";
     const write = (place: Disposable | undefined, signal: AbortSignal | undefined): Promise<boolean> => {
-      const limits = { timeoutMs, signal, [PLACE]: place };
+      const limits = { timeoutMs, signal, [PLACE]: place, [SHARING]: { commits, ownConditionsMax: 0 } };
       const commit = (lease?: bigint): Promise<boolean> =>
         client.transact((tx) => this.#write(tx, storedId, value, { ...options, lease, span }), limits);
       if (!isRemembered(options)) return commit();

@@ -18,13 +18,12 @@ import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
 import { CRASH_SUSPECT, keysRead } from "./queue-keys";
 import { ReleasedTurns } from "./released-turns";
-import { takeJob } from "./take-job";
+import { takeJobs } from "./take-jobs";
+import { TakePlanner } from "./take-planner";
 import { WorkerLease } from "./worker-lease";
 
-/** The jobs of which one transaction takes the first that is ready. */
-const CANDIDATES = 8;
 /** The jobs that are taken after one read. */
-const TAKES_MAX = 32;
+const TAKES_MAX = 128;
 /**
  * A suspect is a job that may have crashed its worker. `work` begins no second suspect until the handler of the first has run so long. The
  * wait must end, because a handler may need the result of another job.
@@ -64,6 +63,7 @@ export class Takers {
   /** The suspects that the last read found. They stand before the other ready jobs. */
   #suspectsReady = 0;
   #waitsForSuspect = false;
+  readonly #planner = new TakePlanner();
   readonly #turns = new ReleasedTurns();
   /** When the cluster was last out of reach. */
   #outageAt = -Infinity;
@@ -133,10 +133,10 @@ export class Takers {
   async #takeOrWait(signal: AbortSignal): Promise<void> {
     // A later call must not be told that the queue is empty by this read.
     const askers = [...this.#takers];
-    const takes = Math.min(TAKES_MAX, askers.length);
-    const { ready, revision, dueInMs } = await this.#readReady(takes * CANDIDATES, signal);
+    const limit = this.#planner.jobsToRead(Math.min(TAKES_MAX, askers.length));
+    const { ready, revision, dueInMs } = await this.#readReady(limit, signal);
     const suspectInMs = this.#suspectInMs();
-    const ids = this.#allowed(await this.#inTurn(ready, takes * CANDIDATES, signal), suspectInMs > 0);
+    const ids = this.#allowed(await this.#inTurn(ready, limit, signal), suspectInMs > 0);
     if (ids.length > 0) return this.#takeAmong(ids, signal);
     if (this.#expectsJob) this.#idle.lost();
     this.#expectsJob = false;
@@ -253,18 +253,16 @@ export class Takers {
 
   async #takeWith(lease: WorkerLease, ids: readonly string[]): Promise<void> {
     const takes = Math.min(TAKES_MAX, this.#takers.size, ids.length);
-    // Each take has candidates of its own.
-    const outcomes = await Promise.allSettled(
-      ids.slice(0, takes).map((id, take) => {
-        const others = ids.filter((_, at) => at > take && at % takes === take).slice(0, CANDIDATES - 1);
-        return takeJob([id, ...others], lease, this.context);
-      }),
-    );
-    const jobs = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? (outcome.value ?? []) : []));
+    if (takes === 0) return;
+    const random = (): number => Number(this.context.randomId() & 0xffffn) / 0x10000;
+    const plan = this.#planner.plan(ids, takes, random);
+    const outcomes = await Promise.all(plan.map((shared) => takeJobs(shared, lease, this.context)));
+    const jobs = outcomes.flatMap((outcome) => outcome.jobs);
+    this.#planner.learn(outcomes);
     for (const job of jobs) this.#handOut(job);
     this.#expectsJob = false;
     if (jobs.length > 0) return this.#idle.won();
-    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+    for (const { errors } of outcomes) if (errors.length > 0) throw errors[0];
     this.#idle.lost();
   }
 

@@ -1,6 +1,6 @@
 import { binaryString, type Timer, backOffMs } from "@quorate/base";
-import { QuorateError } from "../errors";
-import type { KeyRange } from "../values/key-range";
+import { cancelled, QuorateError } from "../errors";
+import { exactly, type KeyRange } from "../values/key-range";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import type { CallOptions } from "../calls/pending-call";
 import { isRefusal } from "../calls/refusals";
@@ -9,16 +9,18 @@ import type { Admission } from "../policy/admission";
 import { step } from "../policy/retries";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
-import type { TransactionPlan } from "../kv/transaction";
+import { operation } from "../kv/transaction";
 import {
   commitWithKnownOutcome,
   type CommitClient,
   type CommitDependencies,
   type Decision,
+  type PlanOf,
 } from "./commit-with-known-outcome";
 import type { KeyTurns, Turn } from "./key-turns";
-import type { Marker } from "./markers";
 import { Reservation, type ReservationKeys } from "./reservation";
+import { Forecast, SentWrite } from "./sent-write";
+import type { Sharing } from "./shared-commits";
 import { TransactionScope, type Transaction } from "./transaction-scope";
 
 export interface TransactDependencies extends CommitDependencies {
@@ -44,6 +46,7 @@ type AttemptResult<T> =
 interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
   readonly turn: Turn;
+  readonly sharing: Sharing | undefined;
 }
 
 /** The pauses after failures. */
@@ -53,6 +56,8 @@ const PAUSE_COMMITS = [16, 48, 64];
 const LOSS_PAUSE_MS_MAX = 2000;
 /** A function that runs longer loses its turn, since it may be waiting for a call that stands behind it. */
 const TURN_MS = 1000;
+/** If one function needs the revision of a key, the next ones probably do too. So many calls then wait for their reads. */
+const REVISION_NEEDED_CALLS = 32;
 
 /** The attempts of one call of `transact`. */
 export class Attempts<T> {
@@ -67,6 +72,8 @@ export class Attempts<T> {
   #commitMs = 0;
   #turnTimer: Timer | undefined;
   #compacted: QuorateError | undefined;
+  /** Set if the function runs on the result of a commit that was still on its way. */
+  #forecast: Forecast | undefined;
 
   constructor(
     private readonly run: TransactionFunction<T>,
@@ -76,32 +83,80 @@ export class Attempts<T> {
 
   /** @param isLast The last attempt ignores reservations: it fails only if something has changed. */
   async next(isLast: boolean): Promise<AttemptResult<T>> {
+    const [{ turns, clock }, { signal, turn }] = [this.dependencies, this.options];
     this.#count += 1;
-    const scope = new TransactionScope({ read: (...what) => this.#readInTurn(...what) });
+    for (;;) {
+      this.#forecast = undefined;
+      const result = await this.#attempt(isLast);
+      if (result !== undefined) return result;
+      // A wrong forecast is no loss to another client, so the call neither pauses nor gives up its place.
+      const { line, keyValue, wasRevisionNeeded } = this.#forecast!;
+      turns.slowDown(line, wasRevisionNeeded ? REVISION_NEEDED_CALLS : 1);
+      if (signal?.aborted === true) throw cancelled(signal);
+      if (clock.now() >= turn.end) return { kind: "conflict", pauseMs: 0, keys: [keyValue.keyText] };
+    }
+  }
+
+  /** @returns `undefined` if the function has run on a wrong forecast. That has had no effect. */
+  async #attempt(isLast: boolean): Promise<AttemptResult<T> | undefined> {
+    const scope: TransactionScope = new TransactionScope({
+      read: (...what) => this.#readInTurn(scope, ...what),
+    });
     let value: T;
     this.#compacted = undefined;
     this.#startClock();
     try {
-      value = await this.run(scope);
-      scope.finish();
+      try {
+        value = await this.run(scope);
+        scope.finish();
+      } finally {
+        scope.end();
+        this.#turnTimer?.cancel();
+        this.#functionMs = this.dependencies.clock.now() - this.#startedAt;
+      }
     } catch (error) {
+      if (!(await this.#isForecastValid(scope))) return undefined;
       // The revision of the reads is gone, so they have to begin anew.
       if (this.#compacted !== undefined) return this.#failed(this.#compacted);
       throw error;
-    } finally {
-      scope.end();
-      this.#turnTimer?.cancel();
-      this.#functionMs = this.dependencies.clock.now() - this.#startedAt;
     }
+    if (this.#forecast?.isWrong === true) return undefined;
     if (this.#compacted !== undefined) return this.#failed(this.#compacted);
-    if (!scope.hasWrites) return { kind: "done", value, header: scope.header };
+    if (!scope.hasWrites)
+      return (await this.#isForecastValid(scope)) ? { kind: "done", value, header: scope.header } : undefined;
     try {
       return await this.#commitInTurn(scope, value, isLast);
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#failed(error);
+      // The refusal may be due to the forecast, or to its conditions.
+      if (this.#forecast !== undefined) return undefined;
       throw isRefusal(error, "too-many-operations") ? tooLarge(scope, error) : error;
     }
+  }
+
+  /**
+   * Checks a forecast for a call that ends without a write, and so without conditions. It isn't enough that the write has happened: another
+   * client may have changed the key again before this call began.
+   */
+  async #isForecastValid(scope: TransactionScope): Promise<boolean> {
+    const forecast = this.#forecast;
+    if (forecast === undefined) return true;
+    if (!(await this.#confirm(scope, forecast))) return false;
+    // The read makes the transaction linearizable.
+    const check = this.dependencies.client
+      .txn()
+      .if(...scope.plan.conditions)
+      .then(operation.get(forecast.keyValue.key, { countOnly: true }));
+    const answer = await check.commit({ ...step(), signal: this.options.signal }).catch(() => undefined);
+    if (answer?.succeeded === true) scope.header = answer.header;
+    return answer?.succeeded === true;
+  }
+
+  /** Waits for the write that a forecast rests on. Its revision is then that of the function's reads. */
+  async #confirm(scope: TransactionScope, forecast: Forecast): Promise<boolean> {
+    scope.header = await forecast.confirmed(this.options.signal);
+    return scope.header !== undefined;
   }
 
   #startClock(): void {
@@ -113,7 +168,16 @@ export class Attempts<T> {
   }
 
   /** Only the very first read waits for a turn: after it, the function has seen a state that waiting would make stale. */
-  async #readInTurn(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
+  async #readInTurn(
+    scope: TransactionScope,
+    range: KeyRange,
+    revision: number,
+    limit: number,
+  ): Promise<RangeResult> {
+    if (this.#forecast !== undefined) {
+      if (!(await this.#confirm(scope, this.#forecast))) throw Forecast.stop();
+      return this.#read(range, scope.header!.revision, limit);
+    }
     if (revision !== 0 || this.#count > 1) return this.#read(range, revision, limit);
     const { turns } = this.dependencies;
     const key = this.#nameOf(range);
@@ -122,9 +186,12 @@ export class Attempts<T> {
       await turns.letFirstReaderRun(key);
       if (!turns.isBusy(key)) return result;
     }
-    await this.options.turn.waitToRead(key);
+    this.#turnTimer?.cancel();
+    const sent = await this.options.turn.waitToRead(key);
     this.#startClock();
-    return this.#read(range, revision, limit);
+    if (sent === undefined) return this.#read(range, revision, limit);
+    this.#forecast = new Forecast(key, range.start, sent);
+    return this.#forecast.result;
   }
 
   async #read(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
@@ -146,42 +213,93 @@ export class Attempts<T> {
     }
   }
 
-  async #commitInTurn(scope: TransactionScope, value: T, isLast: boolean): Promise<AttemptResult<T>> {
+  async #commitInTurn(
+    scope: TransactionScope,
+    value: T,
+    isLast: boolean,
+  ): Promise<AttemptResult<T> | undefined> {
     const { clock } = this.dependencies;
     const { read, changed } = scope.reads;
     const names = (ranges: readonly KeyRange[]): string[] => ranges.map((range) => this.#nameOf(range));
     const keys = { read: names(read), changed: names(changed) };
-    const othersWentFirst = await this.options.turn.waitToWrite(keys.changed);
+    const forecast = this.#forecast;
+    const follows = forecast !== undefined && keys.changed.length === 1 && keys.changed[0] === forecast.line;
+    if (forecast !== undefined && !follows && !(await this.#confirm(scope, forecast))) return undefined;
+    const othersWentFirst = !follows && (await this.options.turn.waitToWrite(keys.changed));
     if (isLast) this.#reservation = undefined;
     const sentAt = clock.now();
-    const decision = await this.#commit(scope, keys);
-    if (decision.kind === "applied") return { kind: "done", value, header: decision.header };
-    if (decision.kind === "answered" && decision.result.succeeded)
-      return { kind: "done", value, header: decision.result.header };
-    if (decision.kind === "never")
+    const decision = (await this.#commitShared(scope)) ?? (await this.#commit(scope, keys, changed));
+    const header = headerIfApplied(decision);
+    if (header !== undefined) {
+      if (forecast !== undefined) await this.#findRevision(forecast, header).catch(() => undefined);
+      return { kind: "done", value, header };
+    }
+    if (follows) return undefined;
+    if (decision.kind !== "answered")
       return { kind: "conflict", pauseMs: this.#failurePauseMs(), keys: scope.keysRead };
+    for (const key of keys.changed) this.dependencies.turns.slowDown(key, 1);
     const reservedMs = this.#reservation?.failed(decision.result) ?? 0;
-    const isNext = othersWentFirst || this.#reservation?.isHeld === true;
+    // Without a read, only an assumed condition can have failed, and no pause helps with that.
+    const isNext = othersWentFirst || read.length === 0 || this.#reservation?.isHeld === true;
     const pauseMs = Math.max(reservedMs, isNext ? 0 : this.#lost(clock.now() - sentAt));
     return { kind: "conflict", pauseMs, keys: scope.keysRead };
   }
 
-  async #commit(scope: TransactionScope, keys: ReservationKeys): Promise<Decision> {
+  /** The function may have returned what it has read, which needs its revision. The call before may have left without learning that. */
+  async #findRevision(forecast: Forecast, { revision }: ResponseHeader): Promise<void> {
+    if ((await forecast.confirmed(this.options.signal)) !== undefined) return;
+    const { keyValues } = await this.#read(exactly(forecast.keyValue.key), revision - 1, 0);
+    forecast.foundRevision = keyValues[0]?.modRevision;
+  }
+
+  #commitShared(scope: TransactionScope): Promise<Decision | undefined> | undefined {
+    const { sharing, signal } = this.options;
+    if (sharing === undefined || this.#count > 1 || this.#forecast !== undefined) return undefined;
+    const { plan, keysWritten: keys } = scope;
+    return plan.conditions.length > sharing.ownConditionsMax
+      ? undefined
+      : sharing.commits.commit({ plan, keys, signal });
+  }
+
+  async #commit(
+    scope: TransactionScope,
+    keys: ReservationKeys,
+    ranges: readonly KeyRange[],
+  ): Promise<Decision> {
     const reservation = this.#reservation;
-    const options = { attempts: this.#count, signal: this.options.signal };
-    if (reservation === undefined) return commitWithKnownOutcome(scope.plan, options, this.dependencies);
+    const { signal, turn } = this.options;
     // A call that has lost with a reservation loses to plain writes. It must not keep the others waiting.
-    const reserves = this.#losses >= PAUSE_COMMITS.length && !reservation.isHeld;
+    const reserves = this.#losses >= PAUSE_COMMITS.length && reservation?.isHeld === false;
     const reserveMs = reserves ? 2 * (this.#functionMs + this.#commitMs) : undefined;
+    const [changed, ...others] = ranges;
+    const change =
+      changed && changed.end === undefined && others.length === 0 ? scope.changeOf(changed.start) : undefined;
+    let sent: SentWrite | undefined;
+    const planOf: PlanOf = (marker, proof) => {
+      const conditions = this.#forecast?.conditions;
+      const plan = conditions === undefined ? scope.plan : scope.writesIf(conditions);
+      sent?.ended(undefined);
+      sent = change && new SentWrite(change, proof);
+      if (sent !== undefined) turn.sent(keys.changed[0]!, sent);
+      return reservation?.around(plan, keys, marker, reserveMs) ?? plan;
+    };
+    let header: ResponseHeader | undefined;
     try {
-      const plan = (marker: Marker): TransactionPlan =>
-        reservation.around(scope.plan, keys, marker, reserveMs);
-      return await commitWithKnownOutcome(plan, options, this.dependencies);
+      const decision = await commitWithKnownOutcome(
+        planOf,
+        { attempts: this.#count, signal },
+        this.dependencies,
+      );
+      header = headerIfApplied(decision);
+      return decision;
     } catch (error) {
-      if (!isRefusal(error, "too-many-operations")) throw error;
+      if (reservation === undefined || !isRefusal(error, "too-many-operations")) throw error;
       this.#reservation = undefined;
-      return this.#commit(scope, keys);
+    } finally {
+      sent?.ended(header);
+      if (sent !== undefined && header === undefined) turn.sent(keys.changed[0]!, undefined);
     }
+    return this.#commit(scope, keys, ranges);
   }
 
   /** Counts a loss to another client, and returns the pause after it. */
@@ -211,6 +329,11 @@ export class Attempts<T> {
     const { start, end } = this.dependencies.keys.range(range);
     return `${start.length}:${binaryString(start)}${end === undefined ? "" : `:${binaryString(end)}`}`;
   }
+}
+
+function headerIfApplied(decision: Decision): ResponseHeader | undefined {
+  if (decision.kind === "answered") return decision.result.succeeded ? decision.result.header : undefined;
+  return decision.kind === "applied" ? decision.header : undefined;
 }
 
 function tooLarge({ plan }: TransactionScope, cause: QuorateError): QuorateError {

@@ -70,7 +70,12 @@ export interface CommitOptions extends Pick<CallOptions, "signal"> {
    * it is still unknown whether the transaction took effect, but it can't do so any more.
    */
   readonly decideMs?: number | undefined;
+  /** Called if the answer is lost. Returns the signal that ends the search for the outcome. Default: `signal` ends that too. */
+  readonly unanswered?: () => AbortSignal;
 }
+
+/** Makes a transaction just before it is sent. @param proof Holds once this transaction has taken effect, until its answer has come. */
+export type PlanOf = (marker: Marker, proof: Condition) => TransactionPlan;
 
 const DECIDE_MS = 20_000;
 
@@ -80,16 +85,16 @@ const DECIDE_MS = 20_000;
  * @throws {QuorateError} `definite`: the cluster refused it. `unknown`: it was not decided in time.
  */
 export async function commitWithKnownOutcome(
-  planOf: TransactionPlan | ((marker: Marker) => TransactionPlan),
+  planOf: TransactionPlan | PlanOf,
   options: CommitOptions,
   dependencies: CommitDependencies,
   isRepeated = false,
 ): Promise<Decision> {
   const { client, markers, randomId } = dependencies;
   const marker = await markers.take(options.signal);
-  const plan = typeof planOf === "function" ? planOf(marker) : planOf;
   const attempt = randomId().toString(36);
-  const { isUnchanged, put, get } = markerSteps(marker);
+  const { isUnchanged, holds, put, get } = markerSteps(marker);
+  const plan = typeof planOf === "function" ? planOf(marker, holds(attempt)) : planOf;
   try {
     const answer = await client
       .txn()
@@ -145,11 +150,13 @@ async function moveMarkers(
 async function decide(
   marker: Marker,
   attempt: string,
-  { signal, decideMs = DECIDE_MS }: CommitOptions,
+  options: CommitOptions,
   cause: QuorateError,
   dependencies: CommitDependencies,
 ): Promise<Decision> {
   const { client, markers, clock } = dependencies;
+  const { decideMs = DECIDE_MS } = options;
+  const signal = options.unanswered?.() ?? options.signal;
   const { isUnchanged, put, get } = markerSteps(marker);
   const never = `not ${attempt}`;
   const exclude = client.txn().if(isUnchanged).then(put(never)).else(get);
@@ -209,12 +216,14 @@ async function findInHistory(
  */
 function markerSteps({ key, lease, revision }: Marker): {
   readonly isUnchanged: Condition;
+  readonly holds: (attempt: string) => Condition;
   readonly put: (attempt: string) => Operation;
   readonly get: Operation;
 } {
   const outside = { isOutsideNamespace: true };
   return {
     isUnchanged: { ...compare.modRevision(key, "=", revision), ...outside },
+    holds: (attempt) => ({ ...compare.value(key, "=", attempt), ...outside }),
     put: (attempt) => ({ ...operation.put(key, attempt, { lease }), ...outside }),
     get: { ...operation.get(key), ...outside },
   };

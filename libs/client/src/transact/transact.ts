@@ -9,6 +9,7 @@ import {
   type TransactionFunction,
 } from "./attempts";
 import { Turn } from "./key-turns";
+import { SHARING, type Sharing } from "./shared-commits";
 
 export interface TransactOptions {
   /** Milliseconds after which no new attempt starts. Default: 30,000, counted anew while the calls before it on a busy key succeed, up to 5 minutes. */
@@ -21,6 +22,12 @@ export interface TransactOptions {
   readonly onHeader?: ((header: ResponseHeader) => void) | undefined;
 }
 
+/** What only the library's own calls may set. */
+export interface InnerTransactOptions extends TransactOptions {
+  readonly [PLACE]?: Disposable | undefined;
+  readonly [SHARING]?: Sharing | undefined;
+}
+
 const TIMEOUT_MS = 30_000;
 const TIMEOUT_MS_MAX = 300_000;
 /** Keys that an error names. */
@@ -30,12 +37,12 @@ const NAMED_KEYS = 3;
  * Calls `run`, and writes what it wants to write if nothing has changed that it has read. Otherwise it calls `run` again.
  *
  * The writes take effect once and at one revision, or not at all. That also holds if answers are lost:
- * see commit-with-known-outcome.ts. Calls of one client that meet on a key take turns (key-turns.ts). Calls of different clients pause,
- * and one that keeps losing makes the others wait (reservation.ts).
+ * see commit-with-known-outcome.ts. Calls of one client that meet on a key take turns (key-turns.ts), each on the result of the one before
+ * (sent-write.ts). Calls of different clients pause, and one that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(
   run: TransactionFunction<T>,
-  options: TransactOptions & { readonly [PLACE]?: Disposable | undefined },
+  options: InnerTransactOptions,
   dependencies: TransactDependencies,
 ): Promise<T> {
   if (typeof run !== "function")
@@ -44,10 +51,11 @@ export async function transact<T>(
   const { clock, admission } = dependencies;
   const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
   const leavePlace = (): void => place?.[Symbol.dispose]();
-  using turn = new Turn({ timeoutMs, timeoutMsMax, signal, waits: leavePlace }, dependencies);
+  const mayFollow = attemptsMax === Infinity;
+  using turn = new Turn({ timeoutMs, timeoutMsMax, signal, waits: leavePlace, mayFollow }, dependencies);
   const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
   using place = entered instanceof Promise ? await entered : entered;
-  const attempts = new Attempts(run, { signal, turn }, dependencies);
+  const attempts = new Attempts(run, { signal, turn, sharing: options[SHARING] }, dependencies);
   for (let attempt = 1; ; attempt += 1) {
     if (signal?.aborted === true) throw cancelled(signal);
     const result = await attempts.next(attempt >= attemptsMax);

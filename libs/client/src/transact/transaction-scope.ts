@@ -6,7 +6,7 @@ import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import { wholeNumber } from "../values/whole-number";
 import { checkNoOptions, checkOptions } from "../calls/options";
-import { compare, operation, type Operation, type TransactionPlan } from "../kv/transaction";
+import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 
 /** What the function of `transact` reads and writes with, until it has returned. */
 export interface Transaction {
@@ -48,6 +48,8 @@ export class TransactionScope implements Transaction {
   /** The ranges that were asked for, and the part of each that the function has seen. */
   readonly #ranges: { readonly asked: KeyRange; readonly seen: KeyRange }[] = [];
   readonly #writes = new Map<string, Write>();
+  /** What the library knows without a read. */
+  readonly #assumed: Condition[] = [];
   /** Reads and other steps that the function hasn't seen the end of. */
   #pending = 0;
   #isOver = false;
@@ -157,6 +159,24 @@ export class TransactionScope implements Transaction {
     return this.#writes.size;
   }
 
+  assume(condition: Condition): void {
+    this.#assumed.push(condition);
+  }
+
+  /** The keys that the function writes, as binary strings. */
+  get keysWritten(): string[] {
+    return [...this.#writes.keys()];
+  }
+
+  /** Returns a key that the function has read and puts, before and after; `undefined` if it is missing at either time. */
+  changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
+    const id = binaryString(key);
+    const [before, { after, operation: step } = {}] = [this.#found.get(id), this.#writes.get(id)];
+    // Untyped callers can pass these options, and `after` doesn't show their effect.
+    if (step?.message.requestPut?.ignoreValue || step?.message.requestPut?.ignoreLease) return undefined;
+    return before && after && { before, after };
+  }
+
   /** The keys that were read, as text. */
   get keysRead(): string[] {
     return [...this.#found.keys()].map((id) => textOf(bytesOfBinaryString(id)));
@@ -185,8 +205,12 @@ export class TransactionScope implements Transaction {
     const next = (this.header?.revision ?? 0) + 1;
     // A range is unchanged if the keys that it had are the same, and if it has none that is newer.
     const ranges = this.#ranges.map(({ seen }) => compare.modRevision(seen, "<", next));
+    return this.writesIf([...keys, ...ranges]);
+  }
+
+  writesIf(conditions: readonly Condition[]): TransactionPlan {
     const then = [...this.#writes.values()].map((write) => write.operation);
-    return { conditions: [...keys, ...ranges], then, otherwise: [] };
+    return { conditions: [...this.#assumed, ...conditions], then, otherwise: [] };
   }
 
   #write(key: Uint8Array, step: Operation, after: KeyValue | undefined): void {
@@ -223,8 +247,13 @@ export function during<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
   return tx instanceof TransactionScope ? tx.during(step) : step();
 }
 
+/** Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a read. */
+export function assume(tx: Transaction, condition: Condition): void {
+  (tx as TransactionScope).assume(condition);
+}
+
 /** A transaction has 128 operations by default, and one of them writes the marker. */
-const WRITES_MAX = 127;
+export const WRITES_MAX = 127;
 
 /** Returns whether a transaction may write so many more keys. */
 export function hasRoomFor(tx: Transaction, writes: number): boolean {

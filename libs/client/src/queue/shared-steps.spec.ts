@@ -1,0 +1,207 @@
+import { decodeMessage, etcdserverpb } from "@quorate/protocol";
+import { RecipeBench } from "../../testing/recipe-bench";
+import { ClaimLostError } from "../recipes/claim";
+import { prefix } from "../values/key-range";
+import type { Job } from "./job";
+import { UnknownAddError } from "./queue";
+
+function times<T>(count: number, make: (at: number) => T): T[] {
+  return Array.from({ length: count }, (_, at) => make(at));
+}
+
+/** Messages take 1 ms, and promises take no time. */
+class StepsBench extends RecipeBench {
+  readonly worker = this.client("worker");
+  readonly queue = this.worker.queue("q");
+
+  constructor() {
+    super(200);
+    this.network.faults.setEverywhere({ delayMs: { min: 1, max: 1 } });
+  }
+
+  async add(count: number, payload = (at: number) => `${at}`): Promise<void> {
+    await this.settled(Promise.all(times(count, (at) => this.queue.add(payload(at)))));
+  }
+
+  async taken(count: number): Promise<Job[]> {
+    await this.add(count);
+    return this.settled(Promise.all(times(count, () => this.queue.take())));
+  }
+
+  keysIn(part: string): string[] {
+    return this.cluster.keys.filter((key) => key.startsWith(part));
+  }
+
+  /** Counts from now on. */
+  count(): { batches: number; calls: number; bytes: number; puts: number } {
+    const counts = { batches: 0, calls: 0, bytes: 0, puts: 0 };
+    const putsIn = (txn: etcdserverpb.TxnRequest.$Properties): number =>
+      (txn.success ?? []).reduce(
+        (sum, op) => sum + (op.requestTxn ? putsIn(op.requestTxn) : op.requestPut ? 1 : 0),
+        0,
+      );
+    this.cluster.beforeBatch = (calls) => {
+      counts.batches += 1;
+      for (const { kind, bytes } of calls) {
+        counts.calls += 1;
+        counts.bytes += bytes.length;
+        if (kind === "txn")
+          counts.puts += putsIn(decodeMessage("TxnRequest", etcdserverpb.TxnRequest, bytes));
+      }
+    };
+    return counts;
+  }
+}
+
+describe("jobs that share transactions", () => {
+  it("need few round trips, calls and writes: 1,000 jobs, 100 at a time", async () => {
+    const bench = new StepsBench();
+    const adds = bench.count();
+    const adder = async (): Promise<void> => {
+      for (let job = 0; job < 10; job += 1) await bench.queue.add("x".repeat(200));
+    };
+    await bench.settled(Promise.all(times(100, adder)));
+    const [added, steps] = [{ ...adds }, bench.count()];
+    const stop = new AbortController();
+    let finished = 0;
+    const handler = async (job: Job): Promise<void> => {
+      await job.finish();
+      if ((finished += 1) === 1000) stop.abort();
+    };
+    await bench.settled(bench.queue.work(handler, { concurrency: 100, signal: stop.signal }));
+    expect(bench.keysIn("q/")).toEqual([]);
+    // Each 100 jobs wait for a read and a write to be added, and for a read, a take and a finish. Each job has two puts for its add, and two
+    // for its take. The other puts are markers.
+    expect([added, steps]).toEqual([
+      { batches: 20, calls: 30, puts: 2020, bytes: expect.closeTo(290_000, -5) },
+      { batches: 30, calls: 89, puts: 2079, bytes: expect.closeTo(510_000, -5) },
+    ]);
+  });
+
+  it("are finished beside one that was lost, or that writes the same key", async () => {
+    const bench = new StepsBench();
+    const jobs = await bench.taken(6);
+    await bench.settled(bench.worker.delete(`q/taken/${jobs[1]!.id}`));
+    const finishes = jobs.map((job, at) =>
+      at < 3 ? job.finish() : job.finish((tx) => tx.put("last", job.text)),
+    );
+    const outcomes = await bench.settled(Promise.allSettled(finishes));
+    expect(outcomes.map((one) => (one.status === "rejected" ? one.reason : "finished"))).toEqual(
+      times(6, (at) => (at === 1 ? expect.any(ClaimLostError) : "finished")),
+    );
+    expect(bench.keysIn("q/jobs/")).toEqual([`q/jobs/${jobs[1]!.id}`]);
+    expect((await bench.settled(bench.worker.get("last")))!.version).toBe(3);
+  });
+
+  it("are finished beside one whose writes the cluster refuses", async () => {
+    const bench = new StepsBench();
+    const jobs = await bench.taken(3);
+    const finishes = jobs.map((job, at) =>
+      job.finish((tx) => tx.put(`done/${at}`, "", { lease: at === 1 ? 7n : 0n })),
+    );
+    const outcomes = await bench.settled(Promise.allSettled(finishes));
+    expect(outcomes).toMatchObject([
+      { status: "fulfilled" },
+      { reason: { code: "NOT_FOUND" } },
+      { status: "fulfilled" },
+    ]);
+    expect([bench.keysIn("done/"), jobs[1]!.isHeld]).toEqual([["done/0", "done/2"], true]);
+  });
+
+  it("don't share a finish that has read a key, since a neighbour may write it", async () => {
+    const bench = new StepsBench();
+    const jobs = await bench.taken(2);
+    const finishes = jobs.map((job, at) =>
+      job.finish(async (tx) => {
+        if ((await tx.get(`on duty/${1 - at}`)) === undefined) tx.put(`on duty/${at}`, "");
+      }),
+    );
+    await bench.settled(Promise.all(finishes));
+    expect(bench.keysIn("on duty/")).toHaveLength(1);
+  });
+
+  it.each(["unanswered", "late"] as const)(
+    "are each added, taken and finished once if any batch is %s",
+    async (fault) => {
+      for (let faulty = 0; faulty < 8; faulty += 1) {
+        const bench = new StepsBench();
+        bench.cluster.beforeBatch = () =>
+          void (bench.cluster[fault] = bench.cluster.batches === faulty ? 1 : 0);
+        const jobs = await bench.taken(20);
+        await bench.settled(
+          Promise.all(jobs.map((job) => job.finish((tx) => tx.put(`done/${job.text}`, `${job.attempt}`)))),
+        );
+        bench.cluster.deliverLate();
+        bench.cluster.beforeBatch = undefined;
+        const { keyValues } = await bench.settled(bench.worker.range(prefix("done/")));
+        expect(keyValues.map(({ text, version }) => [text, version])).toEqual(times(20, () => ["1", 1]));
+        expect(bench.keysIn("q/")).toEqual([]);
+      }
+    },
+  );
+
+  it("tell an aborted add whether it may have happened, and add the others", async () => {
+    for (const isSent of [false, true]) {
+      const bench = new StepsBench();
+      const abort = new AbortController();
+      // The first call of a client waits for the lease of its markers.
+      if (isSent) await bench.add(1);
+      let batches = 0;
+      bench.cluster.beforeBatch = () => {
+        if ((batches += 1) === (isSent ? 2 : 1)) bench.time.setTimer(isSent ? 0 : 2, () => abort.abort());
+      };
+      const adds = times(3, (at) => bench.queue.add("x", at === 1 ? { signal: abort.signal } : {}));
+      const [first, aborted, last] = await bench.settled(Promise.allSettled(adds));
+      expect([first!.status, last!.status]).toEqual(["fulfilled", "fulfilled"]);
+      expect(aborted).toMatchObject({
+        reason: { code: "CANCELLED", outcome: isSent ? "unknown" : "definite" },
+      });
+      expect((aborted as PromiseRejectedResult).reason instanceof UnknownAddError).toBe(isSent);
+      expect(bench.keysIn("q/jobs/")).toHaveLength(isSent ? 4 : 2);
+    }
+  });
+
+  it("go in smaller groups if the cluster has a lower limit for requests", async () => {
+    const bench = new StepsBench();
+    bench.cluster.requestBytesMax = 3000;
+    for (let round = 0; round < 6; round += 1)
+      await bench.settled(Promise.all((await bench.taken(60)).map((job) => job.finish())));
+    const counts = bench.count();
+    await bench.settled(Promise.all((await bench.taken(60)).map((job) => job.finish())));
+    expect(bench.keysIn("q/")).toEqual([]);
+    expect(counts.calls).toBeLessThan(60);
+  });
+
+  it("are taken although a limit has no room for further candidates", async () => {
+    const bench = new StepsBench();
+    await bench.add(20);
+    bench.cluster.requestBytesMax = 700;
+    for (const text of times(20, String)) expect((await bench.settled(bench.queue.take())).text).toBe(text);
+  });
+
+  it("are taken a few at a time if they are large", async () => {
+    const bench = new StepsBench();
+    await bench.add(40, () => "x".repeat(300_000));
+    await bench.settled(bench.queue.take());
+    const jobs = await bench.settled(Promise.all(times(39, () => bench.queue.take())));
+    expect(new Set(jobs.map(({ fencingToken }) => fencingToken)).size).toBe(13);
+  });
+
+  it("waste few takes when ten busy workers want the same ones", async () => {
+    const bench = new StepsBench();
+    await bench.add(2000);
+    const [counts, stop] = [bench.count(), new AbortController()];
+    const handled: string[] = [];
+    const handler = ({ text }: Job): void => void (handled.push(text) === 2000 && stop.abort());
+    let id = 1n;
+    const randomId = (): bigint => (id = BigInt.asUintN(64, id * 6364136223846793005n + 1n)) >> 20n;
+    const workers = times(10, (at) =>
+      bench.client(`w${at}`, { randomId }).queue("q").work(handler, { concurrency: 10, signal: stop.signal }),
+    );
+    await bench.settled(Promise.all(workers));
+    expect(new Set(handled).size).toBe(2000);
+    // A job has two puts. Each take that gets no job names two more.
+    expect(counts.puts / 2000).toBeLessThan(2.8);
+    expect(Math.max(...handled.map((text, at) => Math.abs(Number(text) - at)))).toBeLessThan(300);
+  });
+});

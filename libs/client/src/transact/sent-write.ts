@@ -1,0 +1,109 @@
+/**
+ * Lets the calls on a busy key send their commits without waiting for each other's answers.
+ *
+ * A call that reads after its predecessor's answer costs two round trips, and the key takes nothing else meanwhile. But the client knows
+ * what the predecessor writes. So the next function runs at once on a *forecast* of the key, and its commit follows right behind.
+ *
+ * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's marker, which proves that the
+ * write has happened, and the key's version and create revision, which prove that no other write has followed. If the predecessor fails, or is
+ * overtaken, these conditions fail, and the function runs again.
+ */
+import { copyOf } from "@quorate/base";
+import { untilAborted } from "../calls/abort";
+import { deferred } from "../calls/deferred";
+import { QuorateError } from "../errors";
+import { compare, type Condition } from "../kv/transaction";
+import { KeyValue, type KeyValueFields } from "../values/key-value";
+import type { RangeResult, ResponseHeader } from "../values/results";
+
+/** The put of a key that exists, in a commit that is on its way. */
+export class SentWrite {
+  readonly after: Omit<KeyValueFields, "key" | "modRevision">;
+  /** Set once the write has taken effect. */
+  header: ResponseHeader | undefined;
+  hasEnded = false;
+  readonly #ended = deferred<void>();
+
+  constructor(
+    { before, after }: { readonly before: KeyValue; readonly after: KeyValue },
+    readonly proof: Condition,
+  ) {
+    const { value, lease } = after;
+    this.after = { value, lease, createRevision: before.createRevision, version: before.version + 1 };
+  }
+
+  get whenEnded(): Promise<void> {
+    return this.#ended.promise;
+  }
+
+  /** @param header `undefined` if the write has failed, or if its outcome is unknown. */
+  ended(header: ResponseHeader | undefined): void {
+    [this.header, this.hasEnded] = [header, true];
+    this.#ended.resolve();
+  }
+}
+
+/** No function gets to see this header: its call ends with that of a real answer. */
+const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
+
+/** What one run of a function reads in place of the key. */
+export class Forecast {
+  readonly keyValue: KeyValue;
+  /** True if the function has asked for the key's revision before that was known. It got 0, and must run again. */
+  wasRevisionNeeded = false;
+  /** Set if the write has happened although its outcome was unknown. */
+  foundRevision: number | undefined;
+
+  /** @param line The name of the key's line. @param key As the function names it. */
+  constructor(
+    readonly line: string,
+    key: Uint8Array,
+    private readonly write: SentWrite,
+  ) {
+    const { after } = write;
+    this.keyValue = new KeyValue({ ...after, key: copyOf(key), value: copyOf(after.value), modRevision: 0 });
+    Object.defineProperty(this.keyValue, "modRevision", { get: () => this.#revision() });
+  }
+
+  /** The error of a further read by a function whose forecast can't be used. The call doesn't fail with it. */
+  static stop(): QuorateError {
+    const message =
+      "the key was read before the last change of it was committed, so the function will be called again";
+    return new QuorateError("ABORTED", message, "definite");
+  }
+
+  get result(): RangeResult {
+    return { header: NO_HEADER, revision: 0, keyValues: [this.keyValue], count: 1, more: false };
+  }
+
+  get isWrong(): boolean {
+    return this.wasRevisionNeeded || (this.write.hasEnded && this.write.header === undefined);
+  }
+
+  /** What a commit compares in place of the key's revision; `undefined` once that is known. */
+  get conditions(): Condition[] | undefined {
+    const { header, proof, after } = this.write;
+    if (header !== undefined) return undefined;
+    const { key } = this.keyValue;
+    return [
+      proof,
+      compare.version(key, "=", after.version),
+      compare.createRevision(key, "=", after.createRevision),
+    ];
+  }
+
+  /**
+   * @returns The header of the write; `undefined` if the forecast can't be used.
+   * @throws {QuorateError} CANCELLED
+   */
+  async confirmed(signal: AbortSignal | undefined): Promise<ResponseHeader | undefined> {
+    if (!this.isWrong && !this.write.hasEnded) await untilAborted(this.write.whenEnded, signal);
+    return this.isWrong ? undefined : this.write.header;
+  }
+
+  #revision(): number {
+    const revision = this.write.header?.revision ?? this.foundRevision;
+    this.wasRevisionNeeded ||= revision === undefined;
+    return revision ?? 0;
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * Lets the adds or the finishes of a queue that are ready at the same moment share one transaction, and so one marker and one revision.
+ *
+ * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or not at all, and its one marker
+ * tells the outcome of each part. If a condition fails, or the cluster refuses it, each part goes alone and gets its own answer.
+ *
+ * A part depends on no key that it doesn't write, and no two parts write the same key. So the result is that of one part after the other.
+ */
+import type { Scheduler } from "@quorate/base";
+import type { ClientSpans } from "../calls/client-spans";
+import { deferred, type Deferred } from "../calls/deferred";
+import { hasHadNoEffect, isOversized } from "../calls/refusals";
+import { isTemporary } from "../calls/repeat";
+import { isSampled } from "../calls/traces";
+import { QuorateError } from "../errors";
+import type { TransactionPlan } from "../kv/transaction";
+import { commitWithKnownOutcome, type CommitDependencies, type Decision } from "./commit-with-known-outcome";
+import { WRITES_MAX } from "./transaction-scope";
+
+/** Lets the first commit of a `transact` be shared. A symbol, because it is no option for applications. */
+export const SHARING = Symbol("sharing");
+
+export interface Sharing {
+  readonly commits: SharedCommits;
+  /** How many conditions are on keys that the call writes, and that belong to it alone. A commit with more goes alone. */
+  readonly ownConditionsMax: number;
+}
+
+export interface SharedCommitsDependencies extends CommitDependencies {
+  readonly scheduler: Scheduler;
+  readonly spans: Pick<ClientSpans, "context">;
+}
+
+interface Part {
+  readonly plan: TransactionPlan;
+  /** The keys that it writes, as binary strings. */
+  readonly keys: readonly string[];
+  readonly signal: AbortSignal | undefined;
+}
+
+type WaitingPart = Part & Deferred<Decision | undefined>;
+
+const BYTES_MAX = 256 * 1024;
+
+export class SharedCommits {
+  #waiting: WaitingPart[] = [];
+  /** Falls if the cluster has lower limits than the default. */
+  #writesMax = WRITES_MAX;
+
+  constructor(private readonly dependencies: SharedCommitsDependencies) {}
+
+  /**
+   * Waits only for the end of this turn of the event loop.
+   *
+   * @returns `undefined` if the part has had no effect, and is to go alone.
+   * @throws As {@link commitWithKnownOutcome} does.
+   */
+  commit(part: Part): Promise<Decision | undefined> | undefined {
+    const { scheduler, spans } = this.dependencies;
+    // A call has only one trace, so a sampled job needs a call of its own.
+    if (isSampled(spans.context())) return undefined;
+    const waiting = { ...part, ...deferred<Decision | undefined>() };
+    if (this.#waiting.push(waiting) === 1) scheduler.post(this.#flush);
+    return waiting.promise;
+  }
+
+  readonly #flush = (): void => {
+    let [group, keys, bytes]: [WaitingPart[], Set<string>, number] = [[], new Set(), 0];
+    for (const part of this.#waiting.splice(0)) {
+      const size = bytesOf(part);
+      if (part.signal?.aborted === true || size > BYTES_MAX / 2 || part.keys.some((key) => keys.has(key))) {
+        part.resolve(undefined);
+        continue;
+      }
+      if (keys.size + part.keys.length > this.#writesMax || bytes + size > BYTES_MAX) {
+        void this.#send(group);
+        [group, keys, bytes] = [[], new Set(), 0];
+      }
+      group.push(part);
+      for (const key of part.keys) keys.add(key);
+      bytes += size;
+    }
+    void this.#send(group);
+  };
+
+  async #send(parts: readonly WaitingPart[]): Promise<void> {
+    let decision: Decision | undefined;
+    const then = parts.flatMap(({ plan }) => plan.then);
+    try {
+      if (parts.length > 1) {
+        using aborts = new SharedAborts(parts);
+        const plan = { conditions: parts.flatMap((part) => part.plan.conditions), then, otherwise: [] };
+        decision = await commitWithKnownOutcome(plan, aborts.options, this.dependencies);
+      }
+    } catch (error) {
+      if (isOversized(error)) this.#writesMax = Math.min(this.#writesMax, Math.floor(then.length / 2));
+      const mayBeCausedByOnePart = hasHadNoEffect(error) && !isTemporary(error);
+      if (!mayBeCausedByOnePart) for (const { reject } of parts) reject(forOtherParts(error, parts));
+    }
+    const isApplied =
+      decision?.kind === "answered" ? decision.result.succeeded : decision?.kind === "applied";
+    for (const { resolve } of parts) resolve(isApplied ? decision : undefined);
+  }
+}
+
+/**
+ * The first part that is aborted ends the shared call, because only that tells whether the call was sent. If it was, the search for its
+ * outcome goes on as long as one part waits.
+ */
+class SharedAborts implements Disposable {
+  readonly #first = new AbortController();
+  readonly #all = new AbortController();
+  readonly #signals: ReadonlySet<AbortSignal>;
+  #isUnanswered = false;
+
+  constructor(private readonly parts: readonly WaitingPart[]) {
+    this.#signals = new Set(parts.flatMap(({ signal }) => signal ?? []));
+    for (const signal of this.#signals) signal.addEventListener("abort", this.#aborted);
+  }
+
+  get options(): { readonly signal: AbortSignal; readonly unanswered: () => AbortSignal } {
+    const unanswered = (): AbortSignal => {
+      this.#isUnanswered = true;
+      this.#aborted();
+      return this.#all.signal;
+    };
+    return { signal: this.#first.signal, unanswered };
+  }
+
+  [Symbol.dispose](): void {
+    for (const signal of this.#signals) signal.removeEventListener("abort", this.#aborted);
+  }
+
+  readonly #aborted = (): void => {
+    if (!this.#isUnanswered) return this.#first.abort();
+    const aborted = this.parts.filter(({ signal }) => signal?.aborted === true);
+    for (const { signal, reject } of aborted)
+      reject(new QuorateError("CANCELLED", "context canceled", "unknown", { cause: signal!.reason }));
+    if (aborted.length === this.parts.length) this.#all.abort();
+  };
+}
+
+/** The parts that were aborted have their errors already. For the others, a call that stays undecided is an outage. */
+function forOtherParts(error: unknown, parts: readonly Part[]): unknown {
+  const isAbort =
+    error instanceof QuorateError &&
+    error.code === "CANCELLED" &&
+    parts.some(({ signal }) => signal?.aborted);
+  return isAbort
+    ? new QuorateError("UNAVAILABLE", "the cluster has not told the outcome in time", "unknown")
+    : error;
+}
+
+function bytesOf({ plan, keys }: Part): number {
+  const values = plan.then.reduce((sum, { message }) => sum + (message.requestPut?.value?.length ?? 0), 0);
+  return keys.reduce((sum, key) => sum + key.length, values);
+}
