@@ -88,6 +88,11 @@ export function watchedUrls(facts: Pick<RunningFacts, "record" | "members">): st
   ];
 }
 
+/** Returns the peer URLs that the other members of this cluster advertise in their notices. */
+export function fellowUrls(facts: RunningFacts): string[] {
+  return fellowNotices(facts).flatMap(({ peerUrls = [] }) => peerUrls);
+}
+
 /** A member that has just joined knows no members yet. */
 function listedUrls({ record, members }: Pick<RunningFacts, "record" | "members">): string[] {
   const listed = members.flatMap(({ peerUrls }) => peerUrls);

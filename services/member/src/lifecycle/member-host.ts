@@ -176,10 +176,13 @@ export class MemberHost extends NodeHost implements WatchedHost {
       .filter((one) => one.brokerCluster !== this.network?.brokerCluster);
   }
 
-  async hearBrokers(peerUrls: readonly string[]): Promise<Pick<Answers, "greetings" | "callers" | "claims">> {
+  async hearBrokers(
+    peerUrls: readonly string[],
+    connected: readonly string[] = [],
+  ): Promise<Pick<Answers, "greetings" | "callers" | "claims">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
     return {
-      greetings: await this.#greetings.of(urls, "check"),
+      greetings: await this.#greetings.watch(urls, connected, this.network?.brokerCluster),
       callers: this.callers(),
       claims: this.#claims(),
     };

@@ -2,7 +2,7 @@ import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Flags } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import { SILENT_LOGGER } from "@quorate/service";
-import { Subjects, type NodeStatus } from "@quorate/wire";
+import { encodeLeaderNotice, Subjects, type LeaderNotice, type NodeStatus } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { RivalClusterMonitor } from "./rival-cluster-monitor";
 
@@ -48,5 +48,64 @@ describe("a member that has opened its data", () => {
 
   it("doesn't wait for greetings if nobody has called", async () => {
     expect(await checked([])).toEqual(["votes"]);
+  });
+});
+
+/** @returns The peer URLs that a member calls connected at its sixth look, if m2 of its own cluster and m3 of `clusterOfM3` answer. */
+async function connectedAt({ hasLeader = true, clusterOfM3 = 8n }): Promise<readonly string[] | undefined> {
+  const clock = new VirtualTime();
+  const network = new MemoryNetwork({}, { clock, scheduler: clock, prng: seededPrng(1) });
+  const subjects = new Subjects(parseClusterName("c"));
+  const leader = hasLeader ? 2n : undefined;
+  for (const [id, clusterId] of [
+    [2n, 8n],
+    [3n, clusterOfM3],
+  ] as const) {
+    const transport = network.connect(`m${id}`);
+    const member = { id, name: `m${id}`, peerUrls: [`https://m${id}`], clientUrls: [], role: "voter" };
+    const notice = { sender: id, term: 1, leader, member, lineage: { clusterId, ancestors: [] } };
+    transport.subscribe(subjects.leader, ({ reply }) => {
+      if (reply !== undefined)
+        transport.publish(reply, encodeLeaderNotice(notice as unknown as LeaderNotice));
+    });
+  }
+  const looks: (readonly string[] | undefined)[] = [];
+  using watch = new RivalClusterMonitor(
+    { memberId: 1n, cluster: "c", lineage: { clusterId: 8n, ancestors: [] } },
+    {
+      host: {
+        flags: () => ({ brokersOf: () => "c", founders: [], hasOwnBroker: true }) as unknown as Flags,
+        record: () => ({ hasBegun: true }),
+        write: () => Promise.resolve(),
+        givenDir: "dir",
+        hasOrder: () => Promise.resolve(false),
+        hearBrokers: (_urls, connected) => {
+          looks.push(connected?.toSorted());
+          return Promise.resolve({});
+        },
+      },
+      ...{ clock, logger: SILENT_LOGGER, subjects, transport: network.connect("m1") },
+      status: () => ({ members: [], leader }) as unknown as NodeStatus,
+      writes: () => ({ after: 0, isUnused: false, lacks: () => false }),
+      ...{ standbySite: () => undefined, release: () => undefined },
+      ...{ restart: () => undefined, refused: () => undefined },
+    },
+  );
+  void watch.run();
+  while (looks.length < 6 && clock.step()) await new Promise(setImmediate);
+  return looks[5];
+}
+
+describe("a running member", () => {
+  it("needs no new connection to the members that answer over the open ones", async () => {
+    expect(await connectedAt({})).toEqual(["https://m2", "https://m3"]);
+  });
+
+  it("greets everybody while it has no leader", async () => {
+    expect(await connectedAt({ hasLeader: false })).toEqual([]);
+  });
+
+  it("greets everybody while it meets another cluster", async () => {
+    expect(await connectedAt({ clusterOfM3: 9n })).toEqual([]);
   });
 });

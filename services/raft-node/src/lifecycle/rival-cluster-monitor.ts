@@ -2,6 +2,7 @@ import { hexId, pause, type Clock } from "@quorate/base";
 import { unstartedVoterProblem } from "@quorate/inspection";
 import {
   describeCopies,
+  fellowUrls,
   hearsPredecessor,
   isCautious,
   otherClusterText,
@@ -38,9 +39,14 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   hasOrder(): Promise<boolean>;
   /** The brokers of other clusters that have called lately. */
   callers?(): Answers["callers"];
-  /** Listens to the brokers at the peer URLs of other members. */
+  /**
+   * Listens to the brokers at the peer URLs of other members.
+   *
+   * @param connected The peer URLs of the members that have just answered over the open connections. They need no new connection.
+   */
   hearBrokers?(
     peerUrls: readonly string[],
+    connected?: readonly string[],
   ): Promise<Pick<RunningFacts["heard"], "greetings" | "callers" | "claims">>;
   /** Lets the broker call these peer URLs too. */
   call?(peerUrls: readonly string[]): void;
@@ -218,11 +224,15 @@ export class RivalClusterMonitor implements Disposable {
       !isMeeting &&
       host.isCalledByCopy?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
-    if (isCalm && checks > FIRST_CHECKS && checks % LED_CHECKS !== 0) return;
+    const isRoutine = isCalm && checks > FIRST_CHECKS;
+    if (isRoutine && checks % LED_CHECKS !== 0) return;
     const asksVoters = clock.now() >= this.#leaderlessLogAt;
+    const collected = collectNotices(this.dependencies);
+    // A greeting costs both members a TLS handshake. So a routine look first finds out who answers over the open connections.
+    const connected = isRoutine ? fellowUrls(this.#facts({ notices: await collected })) : [];
     const [notices, brokers, founders] = await Promise.all([
-      collectNotices(this.dependencies),
-      host.hearBrokers?.(this.#peerUrls()),
+      collected,
+      host.hearBrokers?.(this.#peerUrls(), connected),
       asksVoters ? this.#founders.ask() : undefined,
     ]);
     if (this.#isDisposed) return;
