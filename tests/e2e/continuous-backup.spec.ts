@@ -134,6 +134,14 @@ describe("a continuous backup", () => {
       ...{ "app/newer": "wrong", "app/raced": "later" },
     });
     expect((await client.get("app/leased"))?.lease).toBe(lease.id);
+
+    await client.delete("app/deleted");
+    expect((await undelete(...again)).stdout).toContain("skip-changed app/deleted\n");
+    for (const other of [again.with(1, "app"), again.with(3, `${revision - 1}`)])
+      expect(await undelete(...other)).toMatchObject({
+        exitCode: 2,
+        stderr: expect.stringContaining("made for other keys"),
+      });
   }, 60_000);
 
   it("brings a namespace back from the agent's backups after a compaction, where the released form only warns", async () => {

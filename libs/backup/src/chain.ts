@@ -107,7 +107,7 @@ export function findChain<B extends BackupRecord>(
   if (link !== undefined) return chainToEnd(backups, { ...endOf(last), link }, last.revision);
   const why = last.parent
     ? `its parent ${last.parent.id} is missing, or its chain is incomplete`
-    : "no full backup leads to it. One may still be running";
+    : "a backup before it is missing, or its full backup is not complete yet";
   throw new NoSuchBackupError(`Backup ${id} can't be restored: ${why}`);
 }
 

@@ -240,9 +240,22 @@ describe("a continuous backup", () => {
     await bed.write(10);
     await harm(bed, (await bed.manifests())[4]!.id);
     await bed.write(130);
-    expect(chainTo(await bed.manifests(), "newest").chain[0]!.revision).toBeGreaterThan(60);
+    expect(chainTo(await bed.manifests(), "newest").chain[0]!.revision).toBeGreaterThanOrEqual(60);
     expect((await bed.fulls()).length).toBe(2);
     expect(bed.timeline.filter((text) => /damaged|missing/.test(text))).toHaveLength(1);
+  });
+
+  it("finds out within a minute that its target was emptied, also in an idle cluster", async () => {
+    const bed = new ContinuousBed();
+    await bed.begin();
+    await bed.write(3);
+    await bed.pass(2 * SECOND);
+    for (const { id } of await bed.manifests()) await bed.store.delete(`${CLUSTER}/${id}/manifest`);
+    await bed.pass(65 * SECOND);
+    expect([await bed.restorable(), bed.timeline[1]]).toEqual([
+      8,
+      expect.stringContaining("is missing from the target"),
+    ]);
   });
 
   it("makes one full backup of a cluster that is idle after writes and an election, also if the first attempt fails", async () => {

@@ -30,8 +30,6 @@ export interface PieceMergerDependencies {
 }
 
 const ROUND_MS = 60_000;
-/** The store is listed at least so often, because another program may remove a backup that the stream needs. */
-const REFRESH_MS = 60 * 60 * 1000;
 
 /**
  * Merges the pieces of streams, and removes them a round later. A listing is no snapshot: if they were removed at once, it could miss both
@@ -40,13 +38,13 @@ const REFRESH_MS = 60 * 60 * 1000;
 export class PieceMerger {
   #work: Promise<void> | undefined;
   #roundAt: number;
-  #refreshedAt: number;
+  #hasListed = true;
   /** The ids of the backups that were covered at the end of the last round. */
   #covered: ReadonlySet<string> = new Set();
   readonly #damaged = new Set<string>();
 
   constructor(private readonly dependencies: PieceMergerDependencies) {
-    this.#roundAt = this.#refreshedAt = dependencies.clock.now();
+    this.#roundAt = dependencies.clock.now();
   }
 
   /** The round that is running. */
@@ -59,8 +57,9 @@ export class PieceMerger {
     const now = clock.now();
     if (this.#work !== undefined || signal.aborted || now - this.#roundAt < ROUND_MS) return;
     this.#roundAt = now;
-    const isStale = now - this.#refreshedAt >= REFRESH_MS && catalog.backups.at(-1)?.stream !== undefined;
-    if (!isStale && catalog.covered.size === 0 && this.#plan().length === 0) return;
+    // A round lists the store. So it also finds out if another program has removed a backup that the stream needs.
+    const isStreaming = catalog.backups.at(-1)?.stream !== undefined;
+    if (!isStreaming && catalog.covered.size === 0 && this.#plan().length === 0) return;
     this.#work = this.#round().finally(() => {
       this.#roundAt = clock.now();
       this.#work = undefined;
@@ -72,7 +71,7 @@ export class PieceMerger {
   }
 
   async #round(): Promise<void> {
-    const { catalog, health, metrics, clock, signal } = this.dependencies;
+    const { catalog, health, metrics, signal } = this.dependencies;
     const attempt = (what: string, work: () => Promise<void>): Promise<void> =>
       work().catch((error: unknown) => {
         if (signal.aborted) return;
@@ -81,9 +80,12 @@ export class PieceMerger {
         health.fail(what, error);
       });
     await attempt("pieces could not be merged", async () => {
+      const hadListed = this.#hasListed;
+      this.#hasListed = false;
       await catalog.refresh();
-      this.#refreshedAt = clock.now();
-      health.targetFault = undefined;
+      this.#hasListed = true;
+      // A target that refuses only writes keeps its fault.
+      if (!hadListed) health.targetFault = undefined;
       await attempt("merged pieces could not be removed", () => this.#removeCovered());
       for (let parts = this.#plan(); parts.length > 0; parts = this.#plan()) await this.#merge(parts);
     });

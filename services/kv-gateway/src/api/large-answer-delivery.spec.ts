@@ -11,7 +11,7 @@ describe("an answer that is too large to be joined", () => {
     const part = { kind: "part", content: new Uint8Array(1), totalBytes: 2 ** 30, isLast: false };
     const parts = {
       isOfWrite: kind === "write",
-      next: (got) => got(part),
+      next: (got: (next: object) => void) => got(part),
       close: jest.fn(),
       counters: [],
     } as unknown as AnswerParts;

@@ -157,7 +157,9 @@ async function verify(repository: BackupRepository, id: string | undefined, all:
   const based = new Set(listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])));
   const manifests = listed.filter(({ stream }) => stream === undefined || based.has(stream.id));
   if (manifests.length < listed.length)
-    printWarning("the newest changes can't be restored until the full backup before them is complete");
+    printWarning(
+      "the newest changes can't be restored: the full backup before them is missing, or not complete yet",
+    );
   const faults = problems.filter((problem) => all || id === undefined || problem.id === id);
   for (const { error } of faults) process.stderr.write(textLine(error.message));
   const last = id ?? manifests.at(-1)?.id;

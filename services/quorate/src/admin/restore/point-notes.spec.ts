@@ -42,6 +42,21 @@ describe("the notes about a restored state", () => {
     ]);
   });
 
+  it("tell of later backups that can't be restored, and of a gap in a continuous backup", () => {
+    const inStream = (id: string, sinceIndex = 0) => ({ stream: { id, sinceIndex, pieces: 1 } });
+    const [base, cutOff] = [
+      full(10, 0, inStream("a")),
+      full(15, 2, { ...inStream("a", 12), kind: "incremental", sinceRevision: 12 }),
+    ];
+    for (const target of ["newest", { time: NOON + 9 * MINUTE }] as const)
+      expect(notes([base, cutOff], target)[0]).toMatch(
+        /after revision 10 are left out. There are backups up to revision 15 /,
+      );
+    expect(notes([base, full(20, 5, inStream("b"))], { time: NOON + MINUTE })).toEqual([
+      expect.stringMatching(/^The backups have a gap at 2026-01-31T12:01:00.000Z, .* is revision 20, of/),
+    ]);
+  });
+
   it("name a later backup of the same revision", () => {
     const parent = { id: "full-10", sha256: "10" };
     const later = full(10, 5, {

@@ -1,4 +1,12 @@
-import { clockJumps, type Manifest, type RestorePoint, type RestoreTarget } from "@quorate/backup";
+import {
+  chainTo,
+  clockJumps,
+  linksOf,
+  NoSuchBackupError,
+  type Manifest,
+  type RestorePoint,
+  type RestoreTarget,
+} from "@quorate/backup";
 import { hexId, pushAll } from "@quorate/base";
 
 /** Only the newest jumps are listed. They are enough to see the problem. */
@@ -9,21 +17,29 @@ export function notesOn(
   manifests: readonly Manifest[],
   target: RestoreTarget,
   { chain, revision, time, next }: RestorePoint,
-  withRevision = "restore again with --to-revision",
+  isUndo = false,
 ): string[] {
   const notes: string[] = [];
   const [{ clusterId }] = chain as [Manifest];
   const clusters = new Set(manifests.map((manifest) => manifest.clusterId)).size;
   if (clusters > 1)
     notes.push(
-      `There are backups of ${clusters} clusters of this name. This is the one with the id ${hexId(clusterId)}. To restore another one, choose a backup with --backup.`,
+      `There are backups of ${clusters} clusters of this name. This is the one with the id ${hexId(clusterId)}.${isUndo ? "" : " To restore another one, choose a backup with --backup."}`,
     );
+  const own = manifests.filter((manifest) => manifest.clusterId === clusterId);
+  if (target === "newest" || ("time" in target && next === undefined))
+    pushAll(notes, cutOffNotes(own, revision));
   if (target === "newest" || !("time" in target)) return notes;
-  pushAll(notes, jumpNotes(manifests.filter((manifest) => manifest.clusterId === clusterId)));
+  pushAll(notes, jumpNotes(own));
+  const withRevision = isUndo ? "give its number to --as-of" : "restore again with --to-revision";
   const wanted = timeText(target.time);
   if (next === undefined)
     notes.push(
       `No backup covers ${wanted}. The last known revision is ${revision} at ${timeText(time)}. Later writes are not restored.`,
+    );
+  else if (next.revision > revision && chain[0]!.stream !== undefined && !isRestorable(own, revision + 1))
+    notes.push(
+      `The backups have a gap at ${wanted}, so this is the state of ${timeText(time)}. The next known state is revision ${next.revision}, of ${timeText(next.time)}.`,
     );
   else if (next.revision > revision)
     notes.push(
@@ -38,6 +54,25 @@ export function notesOn(
         `To include that, restore again with --backup ${later.id}.`,
     );
   return notes;
+}
+
+/** The newest state that can be restored may be older than the newest backup. */
+function cutOffNotes(manifests: readonly Manifest[], revision: number): string[] {
+  const links = linksOf(manifests);
+  const last = manifests.findLast((backup) => backup.revision > revision && !links.has(backup.id));
+  if (last === undefined) return [];
+  return [
+    `Warning: the writes after revision ${revision} are left out. There are backups up to revision ${last.revision} of ${timeText(last.createdAt)}, but one that they need is missing or unfinished.`,
+  ];
+}
+
+function isRestorable(manifests: readonly Manifest[], revision: number): boolean {
+  try {
+    return chainTo(manifests, { revision }).revision === revision;
+  } catch (error) {
+    if (error instanceof NoSuchBackupError) return false;
+    throw error;
+  }
 }
 
 /** Returns a note for each jump of an agent's clock. @param manifests In the order in which they were made. */

@@ -38,7 +38,7 @@ export async function openRestorePoint(
   const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
   const contents = await repository.list();
-  const point = pointFor(contents, wanted, given.asOf && "give its number to --as-of");
+  const point = pointFor(contents, wanted, given.asOf !== undefined);
   const clusterIds = new Set(contents.manifests.map(({ clusterId }) => clusterId));
   const { chain, revision } = point;
   const backups = readChain(repository, point);
@@ -58,13 +58,12 @@ export async function openRestorePoint(
 function pointFor(
   { manifests, problems, lineages }: Awaited<ReturnType<BackupRepository["list"]>>,
   wanted: RestoreSelection,
-  withRevision: string | undefined,
+  isUndo: boolean,
 ): RestorePoint {
   for (const { error } of problems) process.stderr.write(textLine(error.message));
   if (wanted.kind === "moment") {
     const point = chainTo(manifests, wanted.target, lineages);
-    for (const note of notesOn(manifests, wanted.target, point, withRevision))
-      process.stderr.write(textLine(note));
+    for (const note of notesOn(manifests, wanted.target, point, isUndo)) process.stderr.write(textLine(note));
     return point;
   }
   const problem = problems.find(({ id }) => id === wanted.id);

@@ -7,6 +7,8 @@ import { openRestorePoint } from "../restore/restore-point";
 
 export interface KeyPage {
   readonly revision: number;
+  /** Set for the keys of a backup. */
+  readonly clusterId?: bigint;
   readonly keyValues: readonly KeyValue[];
 }
 
@@ -18,8 +20,9 @@ export async function* backupPages(
   try {
     await using opened = await openRestorePoint(choice);
     const request = { ...opened.state, scratchDirectory: tmpdir() };
+    const { clusterId } = opened.point.chain[0]!;
     for await (const page of scratchRange(request, { key: start, rangeEnd: end }))
-      yield { revision: request.revision, keyValues: page.map((fields) => new KeyValue(fields)) };
+      yield { revision: request.revision, clusterId, keyValues: page.map((fields) => new KeyValue(fields)) };
   } catch (error) {
     // An error without a code is unexpected, and its stack is shown.
     if (error instanceof CommandError || !(error instanceof Error && "code" in error)) throw error;

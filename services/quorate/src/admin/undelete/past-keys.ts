@@ -58,7 +58,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
   }
   const store = await findBackups(
     found === undefined
-      ? "The history doesn't reach back to that time"
+      ? `The history doesn't reach back to ${"time" in moment ? timeText(moment.time) : "that revision"}`
       : `Revision ${found.revision} is compacted`,
   );
   const point = "time" in moment ? { toTime: timeText(moment.time) } : { toRevision: `${moment.revision}` };
@@ -142,6 +142,6 @@ async function* historyPages(
 }
 
 async function* chosenPages(choice: BackupChoice, { range, has }: KeySelection): AsyncGenerator<KeyPage> {
-  for await (const { revision, keyValues } of backupPages(choice, range))
-    yield { revision, keyValues: keyValues.filter(({ key }) => has?.(key) ?? true) };
+  for await (const page of backupPages(choice, range))
+    yield { ...page, keyValues: page.keyValues.filter(({ key }) => has?.(key) ?? true) };
 }

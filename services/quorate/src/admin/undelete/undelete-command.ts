@@ -21,13 +21,11 @@ import { bringBack, endedLeases, keysText, needsLease } from "./undelete-writes"
 import { deletionWarning, isEncrypted } from "./kubernetes-objects";
 import { missingKeys } from "./missing-keys";
 import { undo, type UndoFlags } from "./undo";
-import { UNDO_LIMITS } from "./undo-plan";
+import { HISTORY_READ_MS, UNDO_LIMITS } from "./undo-plan";
 import { printWarning } from "../../output/print-warning";
 import { wholeNumber } from "../../terminal/whole-number";
 
 type UndeleteFlags = Omit<UndoFlags, "asOf"> & { readonly asOf?: string };
-
-const READ_MS = 300_000;
 
 export function undeleteCommand(): Command {
   return keyOptions(clusterCommand("undelete"))
@@ -134,7 +132,7 @@ interface Found {
 async function inHistory(range: KeyRange, after: number | undefined, client: QuorateClient): Promise<Found> {
   const deleted = await client.deletedKeys(range, {
     limit: UNDO_LIMITS.keys,
-    timeoutMs: READ_MS,
+    timeoutMs: HISTORY_READ_MS,
     times: true,
   });
   const chosen = choose(deleted, after);

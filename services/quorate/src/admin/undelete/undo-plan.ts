@@ -1,4 +1,4 @@
-import { equalBytes } from "@quorate/base";
+import { binaryString, equalBytes } from "@quorate/base";
 import type { KeyValue, QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
@@ -29,25 +29,28 @@ export interface UndoPlan {
   readonly newer: number;
   /** True if an earlier plan's revision is compacted, so that nothing tells which keys were deleted after it. */
   readonly missesDeletions: boolean;
+  /** True if the keys come from backups with another cluster id. */
+  readonly isOfOtherCluster: boolean;
 }
 
 /** The values are in memory until they are written. */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
+export const HISTORY_READ_MS = 300_000;
 
-type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive">;
+type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "deletedKeys">;
 
 /**
  * Decides what happens to one key; `undefined` if it is as it was.
  *
- * @param existedAtPlan Tells a key that was deleted after the plan from one that the plan was to bring back.
+ * @param wasDeletedLater True if the key was deleted after the plan, also if it was missing at the plan and written in between.
  */
 export function actionFor(
   past: KeyValue,
   current: KeyValue | undefined,
-  { plannedAt, existedAtPlan }: { readonly plannedAt: number; readonly existedAtPlan: boolean },
+  { plannedAt, wasDeletedLater }: { readonly plannedAt: number; readonly wasDeletedLater: boolean },
 ): UndoAction | undefined {
   if (current !== undefined && isAsBefore(current, past)) return undefined;
-  if (current === undefined ? existedAtPlan : current.modRevision > plannedAt) return "changed";
+  if (current === undefined ? wasDeletedLater : current.modRevision > plannedAt) return "changed";
   // Its owner has given the place up. If it came back, it would block the others.
   if (past.lease !== 0n && needsLease(past)) return "leased";
   return current === undefined ? "create" : "overwrite";
@@ -70,11 +73,13 @@ export async function planUndo(
   client: Client,
 ): Promise<UndoPlan> {
   const steps: UndoStep[] = [];
-  let [pastRevision, now, unchanged, existing, bytes, canLookBack] = [0, 0, 0, 0, 0, false];
+  let [pastRevision, now, unchanged, existing, bytes] = [0, 0, 0, 0, 0];
+  let deletedLater: ReadonlySet<string> | undefined;
+  let pastClusterId: bigint | undefined;
   const read = (key: Uint8Array, revision: number) =>
     withRetries((options) => client.get(key, { ...options, revision }));
   for await (const page of pages) {
-    pastRevision = page.revision;
+    [pastRevision, pastClusterId] = [page.revision, page.clusterId];
     // Only now, because the first page of a backup may take so long that this revision would be compacted.
     if (now === 0) {
       now = await currentRevision(selection, client);
@@ -82,17 +87,16 @@ export async function planUndo(
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
         );
-      canLookBack = earlierPlanAt !== undefined && (await isReadable(earlierPlanAt, selection, client));
+      if (earlierPlanAt !== undefined) deletedLater = await deletedAfter(earlierPlanAt, selection, client);
     }
     const plannedAt = earlierPlanAt ?? now;
     const compared = page.keyValues.map(async (past) => {
       const current = await read(past.key, now);
-      const existedAtPlan =
-        current === undefined && canLookBack && (await read(past.key, plannedAt)) !== undefined;
+      const wasDeletedLater = deletedLater?.has(binaryString(past.key)) === true;
       return {
         past,
         modRevision: current?.modRevision ?? 0,
-        action: actionFor(past, current, { plannedAt, existedAtPlan }),
+        action: actionFor(past, current, { plannedAt, wasDeletedLater }),
       };
     });
     for (const { past, modRevision, action } of await Promise.all(compared)) {
@@ -115,8 +119,28 @@ export async function planUndo(
     steps: await withoutEndedLeases(steps, client),
     unchanged,
     newer,
-    missesDeletions: earlierPlanAt !== undefined && !canLookBack,
+    missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
+    isOfOtherCluster: pastClusterId !== undefined && pastClusterId !== (await clusterIdOf(selection, client)),
   };
+}
+
+/** Returns the keys as binary strings; `undefined` if the history can't tell all of them. */
+async function deletedAfter(
+  revision: number,
+  selection: KeySelection,
+  client: Client,
+): Promise<ReadonlySet<string> | undefined> {
+  if (!(await isReadable(revision, selection, client))) return undefined;
+  const options = { limit: UNDO_LIMITS.keys, timeoutMs: HISTORY_READ_MS };
+  const { keys, more, compactRevision } = await client.deletedKeys(selection.range, options);
+  const later = keys.filter((key) => key.revision > revision);
+  const isIncomplete = compactRevision > revision || (more && later.length === keys.length);
+  return isIncomplete ? undefined : new Set(later.map(({ key }) => binaryString(key)));
+}
+
+async function clusterIdOf({ range }: KeySelection, client: Client): Promise<bigint> {
+  return (await withRetries((options) => client.range(range, { ...options, limit: 1, keysOnly: true })))
+    .header.clusterId;
 }
 
 export function isWrite({ action }: UndoStep): boolean {

@@ -92,7 +92,7 @@ describe("the writes of an undo", () => {
 
 describe("an undo", () => {
   it("doesn't bring back a place in a lock, even if its lease lives", () => {
-    const plan = { plannedAt: 10, existedAtPlan: false };
+    const plan = { plannedAt: 10, wasDeletedLater: false };
     expect(actionFor(keyValue("locks/a/2a", { lease: 0x2an }), undefined, plan)).toBe("leased");
     expect(actionFor(keyValue("shards/0"), undefined, plan)).toBe("create");
   });

@@ -14,15 +14,21 @@ type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
  * They are written in the order in which they were once created, and many at one revision. So an object of Kubernetes comes back after its
  * namespace and its owner. Otherwise the garbage collector would delete it, or a controller would replace it by one with another UID.
  *
+ * @param progress Called after each transaction but the last.
  * @returns The steps, each with what was really done.
  */
-export async function carryOut(steps: readonly UndoStep[], client: Client): Promise<UndoStep[]> {
+export async function carryOut(
+  steps: readonly UndoStep[],
+  client: Client,
+  progress?: () => void,
+): Promise<UndoStep[]> {
   const done = steps.filter((step) => !isWrite(step));
   let [batch, bytes]: [UndoStep[], number] = [[], 0];
   for (const step of steps.filter(isWrite).sort((a, b) => a.past.createRevision - b.past.createRevision)) {
     const size = 2 * step.past.key.length + step.past.value.length;
     if (batch.length === BATCH.keys || bytes + size > BATCH.bytes) {
       pushAll(done, await write(batch, client));
+      progress?.();
       [batch, bytes] = [[], 0];
     }
     batch.push(step);

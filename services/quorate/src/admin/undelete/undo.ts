@@ -1,6 +1,6 @@
 /** `quorate undelete --as-of`: puts keys back as they were at a time or a revision. */
 import { targetAddressOf } from "@quorate/backup-agent";
-import { textOf } from "@quorate/base";
+import { crc32, textOf, utf8 } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
 import type { OutputFlags } from "../../connection/cluster-command";
@@ -35,8 +35,11 @@ export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> 
   readonly yes?: boolean;
 }
 
-/** A plan's name pins both its revisions, because the history forgets times as they age. */
-const PLAN_NAME = /^(?<source>history|backups)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})$/;
+/** A plan's name pins both its revisions, because the history forgets times as they age. It ends with a checksum of the keys and the time. */
+const PLAN_NAME =
+  /^(?<source>history|backups)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<asked>[0-9a-f]{4})$/;
+/** A write that takes longer than so many milliseconds is mentioned, because its retries may take minutes. */
+const SLOW_WRITE_MS = 5000;
 const ACTION_TEXTS: Readonly<Record<UndoAction, string>> = {
   create: "create",
   overwrite: "overwrite",
@@ -51,10 +54,9 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     throw usageError("--as-of chooses the state, so leave out --rev, --backup, --to-revision and --to-time.");
   const namespace = namespaceOf(key, flags);
   const selection = namespace ? keysOf(namespace) : { range: keyRange(key!, flags) };
-  const [moment, earlier] = [
-    momentOf(flags.asOf),
-    flags.plan === undefined ? undefined : planNamed(flags.plan),
-  ];
+  const moment = momentOf(flags.asOf);
+  const asked = checksumOf(selection, namespace, moment);
+  const earlier = flags.plan === undefined ? undefined : planNamed(flags.plan, asked);
   await withClient(flags, async (client, { cluster }) => {
     const request = {
       moment: earlier?.source === "history" ? { revision: earlier.past } : moment,
@@ -65,16 +67,42 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     };
     const past = await pastKeys(request, client);
     const plan = await planUndo(past.pages, selection, earlier?.plannedAt, client).catch(explainCompaction);
-    if (
-      earlier !== undefined &&
-      (plan.pastRevision !== earlier.past || ("revision" in moment && moment.revision !== earlier.past))
-    )
+    if (earlier !== undefined && plan.pastRevision !== earlier.past)
       throw new CommandError(
         `--as-of doesn't lead to revision ${earlier.past} of that plan. Nothing was changed. Leave --plan out.`,
       );
-    await show(plan, past, { format, namespace, flags }, client);
-    if (flags.yes === true) report(await carryOut(plan.steps, client));
+    const name = `${past.source}-${plan.pastRevision}-${plan.plannedAt}-${asked}`;
+    await show(plan, past, { name, format, namespace, flags }, client);
+    if (flags.yes === true) report(await write(plan, name, client));
   });
+}
+
+function checksumOf(
+  { range: { start, end } }: KeySelection,
+  namespace: Namespace | undefined,
+  moment: Moment,
+): string {
+  const asked = JSON.stringify([[...start], end && [...end], namespace?.name, moment]);
+  return (crc32(utf8(asked)) & 0xffff).toString(16).padStart(4, "0");
+}
+
+/** @throws {CommandError} The cluster has failed, perhaps after some of the writes. */
+async function write({ steps }: UndoPlan, name: string, client: QuorateClient): Promise<UndoStep[]> {
+  const slow = setTimeout(
+    () => process.stderr.write(textLine("The cluster is slow to answer. Still trying ...")),
+    SLOW_WRITE_MS,
+  );
+  try {
+    return await carryOut(steps, client, () => slow.refresh());
+  } catch (error) {
+    if (error instanceof QuorateError)
+      process.stderr.write(
+        textLine(`Some keys may be back already. To finish, repeat the command with: --plan ${name}`),
+      );
+    throw error;
+  } finally {
+    clearTimeout(slow);
+  }
 }
 
 function namespaceOf(key: Uint8Array | undefined, flags: UndoFlags): Namespace | undefined {
@@ -103,14 +131,21 @@ export function momentOf(text: string, now = Date.now()): Moment {
   return { time };
 }
 
-function planNamed(name: string): {
+function planNamed(
+  name: string,
+  checksum: string,
+): {
   readonly source: string;
   readonly past: number;
   readonly plannedAt: number;
 } {
-  const { source, past, plannedAt } = PLAN_NAME.exec(name)?.groups ?? {};
+  const { source, past, plannedAt, asked } = PLAN_NAME.exec(name)?.groups ?? {};
   if (source === undefined)
     throw usageError(`"${name}" is not the name of a plan. Run the command without --plan to get one.`);
+  if (asked !== checksum)
+    throw usageError(
+      "That plan was made for other keys, or for another --as-of. Nothing was changed. Give the same again, or leave --plan out.",
+    );
   return { source, past: Number(past), plannedAt: Number(plannedAt) };
 }
 
@@ -121,7 +156,7 @@ async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: str
   const from = flags.from ?? (await agentTarget(flags));
   if (from === undefined)
     throw new CommandError(
-      `${why}, and no backup agent answers here. Name the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`,
+      `${why}, and no backup agent answers this command. Give a member's --data-dir to reach one, or name the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`,
     );
   process.stderr.write(textLine(`Reading the backups in ${from} ...`));
   return {
@@ -155,14 +190,19 @@ async function show(
   plan: UndoPlan,
   { source, notes }: PastKeys,
   {
+    name,
     format,
     namespace,
     flags,
-  }: { readonly format: OutputFormat; readonly namespace: Namespace | undefined; readonly flags: UndoFlags },
+  }: {
+    readonly name: string;
+    readonly format: OutputFormat;
+    readonly namespace: Namespace | undefined;
+    readonly flags: UndoFlags;
+  },
   client: QuorateClient,
 ): Promise<void> {
-  const { pastRevision, plannedAt, steps, unchanged } = plan;
-  const name = `${source}-${pastRevision}-${plannedAt}`;
+  const { steps, unchanged } = plan;
   process.stdout.write(renderPlan(plan, name, format));
   const writes = steps.filter(isWrite);
   const lines = [
@@ -173,7 +213,7 @@ async function show(
   if (steps.length + unchanged === 0)
     lines.push(
       namespace
-        ? `No key below ${namespace.prefix} belonged to ${namespace.name} then. If the API server has another --etcd-prefix, give it as the key.`
+        ? `No key below ${namespace.prefix} belonged to ${namespace.name} then. Check the name, or choose an earlier --as-of. If the API server has another --etcd-prefix, give it as the key.`
         : `No such key existed then.${flags.prefix === true ? "" : " For all keys that begin with it, add --prefix."}`,
     );
   if (writes.length > 0)
@@ -191,13 +231,18 @@ async function show(
 }
 
 export function summaryOf(
-  { pastRevision, steps, unchanged, newer, missesDeletions }: UndoPlan,
+  { pastRevision, steps, unchanged, newer, missesDeletions, isOfOtherCluster }: UndoPlan,
   source: PastKeys["source"],
 ): string[] {
   const count = (action: UndoAction): number => steps.filter((step) => step.action === action).length;
   const [leased, changed] = [count("leased"), count("changed")];
   return [
     `Back to revision ${pastRevision}, from the ${source}: ${keysText(count("create"))} to create, ${count("overwrite")} to overwrite, ${unchanged} unchanged.`,
+    ...(isOfOtherCluster
+      ? [
+          "These backups have another cluster id than this cluster. That is right only if it was restored or recovered since.",
+        ]
+      : []),
     ...(leased > 0
       ? [`${keysText(leased)} can't come back: the lease has expired, or the key is a place in a lock.`]
       : []),
