@@ -19,7 +19,7 @@ const usage = `Measures jobs and transactions of the client library, beside Bull
   --calls N    jobs or calls of each measurement (6000)
   --only LIST  of ${Object.keys(SERVERS).join(",")}`;
 
-/** The calls or handlers that run at once, in all processes together. */
+/** The calls or handlers that run at once. */
 const CALLERS = 100;
 const PROCESSES = 10;
 const LONE_JOBS = 20;
@@ -30,7 +30,6 @@ const [ADDED, WORKED, LONE] = [
   "jobs taken and finished",
   "a lone job from add to its handler, ms",
 ];
-const SPREAD = `the same by ${PROCESSES} processes`;
 
 /** A process of the application. It takes one call at a time. */
 class Remote implements AsyncDisposable {
@@ -67,9 +66,11 @@ async function measure({ address, pids }: Servers, all: readonly Remote[], calls
         (1000 * usedSince(before[at]!, threadUsage(of)).get("all")!.cpuMs) / calls;
   };
   await row(ADDED, () => first.ask("call", "add", CALLERS, calls));
-  await row(WORKED, () => drain([first], calls));
-  await first.ask("call", "add", CALLERS, calls);
-  await row(SPREAD, () => drain(all, calls));
+  await row(WORKED, () => drain([first], CALLERS, calls));
+  for (const concurrency of [CALLERS, CALLERS / PROCESSES]) {
+    await first.ask("call", "add", CALLERS, calls);
+    await row(`the same by ${PROCESSES} processes × ${concurrency}`, () => drain(all, concurrency, calls));
+  }
   if (address.kind === "quorate")
     for (const name of ["put", "transact on 100 keys", "transact on one key"] as const)
       await row(name, () => first.ask("call", name, CALLERS, calls));
@@ -81,8 +82,8 @@ async function measure({ address, pids }: Servers, all: readonly Remote[], calls
 }
 
 /** @returns Jobs a second, without the start of the workers and the last jobs. */
-async function drain(workers: readonly Remote[], jobs: number): Promise<number> {
-  await Promise.all(workers.map((worker) => worker.ask("work", CALLERS / workers.length)));
+async function drain(workers: readonly Remote[], concurrency: number, jobs: number): Promise<number> {
+  await Promise.all(workers.map((worker) => worker.ask("work", concurrency)));
   await eventually("the jobs", { withinMs: 600_000, everyMs: 250 }, async () => {
     const counts = await Promise.all(workers.map((worker) => worker.ask("handled")));
     return counts.reduce((sum, count) => sum + count) >= jobs;
