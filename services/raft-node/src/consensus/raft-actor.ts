@@ -264,8 +264,8 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   #propose(message: Extract<RaftMessage, { kind: "propose" }>): void {
-    const { requester, expectedTerm, data } = message;
-    if (this.#handedToApply - this.#position.index > this.options.applyBacklogMax) {
+    const { requester, expectedTerm, data, passesBacklog } = message;
+    if (passesBacklog !== true && this.#handedToApply - this.#position.index > this.options.applyBacklogMax) {
       requester.span?.end("overloaded");
       return requester.answer(refusal("overloaded", this.#leadership));
     }

@@ -152,7 +152,8 @@ export class ApplyFailures {
     const { raft, view } = this.dependencies;
     if (!this.#isDue(`report ${memberId} ${index} ${attempt}`)) return;
     const bytes = encodeApplyReport(report);
-    raft.tell(ownProposal(view().raft.term, [{ kind: "apply-report", bytes }], () => undefined));
+    const proposal = ownProposal(view().raft.term, [{ kind: "apply-report", bytes }], () => undefined);
+    raft.tell({ ...proposal, passesBacklog: true });
   }
 
   #isDue(what: string): boolean {

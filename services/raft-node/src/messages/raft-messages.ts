@@ -33,6 +33,8 @@ export type RaftMessage =
   /** `data` becomes the payload of a log entry, so it must not share memory with the receive buffer. */
   | {
       readonly kind: "propose";
+      /** Accepted although too many entries wait to be applied, because they may be waiting for this one. */
+      readonly passesBacklog?: true;
       readonly expectedTerm: Term;
       readonly data: Uint8Array;
       readonly requester: Requester;
@@ -102,7 +104,7 @@ export function ownProposal(
   commands: readonly RawCommand[],
   answer: Requester["answer"],
   span?: RequestSteps,
-): RaftMessage {
+): Extract<RaftMessage, { kind: "propose" }> {
   return {
     kind: "propose",
     expectedTerm: term,
