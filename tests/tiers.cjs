@@ -64,6 +64,16 @@ const NOT_IN_GATE = ["tests/compatibility/membership/long-walk.spec.ts"];
 /** These suites first build the release or the images. They have a part of their own in `.ci/run --all`, so that only one part does that. */
 const PACKAGING = ["tests/release/", "tests/containers/"];
 
+/** `npm run test:portable` repeats these specs of other tiers on the portable RocksDB, which is the one that a release ships. */
+const PORTABLE = [
+  "libs/storage-rocksdb/",
+  "tests/integration/storage-",
+  "tests/faults-shim/power-loss.spec.ts",
+  "tests/faults-shim/failing-disks.spec.ts",
+  "tests/chaos/first-round.spec.ts",
+  "tests/chaos/other-rounds.spec.ts",
+];
+
 /** These specs stand beside quick ones, but are slow. They belong to `system`, so that `npm test` and the gate stay short. */
 const NOT_QUICK = [
   "libs/backup/src/blobs/s3-blob-store.spec.ts",
@@ -94,6 +104,7 @@ const tierOf = (path) =>
  * @param path Relative to the workspace.
  */
 exports.runs = (tier, path) => {
+  if (tier === "portable") return isIn(PORTABLE, path);
   const own = tierOf(path);
   if (tier === own) return true;
   if (["kubernetes", "memory", "processors"].includes(own)) return false;

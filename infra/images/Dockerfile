@@ -34,14 +34,13 @@ VOLUME /data
 
 # From the sources. This stage comes last because a builder without BuildKit runs every stage above its target.
 FROM ${BASE} AS build
-# For the processors that RocksDB must be compiled for.
-RUN [ "$(uname -m)" = x86_64 ] && grep -q 'pclmulqdq.*avx2' /proc/cpuinfo || \
-  { apt-get update && apt-get install -y --no-install-recommends g++ make libzstd-dev; }
+# This image gets the portable RocksDB, as those of a release do.
+RUN apt-get update && apt-get install -y --no-install-recommends g++ make libzstd-dev
 WORKDIR /src
 COPY . .
 # The sources come without .git, so `--build-arg QUORATE_COMMIT=...` tells the commit that the programs report.
 ARG QUORATE_COMMIT=unknown
-RUN node infra/scripts/prepare.mjs programs && node infra/images/bundle-programs.mjs /bundle
+RUN node infra/scripts/prepare.mjs programs && node infra/images/bundle-programs.mjs /bundle --portable
 
 FROM runtime
 COPY --from=build /bundle/programs/ /

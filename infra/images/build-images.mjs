@@ -2,6 +2,7 @@
 // `quorate/etcd:local`, which replaces etcd's image.
 //   node infra/images/build-images.mjs [--base IMAGE] [--broker IMAGE] [--tag NAME]
 // Without --base and --broker no registry is needed: both are made of local files, as `quorate-base:local` and `quorate-nats:local`.
+// The image gets the RocksDB that this checkout runs, because the gate of CI builds it and has no time to compile another.
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
@@ -50,13 +51,8 @@ try {
 /** Node, and a shell, which ends a member's broker together with the member. */
 async function makeBase(root) {
   mkdirSync(root);
-  const { node, shell, engines, natsServer, system } = given ?? (await ownPlatform());
-  layOutBase(
-    root,
-    { "/usr/local/bin/node": node, "/bin/sh": shell },
-    [...Object.values(engines), natsServer],
-    system,
-  );
+  const { node, shell, engine, natsServer, system } = given ?? (await ownPlatform());
+  layOutBase(root, { "/usr/local/bin/node": node, "/bin/sh": shell }, [engine, natsServer], system);
   const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
   tell(BASE, await importImage(BASE, root, [`ENV PATH=${path}`, 'CMD ["node"]'], ARCHITECTURES[arch]));
 }

@@ -1,11 +1,13 @@
 // Bundles each program with all that it imports, so that the image needs no node_modules.
-//   node infra/images/bundle-programs.mjs FOLDER     for the Dockerfile beside this
+//   node infra/images/bundle-programs.mjs FOLDER [--portable]     for the Dockerfile beside this
+// With --portable, the programs get the portable RocksDB. Without it, they get the one that this checkout runs.
 import { chmodSync, copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "../release/licences.mjs";
-import { ownLibraries, placeEngines } from "../release/platforms.mjs";
+import { isPrebuilt, ownLibraries, placeEngine } from "../release/platforms.mjs";
 import { bundleProgram, PARTS, PROGRAMS, TELEMETRY, THREADS } from "../scripts/bundle-programs.mjs";
 import { root } from "../scripts/projects.mjs";
 
@@ -42,9 +44,10 @@ export async function bundlePrograms(folder, libraries) {
     alias: { koffi: createRequire(join(root, "services/quorate/package.json")).resolve("koffi") },
     plugins: [koffiBinding(libraries)],
   });
-  placeEngines(libraries.engines, programs);
+  placeEngine(libraries, programs);
   copyFileSync(join(root, "LICENSE"), join(programs, "LICENSE"));
-  writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + nativeLicences(libraries.arch));
+  const native = nativeLicences(libraries.arch, { prebuilt: isPrebuilt(libraries.engine) });
+  writeFileSync(join(programs, LICENCES_FILE), packageLicences(packages) + native);
   const commands = join(folder, "programs/usr/local/bin");
   mkdirSync(commands, { recursive: true });
   for (const name of COMMANDS) {
@@ -60,10 +63,14 @@ export async function bundlePrograms(folder, libraries) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const [folder] = process.argv.slice(2);
+  const { values, positionals } = parseArgs({
+    options: { portable: { type: "boolean" } },
+    allowPositionals: true,
+  });
+  const [folder] = positionals;
   if (folder === undefined) {
     console.error("Say where to: node infra/images/bundle-programs.mjs FOLDER");
     process.exit(2);
   }
-  await bundlePrograms(resolve(folder), ownLibraries());
+  await bundlePrograms(resolve(folder), ownLibraries(values));
 }

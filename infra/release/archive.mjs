@@ -14,7 +14,7 @@ import { basename, join } from "node:path";
 import { root } from "../scripts/projects.mjs";
 import { LICENCES_FILE, nativeLicences, packageLicences } from "./licences.mjs";
 import { manualPages } from "./manual-pages.mjs";
-import { placeEngines } from "./platforms.mjs";
+import { placeEngine } from "./platforms.mjs";
 import { run, tell } from "./run.mjs";
 import { SBOM_FILE, sbomOf } from "./sbom.mjs";
 import { SHIPPED } from "./shipped-programs.mjs";
@@ -26,7 +26,7 @@ file=$(readlink -f "$0")
 here=\${file%/*}
 QUORATE_CALLED_AS=\${0##*/} PATH="$here:$PATH" exec "$here/../lib/node_modules/quorate/services/quorate/bin/quorate" "$@"
 `;
-/** Parts of the dependencies that only their builds, or other systems, need. */
+/** Parts of the dependencies that only their builds, or other systems, need. The portable RocksDB replaces the prebuilt one. */
 const NEEDLESS = {
   quorate: ["infra"], // the archive has the units at its top
   "@nxtedition/rocksdb": ["deps", "prebuilds.zip", "prebuilds", "binding.cc", "build.sh"],
@@ -41,7 +41,7 @@ const NEEDLESS = {
  * @param packed Path of the npm package, which brings the native libraries as dependencies.
  * @returns The folder.
  */
-export async function layOutProgram(work, packed, { arch, node, natsServer, engines }) {
+export async function layOutProgram(work, packed, { arch, node, natsServer, engine }) {
   const folder = join(work, `quorate-${VERSION}-linux-${arch}`);
   const bin = join(folder, "bin");
   const lib = join(folder, "lib");
@@ -51,7 +51,7 @@ export async function layOutProgram(work, packed, { arch, node, natsServer, engi
   const flags = ["--silent", "--no-audit", "--no-fund", "--ignore-scripts", `--cpu=${arch}`];
   await run("npm", ["install", ...flags, packed], { cwd: lib });
   const modules = join(lib, "node_modules");
-  placeEngines(engines, join(modules, "quorate"));
+  placeEngine({ arch, engine }, join(modules, "quorate"));
   cpSync(node, join(modules, "quorate/services/quorate/runtime/node"));
   for (const [name, paths] of Object.entries(NEEDLESS))
     for (const path of paths) rmSync(join(modules, name, path), { recursive: true, force: true });

@@ -16,13 +16,14 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ARCHITECTURES } from "../images/docker.mjs";
+import { engines } from "../scripts/engine.mjs";
 import { root } from "../scripts/projects.mjs";
 import { ensureNatsServer } from "../scripts/nats-server.mjs";
 import { archive, layOutProgram } from "./archive.mjs";
 import { debianPackage } from "./debian.mjs";
 import { image } from "./image.mjs";
 import { pack } from "./packages.mjs";
-import { nameFor, ownPlatform, releasePlatform } from "./platforms.mjs";
+import { nameFor, releasePlatform } from "./platforms.mjs";
 import { SBOM_FILE } from "./sbom.mjs";
 import { SHIPPED_TEXT } from "./shipped-programs.mjs";
 import { VERSION } from "./version.mjs";
@@ -99,12 +100,23 @@ function chosen(flag, all) {
   process.exit(2);
 }
 
+/** Returns whether RocksDB could be compiled for this machine. If not, the release fails only if a flag has asked for such files. */
+function compileOwnEngine() {
+  try {
+    engines().compiledEngine(process.arch);
+    return true;
+  } catch (error) {
+    console.error(
+      `Cannot make the archive, the Debian package or the images for ${process.arch}. ${error.message}`,
+    );
+    if (options.arch !== undefined || options.only !== undefined) process.exitCode = 1;
+    return false;
+  }
+}
+
 async function makeFiles(program, arch) {
-  const platform = await releasePlatform(arch, join(work, arch)).catch((error) => {
-    if (options.arch !== undefined || arch !== "x64" || arch !== process.arch) throw error;
-    console.error(`The files for x64 will need AVX2. ${error.message}`);
-    return ownPlatform();
-  });
+  if (arch === process.arch && !compileOwnEngine()) return;
+  const platform = await releasePlatform(arch, join(work, arch));
   const jobs = [makePackages(program, platform), parts.includes("image") && image(folder, platform)];
   await Promise.allSettled(jobs); // the next architecture must not begin while one of them still runs
   await Promise.all(jobs);

@@ -22,8 +22,12 @@ export function packageLicences(folders) {
   return [...new Set([...new Set(folders)].map(packageSection))].sort().join("");
 }
 
-/** Returns the sections for the programs and native libraries that the archive, the Debian package and the image bring along. */
-export function nativeLicences(arch) {
+/**
+ * Returns the sections for the programs and native libraries that the archive, the Debian package and the image bring along.
+ *
+ * @param options `prebuilt`: RocksDB is the prebuilt one, which contains more libraries.
+ */
+export function nativeLicences(arch, { prebuilt = false } = {}) {
   const ownNode = `node-linux-${process.arch}`;
   const native = [ownNode, "@nxtedition/rocksdb", "koffi"].map((name) => `node_modules/${name}`);
   return [
@@ -38,6 +42,7 @@ export function nativeLicences(arch) {
     ),
     section("nats-server, and the libraries that are linked into it and into RocksDB", [
       read("infra/release/linked-libraries.txt"),
+      ...(prebuilt ? [read("infra/images/prebuilt-libraries.txt")] : []),
     ]),
   ].join("");
 }

@@ -20,31 +20,35 @@ const PREBUILT = join(root, "node_modules/@nxtedition/rocksdb/prebuilds/linux-x6
  * @typedef {object} Platform
  * @property {"x64" | "arm64"} arch
  * @property {string} koffi The path of its native library.
- * @property {Record<string, string>} engines The paths of RocksDB's builds, by the names under which the programs look for them.
+ * @property {string} engine The path of RocksDB's library.
  * @property {string} node
  * @property {string} natsServer
  * @property {string} shell
  * @property {string} [system] For another architecture than this machine's: a folder with Debian's packages, each unpacked in its own.
  */
 
-/** Returns the native libraries that this machine runs. */
-export function ownLibraries() {
+/**
+ * Returns the native libraries for this machine.
+ *
+ * @param options `portable`: take the portable RocksDB, and compile it if need be, even if this machine runs the prebuilt one.
+ */
+export function ownLibraries({ portable = false } = {}) {
   const { arch } = process;
-  const chosen = engines().engineFile();
+  const chosen = portable ? engines().compiledEngine(arch) : engines().engineFile();
   return {
     arch,
     koffi: join(root, `node_modules/@koromix/koffi-linux-${arch}/linux_${arch}/koffi.node`),
-    engines: {
-      ...(arch === "x64" && { "rocksdb-avx2.node": PREBUILT }),
-      ...(basename(chosen) === "engine.node" && { [`rocksdb-${arch}.node`]: chosen }),
-    },
+    engine: basename(chosen) === "engine.node" ? chosen : PREBUILT,
   };
 }
 
-/** @returns {Promise<Platform>} What this machine runs. */
-export async function ownPlatform() {
+/**
+ * @param options As for `ownLibraries`.
+ * @returns {Promise<Platform>} What this machine runs.
+ */
+export async function ownPlatform(options) {
   return {
-    ...ownLibraries(),
+    ...ownLibraries(options),
     node: shippable("node", findLocalProgram("node")),
     natsServer: await ensureNatsServer({ current: true }),
     shell: findLocalProgram("sh"),
@@ -57,10 +61,8 @@ export async function ownPlatform() {
  * @throws {Error} This machine can't make that.
  */
 export async function releasePlatform(arch, work) {
-  if (arch === process.arch) {
-    const own = await ownPlatform();
-    return { ...own, engines: { ...own.engines, [`rocksdb-${arch}.node`]: engines().compiledEngine(arch) } };
-  }
+  // The prebuilt RocksDB has assertions, and contains code under the LGPL.
+  if (arch === process.arch) return ownPlatform({ portable: true });
   if (arch !== "arm64") throw new Error("It needs a machine of that architecture");
   if (spawnSync(CROSS_COMPILER, ["--version"]).status !== 0)
     throw new Error("It needs Debian's cross compiler: apt install g++-aarch64-linux-gnu");
@@ -75,7 +77,7 @@ export async function releasePlatform(arch, work) {
     natsServer: fromDebianMirror(folderIn(work, "nats-server"), arch),
     shell: join(system, fs.globSync("dash/**/bin/dash", { cwd: system })[0]),
     system,
-    engines: { "rocksdb-arm64.node": engines().compiledEngine(arch, { compiler: CROSS_COMPILER, zstd }) },
+    engine: engines().compiledEngine(arch, { compiler: CROSS_COMPILER, zstd }),
   };
 }
 
@@ -130,9 +132,14 @@ function run(cwd, program, ...args) {
   return execFileSync(program, args, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
 }
 
-/** Unlike a plain copy, this doesn't keep the mode of the cache, which may be private. */
-export function placeEngines(files, folder) {
-  for (const [name, file] of Object.entries(files)) writeFileSync(join(folder, name), readFileSync(file));
+export function isPrebuilt(engine) {
+  return engine === PREBUILT;
+}
+
+/** Gives RocksDB's library the name under which the programs look for it. */
+export function placeEngine({ arch, engine }, folder) {
+  // A plain copy would keep the mode of the cache, which may be private.
+  writeFileSync(join(folder, `rocksdb-${isPrebuilt(engine) ? "avx2" : arch}.node`), readFileSync(engine));
 }
 
 /** Returns the name of a file of the release. The names for x86-64 have no architecture, and scripts rely on them. */

@@ -32,6 +32,12 @@ describe("the programs in the image", () => {
     );
   });
 
+  it("name libiberty among their licences only if they have the prebuilt RocksDB", () => {
+    const programs = join(folder.path, "programs/opt/quorate");
+    const licences = readFileSync(join(programs, "THIRD-PARTY-LICENSES.txt"), "utf8");
+    expect(licences.includes("libiberty")).toBe(readdirSync(programs).includes("rocksdb-avx2.node"));
+  });
+
   it.each(["raft-node", "kv-gateway", "watch-fanout", "backup-agent"])(
     "print the version of %s",
     async (name) => {
@@ -106,6 +112,10 @@ describe("the Dockerfile", () => {
     const offline = lines.slice(0, lines.indexOf("FROM runtime AS bundled"));
     expect(offline.length).toBeGreaterThan(5);
     expect(offline.filter((line) => line.startsWith("RUN "))).toEqual([]);
+  });
+
+  it("compiles the portable RocksDB for the image from the sources", () => {
+    expect(lines).toContainEqual(expect.stringMatching(/^RUN .*bundle-programs\.mjs \S+ --portable$/));
   });
 
   it("runs no program as root or through a shell", () => {

@@ -64,7 +64,7 @@ describe("what a release brings along", () => {
   it("has the licence of each library that is linked into the prebuilt RocksDB", () => {
     const recipe = read("node_modules/@nxtedition/rocksdb/deps/rocksdb/rocksdb.gyp");
     const linked = Array.from(recipe.matchAll(/^ *"\/usr\/lib\/.*\/lib([\w-]+)\.a"/gm), ([, name]) => name!);
-    const licences = read("infra/release/linked-libraries.txt");
+    const licences = read("infra/release/linked-libraries.txt") + read("infra/images/prebuilt-libraries.txt");
     expect(linked).toContain("folly");
     expect(linked.filter((name) => !new RegExp(`^  (lib)?${name}\\b`, "m").test(licences))).toEqual([]);
   });

@@ -11,6 +11,7 @@ import { runToEnd, WITHIN_MS } from "./installed-member";
 import { CLEAN_ENVIRONMENT, install } from "./local-member";
 import { runExamples } from "./page-examples";
 import { BUILD_MS, releaseFile } from "./release-files";
+import { unpackImage } from "./unpack-image";
 
 const ARCHITECTURES = ["arm64", "x64"] as const;
 const START_MS = 120_000;
@@ -49,8 +50,12 @@ describe("a release on other processors", () => {
   });
 
   it("reads the compressed tables of each other engine", async () => {
+    // No archive has the prebuilt engine, so this program finds it among the packages of the checkout.
+    const prebuilt = { node: nodeExecutable, program: join(folder.path, "prebuilt") };
+    mkdirSync(prebuilt.program);
+    symlinkSync(join(repositoryRoot, "node_modules"), join(prebuilt.program, "node_modules"));
     const commands: [string, string][] = [];
-    for (const { node, program } of [archives.arm64, archives.x64, { ...archives.x64, node: nodeExecutable }])
+    for (const { node, program } of [archives.arm64, archives.x64, prebuilt])
       commands.push([node, await bundleInto(program, join(__dirname, "compressed-store.ts"))]);
     for (const [at, writer] of commands.entries()) {
       const store = join(folder.path, `store-${at}`);
@@ -227,22 +232,17 @@ describe("a release on other processors", () => {
     expect(fields).toMatch(/^Architecture: arm64\nDepends: libc6 \(>= 2\.34\).*libstdc\+\+6 \(>= 12\)/);
   });
 
-  // `docker load` would take the name from the image that other specs run, so this test unpacks the layers.
   it.each([
     ["arm64", /image-arm64/, "arm64"],
     ["x64", /image\.tar/, "amd64"],
   ] as const)("has an image for %s whose programs load", async (arch, pattern, architecture) => {
-    const [saved, root] = [join(folder.path, `saved-${arch}`), join(folder.path, `root-${arch}`)];
-    for (const path of [saved, root]) mkdirSync(path);
-    await install(["tar", "-xzf", await releaseFile(pattern), "-C", saved]);
-    const json = (name: string): unknown => JSON.parse(readFileSync(join(saved, name), "utf8"));
-    const [{ Config, Layers }] = json("manifest.json") as [{ Config: string; Layers: string[] }];
-    expect(json(Config)).toMatchObject({ architecture });
-    for (const layer of Layers) await install(["tar", "-xf", join(saved, layer), "-C", root]);
+    const root = join(folder.path, `root-${arch}`);
+    mkdirSync(root);
+    expect(await unpackImage(await releaseFile(pattern), root)).toMatchObject({ architecture });
     const inImage = (path: string, ...words: string[]) =>
       runToEnd([...EMULATORS[arch], "-L", root, join(root, path), ...words], {
         ...CLEAN_ENVIRONMENT,
-        XDG_CACHE_HOME: saved,
+        XDG_CACHE_HOME: join(root, "cache"),
       });
 
     expect((await inImage("bin/sh", "-c", "echo yes")).stdout).toBe("yes\n");

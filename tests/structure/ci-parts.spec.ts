@@ -100,6 +100,10 @@ const PREPARATION = ["install", "npm"];
     expect(mutants.map((line) => line.split(":")[0]).sort()).toEqual(MUTANTS.map(({ name }) => name).sort());
   }, 600_000);
 
+  it("repeat specs on the portable RocksDB in a part of their own", async () => {
+    expect((await call("--all", "portable")).calls).toContainEqual(["npm", "", "run", "test:portable"]);
+  });
+
   it("run all parts with --all, and end with the way to repeat a failed seed", async () => {
     writeFileSync(path("fail.log"), "");
     const { exitCode, stdout } = await call("--all");

@@ -1,5 +1,6 @@
 // RocksDB's binding comes with prebuilt files for macOS, and for Linux on x86-64 with AVX2. Other processors get the portable engine, which
-// is compiled from the same sources. Archives and images bring it along. Elsewhere the first process that needs it compiles it.
+// is compiled from the same sources. The archives, Debian packages and images of a release have only that engine, for all processors.
+// Elsewhere the first process that needs it compiles it.
 /* eslint-disable quorate/no-blocking-calls -- runs once, before a process opens its first database */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -36,10 +37,10 @@ function chooseFile(): string {
     throw new Error(
       "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
     );
-  if (level === "avx2" && existsSync(shipped(level))) return shipped(level);
-  if (level === "avx2" && packageFolder(BINDING.name) !== undefined) return prebuilt();
+  // This comes first, because an archive has the binding's package too, but without its prebuilt file.
   if (existsSync(shipped(arch))) return shipped(arch);
-  return level === "avx2" ? prebuilt() : portable(arch);
+  if (level !== "avx2") return portable(arch);
+  return existsSync(shipped(level)) ? shipped(level) : prebuilt();
 }
 
 function shipped(processor: Architecture | "avx2"): string {

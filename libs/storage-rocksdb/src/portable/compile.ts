@@ -46,7 +46,7 @@ export function compiledEngine(architecture: Architecture, cross?: CrossTools): 
     Math.min(availableParallelism(), Math.floor(process.availableMemory() / COMPILER_BYTES)),
   );
   process.stderr.write(
-    `Compiling RocksDB for ${architecture === "x64" ? "x86-64 without AVX2" : architecture}, once, in ${folder}.\n` +
+    `Compiling RocksDB for ${architecture === "x64" ? "x86-64-v2" : architecture}, once, in ${folder}.\n` +
       `All parts take about ${Math.ceil(COMPILE_MINUTES / jobs)} min on a server, and several times as long on a small board. ` +
       "If you stop it, the next start goes on from there.\n",
   );
