@@ -8,7 +8,9 @@ import { mergeBackups } from "./pieces";
 import { planRetention } from "./retention";
 
 jest.mock("node:zlib", () =>
-  jest.requireActual("../testing/instant-zlib").instantZlib(jest.requireActual("node:zlib")),
+  jest
+    .requireActual<typeof import("../testing/instant-zlib")>("../testing/instant-zlib")
+    .instantZlib(jest.requireActual("node:zlib")),
 );
 jest.setTimeout(120_000);
 

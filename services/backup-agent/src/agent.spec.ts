@@ -1,4 +1,3 @@
-import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, utf8 } from "@quorate/base";
 import {
   BackupRepository,
@@ -18,7 +17,9 @@ import { MINUTE, NOON, SECOND, TestBed } from "../testing/test-bed";
 
 jest.mock("node:zlib", () =>
   jest
-    .requireActual("../../../libs/backup/testing/instant-zlib")
+    .requireActual<typeof import("../../../libs/backup/testing/instant-zlib")>(
+      "../../../libs/backup/testing/instant-zlib",
+    )
     .instantZlib(jest.requireActual("node:zlib")),
 );
 

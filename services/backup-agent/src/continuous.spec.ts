@@ -10,7 +10,9 @@ import { cronSchedule } from "./cron-schedule";
 
 jest.mock("node:zlib", () =>
   jest
-    .requireActual("../../../libs/backup/testing/instant-zlib")
+    .requireActual<typeof import("../../../libs/backup/testing/instant-zlib")>(
+      "../../../libs/backup/testing/instant-zlib",
+    )
     .instantZlib(jest.requireActual("node:zlib")),
 );
 

@@ -86,8 +86,10 @@ describe("jobs that share transactions", () => {
       at < 3 ? job.finish() : job.finish((tx) => tx.put("last", job.text)),
     );
     const outcomes = await bench.settled(Promise.allSettled(finishes));
-    expect(outcomes.map((one) => (one.status === "rejected" ? one.reason : "finished"))).toEqual(
-      times(6, (at) => (at === 1 ? expect.any(ClaimLostError) : "finished")),
+    expect(outcomes).toMatchObject(
+      times(6, (at) =>
+        at === 1 ? { reason: expect.any(ClaimLostError) as unknown } : { status: "fulfilled" },
+      ),
     );
     expect(bench.keysIn("q/jobs/")).toEqual([`q/jobs/${jobs[1]!.id}`]);
     expect((await bench.settled(bench.worker.get("last")))!.version).toBe(3);

@@ -5,6 +5,7 @@
  * But every member must store and decode all candidates, and they would be most of a job's cost. So many takes at once name only the oldest
  * jobs while no rival gets in their way. Among rivals, each names a few more, from a place in the queue that is chosen by chance.
  */
+import { maxOf } from "@quorate/base";
 
 /** Ids of jobs, oldest first. */
 export type Candidates = readonly [string, ...string[]];
@@ -73,7 +74,7 @@ export class TakePlanner {
       else this.#candidatesMax = Math.ceil(this.#candidatesMax / 2);
     }
     const sizes = outcomes.flatMap(({ jobs }) => jobs.map(({ value }) => value.length));
-    if (sizes.length > 0) this.#payloadBytes = Math.max(1, this.#payloadBytes / 4, ...sizes);
+    if (sizes.length > 0) this.#payloadBytes = Math.max(1, this.#payloadBytes / 4, maxOf(sizes));
   }
 
   #candidatesOf(takes: number): number {

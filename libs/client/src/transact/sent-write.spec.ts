@@ -1,8 +1,9 @@
 import { randomChance, randomInteger, randomPick, seededPrng } from "@quorate/base";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { collectWarnings } from "../../testing/warnings";
+import type { QuorateError } from "../errors";
 import type { QuorateClient } from "../quorate-client";
-import type { KeyValue } from "../values/key-value";
+import type { KeyValue, KeyValueFields } from "../values/key-value";
 import type { Transaction } from "./transaction-scope";
 
 const SEEDS = Number(process.env["TRANSACT_SEEDS"] ?? 20);
@@ -15,6 +16,10 @@ async function increment(tx: Transaction, key = "n"): Promise<number> {
 
 function times<T>(count: number, make: (at: number) => T): T[] {
   return Array.from({ length: count }, (_, at) => make(at));
+}
+
+function copyOf(key: KeyValueFields): KeyValueFields {
+  return { ...key };
 }
 
 /** Messages take much longer than the functions of a whole line. */
@@ -50,24 +55,10 @@ describe("calls of one client on a busy key", () => {
     );
   });
 
-  it.each<[string, (found: KeyValue) => () => KeyValue]>([
-    [
-      "copies",
-      (found) =>
-        (
-          (copy) => () =>
-            copy
-        )({ ...found } as KeyValue),
-    ],
-    ["returns", (found) => () => found],
-    [
-      "freezes",
-      (found) =>
-        (
-          (frozen) => () =>
-            frozen
-        )(Object.freeze(found)),
-    ],
+  it.each<[string, (found: KeyValue) => KeyValueFields]>([
+    ["copies", copyOf],
+    ["returns", (found) => found],
+    ["freezes", (found) => Object.freeze(found)],
   ])("see the key as it was stored, if the function %s it", async (_, keep) => {
     const { bench, client } = await slowBench();
     const call = () =>
@@ -76,10 +67,10 @@ describe("calls of one client on a busy key", () => {
         await increment(tx);
         return kept;
       });
-    const seen = (await bench.settled(Promise.all(times(12, call)))).map((kept) => ({ ...kept() }));
+    const seen = (await bench.settled(Promise.all(times(12, call)))).map(copyOf);
     const stored = seen.map(({ modRevision: revision }) => client.get("n", { revision }));
-    expect(seen).toEqual((await bench.settled(Promise.all(stored))).map((key) => ({ ...key })));
-    expect(seen.map(({ text }) => text)).toEqual(times(12, (at) => `${at + 1}`));
+    expect(seen).toEqual((await bench.settled(Promise.all(stored))).map((key) => copyOf(key!)));
+    expect(seen.map(({ version }) => version)).toEqual(times(12, (at) => at + 1));
   });
 
   it("see other keys at the same revision", async () => {
@@ -125,7 +116,9 @@ describe("calls of one client on a busy key", () => {
   it("learn the revision of what they have read although the call before is aborted", async () => {
     const { bench, client } = await slowBench();
     const [before, abort] = [warmUp(client), new AbortController()];
-    const aborted = client.transact(increment, { signal: abort.signal }).catch(({ outcome }) => outcome);
+    const aborted = client
+      .transact(increment, { signal: abort.signal })
+      .catch(({ outcome }: QuorateError) => outcome);
     const last = client.transact(async (tx) => {
       const found = await tx.get("n");
       bench.time.setTimer(50, () => abort.abort());

@@ -249,7 +249,8 @@ export function during<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
 
 /** Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a read. */
 export function assume(tx: Transaction, condition: Condition): void {
-  (tx as TransactionScope).assume(condition);
+  if (!(tx instanceof TransactionScope)) throw new TypeError("A condition must never be dropped");
+  tx.assume(condition);
 }
 
 /** A transaction has 128 operations by default, and one of them writes the marker. */
