@@ -15,7 +15,7 @@ const SERVICES: [string, Parser, RegExp][] = [
   [
     "backup-agent",
     parseAgentOptions,
-    /^(?:target|.*-schedule|time-zone|keep-.*|encryption-key-file|scratch-directory|late-after|bytes-per-second)$/,
+    /^(?:target|continuous|.*-schedule|time-zone|keep-.*|encryption-key-file|scratch-directory|late-after|bytes-per-second)$/,
   ],
 ];
 

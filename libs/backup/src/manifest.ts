@@ -3,7 +3,7 @@ import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
 import type { BackupKey } from "./backup-key";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
-import { PACKED_MARK_LENGTH, packMarks, unpackMarks } from "./packed-marks";
+import { PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
 
 export type BackupKind = "full" | "incremental";
 
@@ -59,13 +59,7 @@ export interface BackupEnd {
   readonly marks: readonly RevisionMark[];
 }
 
-export interface RevisionMark {
-  /** Milliseconds since 1970. */
-  readonly time: number;
-  readonly revision: number;
-  /** Set where a piece of a merged backup ends: its last log entry. */
-  readonly index?: number;
-}
+export type { RevisionMark };
 
 /** The description of a backup, stored beside its data. A backup without a manifest doesn't exist. */
 export interface Manifest extends BackupHead, BackupEnd {

@@ -1,4 +1,10 @@
-import type { RevisionMark } from "./manifest";
+export interface RevisionMark {
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  readonly revision: number;
+  /** Set where a piece of a merged backup ends: its last log entry. */
+  readonly index?: number;
+}
 
 /*
  * A continuous backup has a mark for each second, and a restore reads those of days. So its manifests hold each mark as three short numbers:

@@ -2,7 +2,6 @@ import { EMPTY_BYTES } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { StateView } from "./columns";
 import { leaseInRow, recordKey } from "./lease-rows";
-import type { RestoredRows } from "./restoring/restoring-store";
 import type { LeaseChange } from "./types";
 
 /**
@@ -10,6 +9,12 @@ import type { LeaseChange } from "./types";
  * lease that has ended is empty.
  */
 export const CHANGED_LEASES = "changed-leases";
+
+export interface ChangedLeases {
+  readonly column: string;
+  readonly keys: readonly Uint8Array[];
+  readonly values: readonly Uint8Array[];
+}
 
 /** At least this many changes are kept, and at most twice as many. */
 const CHANGES_KEPT = 5000;
@@ -32,7 +37,7 @@ export class LeaseJournal {
   }
 
   /** Returns the rows of {@link CHANGED_LEASES} for the entries after `index`; `undefined` if some of their changes are forgotten. */
-  rowsAfter(index: number, view: StateView): RestoredRows | undefined {
+  rowsAfter(index: number, view: StateView): ChangedLeases | undefined {
     if (index < this.knownAfter) return undefined;
     const later = this.#changes.slice(this.#changes.findLastIndex((change) => change.index <= index) + 1);
     const keys = [...new Set(later.map(({ id }) => id))].map(recordKey);
@@ -43,7 +48,7 @@ export class LeaseJournal {
 }
 
 /** True if these rows of {@link CHANGED_LEASES} tell more than the time that leases have left, which changes in an idle cluster too. */
-export function grantsOrEndsLease({ keys, values }: RestoredRows, afterIndex: number): boolean {
+export function grantsOrEndsLease({ keys, values }: ChangedLeases, afterIndex: number): boolean {
   return values.some(
     (value, at) => value.length === 0 || leaseInRow(keys[at]!, value)!.sequence > afterIndex,
   );
