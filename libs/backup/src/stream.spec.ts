@@ -135,7 +135,9 @@ describe("a stream of backups", () => {
   it("never continues another stream of its cluster", () => {
     const other = inStream(10, 20, { stream: { id: "00000000000000bb", sinceIndex: 10, pieces: 1 } });
     expect(chainTo([inStream(undefined, 10), other], "newest").revision).toBe(10);
-    expect(() => chainOf([inStream(undefined, 10), other], other.id)).toThrow("no full backup leads to it");
+    expect(() => chainOf([inStream(undefined, 10), other], other.id)).toThrow(
+      "a backup before it is missing",
+    );
   });
 
   it("keeps exactly one of two merges of the same pieces, whoever looks", () => {

@@ -29,7 +29,7 @@ export class Members extends Installation {
     if (service === "backup-agent")
       return [
         ...program,
-        ...profile.agentFlags,
+        ...profile.agentFlags(this.build),
         "--nats-url=nats://127.0.0.1:4223",
         `--broker-credentials=${join(machine.disk, "broker/backup.nkey")}`,
       ];

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { succeed } from "../../harness/child-process";
 import { IssuedCertificates } from "../../harness/issued-certificates";
 import { SMALL_BALLAST } from "../../harness/member-cluster";
-import { nodeExecutable, serviceMain } from "../../harness/repository";
+import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
 import type { Machine } from "./unit";
 
 /** The address of this process, which is the application, the operator and the collector of traces. */
@@ -19,7 +19,9 @@ export const NODE_FLAGS = [
   ...["--auto-heal", "--auto-compaction-mode=periodic", "--auto-compaction-retention=20s"],
   ...SMALL_BALLAST,
 ];
-const BACKUP_SCHEDULES = ["--continuous", "--full-schedule=@every 2m", "--verify-schedule=@every 1m"];
+const CONTINUOUS_BACKUPS = ["--continuous", "--full-schedule=@every 2m"];
+/** The last release has no continuous backup. The upgrade turns it on. */
+const SCHEDULED_BACKUPS = ["--incremental-schedule=@every 3s"];
 
 const COLLECTOR_PORT = 4318;
 export const TRACING = [
@@ -87,8 +89,14 @@ export class Profile {
     return [...this.serverTlsFlags(machine), `--audit-log=${this.auditLogOf(machine)}`];
   }
 
-  get agentFlags(): string[] {
-    return [`--target=${this.path("backups")}`, `--scratch-directory=${this.folder}`, ...BACKUP_SCHEDULES];
+  agentFlags(build: string): string[] {
+    const backups = build === repositoryRoot ? CONTINUOUS_BACKUPS : SCHEDULED_BACKUPS;
+    return [
+      `--target=${this.path("backups")}`,
+      `--scratch-directory=${this.folder}`,
+      ...backups,
+      "--verify-schedule=@every 1m",
+    ];
   }
 
   /** The file from which a process reads its NATS secret. */

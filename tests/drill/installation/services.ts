@@ -38,7 +38,7 @@ export class Services extends Installation {
       ...[`--broker-cert-file=${certFile}`, `--broker-key-file=${keyFile}`],
     ];
     const clientUrl = `https://${this.addressOf(machine.name)}`;
-    if (service === "backup-agent") return [...as("backup"), ...this.profile.agentFlags];
+    if (service === "backup-agent") return [...as("backup"), ...this.profile.agentFlags(this.build)];
     if (service === "watch-fanout") return [...as("fanout"), MEMORY_LIMIT];
     if (service === "kv-gateway")
       return [
