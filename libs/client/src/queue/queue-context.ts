@@ -20,7 +20,8 @@ export interface QueueDependencies extends CommitDependencies {
   /** Like `workerClient`, and still works while the client is being closed. It releases the jobs that are held then. */
   readonly closingClient: RecipeClient;
   readonly clock: Clock;
-  readonly scheduler: Scheduler;
+  /** Default: the system's. */
+  readonly scheduler?: Scheduler;
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;
   readonly expiring: Pick<ExpiringLeases, "write">;
@@ -34,8 +35,8 @@ export interface QueueDependencies extends CommitDependencies {
 export interface QueueContext extends QueueDependencies {
   readonly keys: QueueKeys;
   readonly looseEnds: LooseEnds;
-  /** Lets the commits of `client` share transactions. */
-  readonly commits: SharedCommits;
+  /** Lets the commits of `client` share transactions. Default: each goes alone. */
+  readonly commits?: SharedCommits;
   readonly ttlSeconds: number;
   readonly attemptsMax: number;
   /** Reports a job that this client has moved to `dead`. */

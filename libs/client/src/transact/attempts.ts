@@ -258,7 +258,7 @@ export class Attempts<T> {
     const { plan, keysWritten: keys } = scope;
     return plan.conditions.length > sharing.ownConditionsMax
       ? undefined
-      : sharing.commits.commit({ plan, keys, signal });
+      : sharing.commits?.commit({ plan, keys, signal });
   }
 
   async #commit(

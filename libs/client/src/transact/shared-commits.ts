@@ -6,7 +6,7 @@
  *
  * A part depends on no key that it doesn't write, and no two parts write the same key. So the result is that of one part after the other.
  */
-import type { Scheduler } from "@quorate/base";
+import { systemScheduler, type Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
 import { deferred, type Deferred } from "../calls/deferred";
 import { hasHadNoEffect, isOversized } from "../calls/refusals";
@@ -21,13 +21,13 @@ import { WRITES_MAX } from "./transaction-scope";
 export const SHARING = Symbol("sharing");
 
 export interface Sharing {
-  readonly commits: SharedCommits;
+  readonly commits: SharedCommits | undefined;
   /** How many conditions are on keys that the call writes, and that belong to it alone. A commit with more goes alone. */
   readonly ownConditionsMax: number;
 }
 
 export interface SharedCommitsDependencies extends CommitDependencies {
-  readonly scheduler: Scheduler;
+  readonly scheduler?: Scheduler;
   readonly spans: Pick<ClientSpans, "context">;
 }
 
@@ -56,7 +56,7 @@ export class SharedCommits {
    * @throws As {@link commitWithKnownOutcome} does.
    */
   commit(part: Part): Promise<Decision | undefined> | undefined {
-    const { scheduler, spans } = this.dependencies;
+    const { scheduler = systemScheduler, spans } = this.dependencies;
     // A call has only one trace, so a sampled job needs a call of its own.
     if (isSampled(spans.context())) return undefined;
     const waiting = { ...part, ...deferred<Decision | undefined>() };
