@@ -1,5 +1,6 @@
 import { MemoryStore } from "../testing/memory-store";
 import { describeWitnessStore, testAsVoters } from "../testing/witness-store.contract";
+import { RacyStoreError } from "./store-test";
 import type { WitnessStore } from "./witness-store";
 
 describeWitnessStore("memory", async () => {
@@ -42,7 +43,10 @@ describe("the test of a store", () => {
   ])("refuses one that %s, and leaves nothing behind", async (_fault, faulty, reason) => {
     const store = new MemoryStore();
     Object.assign(store, faulty(store));
-    await expect(testAsVoters(store, store)).rejects.toThrow(reason);
+    const error = await testAsVoters(store, store).catch((thrown: unknown) => thrown);
+    expect(String(error)).toMatch(reason);
+    // A share that is unmounted for a moment can cause any other fault, so only this one is never tested again.
+    expect(error instanceof RacyStoreError).toBe(/concurrent/.test(reason.source));
     expect(store.objects.size).toBe(0);
   });
 

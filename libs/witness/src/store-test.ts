@@ -41,7 +41,7 @@ export async function contend(
 
 /**
  * @param prefix Begins the names of the objects, and is used only once.
- * @throws {UnfitStoreError} The store must not be used. Any other error may pass.
+ * @throws {RacyStoreError} The store must not be used. Any other error may pass, as when a share was unmounted during the test.
  */
 export async function testStore(
   store: WitnessStore,
@@ -116,7 +116,8 @@ async function race(name: string, contenders: readonly Contender[]): Promise<voi
       `${blind.join(", ")} can't see the objects of the leader. All voters must share the store`,
     );
   const winners = new Set(contests.flatMap((contest) => contest.winners));
-  expect(winners.size <= 1, "it has accepted two concurrent writes with the same condition");
+  if (winners.size > 1)
+    throw new RacyStoreError("it has accepted two concurrent writes with the same condition");
 }
 
 async function versionOf(store: WitnessStore, name: string, signal: AbortSignal): Promise<string> {
@@ -140,7 +141,7 @@ function expect(holds: boolean, fault: string): asserts holds {
 }
 
 /** The store works, but not as a witness needs it. */
-export class UnfitStoreError extends Error {
+class UnfitStoreError extends Error {
   override readonly name = "UnfitStoreError";
   readonly code = "unfit-store";
 
@@ -148,3 +149,6 @@ export class UnfitStoreError extends Error {
     super(`the store fails its test: ${fault}`);
   }
 }
+
+/** The fault shows only in some races, so a later test that passes doesn't clear the store. Any other fault shows in every test. */
+export class RacyStoreError extends UnfitStoreError {}

@@ -6,8 +6,8 @@ import { SINCE, type Membership, type MembershipChange } from "@quorate/state-ma
 import {
   addressProblem,
   objectAddress,
+  RacyStoreError,
   testStore,
-  UnfitStoreError,
   WITNESS_REQUEST_MS,
   type Contender,
   type WitnessStores,
@@ -83,7 +83,8 @@ export class WitnessChanges {
     const plan = this.#isSettled()
       ? planWitness(address, membership(), status().witness, isHurried)
       : undefined;
-    if (plan === undefined) this.failure = undefined;
+    // No attempt follows a racy store, so nothing would report it again.
+    if (plan === undefined) this.failure = this.#nextAttemptAt === Infinity ? this.failure : undefined;
     // This is no failed attempt, so the change begins as soon as the others are back.
     else if (plan.needsObject && !this.#isMajority(votersThatAnswer(status())))
       this.failure ??= "a new object needs a majority of the voters";
@@ -153,7 +154,7 @@ export class WitnessChanges {
     this.#failures += 1;
     // A store that fails only some races would pass one of many tests.
     const pauseMs =
-      error instanceof UnfitStoreError
+      error instanceof RacyStoreError
         ? Infinity
         : backOffMs(PAUSES[needsTest || this.#hasUntestedVoters ? "test" : "renewal"], this.#failures);
     this.#nextAttemptAt = clock.now() + pauseMs;
