@@ -94,7 +94,8 @@ export class PausableProcess implements Clock, Scheduler {
         transport.subscribe(subject, this.#received(handler), options),
       openInbox: (handler) => transport.openInbox(this.#received(handler)),
       request: (subject, payload, options, callback) => {
-        this.#sending(subject, payload);
+        // A request may be made inside a promise, which would turn the crash into a rejection.
+        this.#run(() => this.ends.sending(subject, payload));
         transport.request(subject, payload, options, (result) => {
           if (!this.#paused) return this.#run(() => callback(result));
           const kept =
