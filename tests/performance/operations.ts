@@ -1,31 +1,26 @@
 import type { LoadTarget } from "./load-target";
 
-/** The measured operations. All but "lease-keepalive" use the keys of a fill. */
-export const usualOperationNames = [
-  "put",
-  "get",
-  "get-serializable",
-  "range",
-  "txn",
-  "mixed",
-  "lease-keepalive",
-] as const;
-/** Operations that are only measured on request: a transaction of puts alone, a list of Kubernetes objects, and a conditional put. */
-export const optionalOperationNames = ["txn-puts", "list", "compare-and-set"] as const;
-export type Operation = (typeof usualOperationNames)[number] | (typeof optionalOperationNames)[number];
+/**
+ * The measured operations. All but "lease-keepalive" use the keys of a fill. "txn-puts" is a transaction of puts alone, and "list" a list
+ * of Kubernetes objects.
+ */
+export type Operation =
+  | "put"
+  | "get"
+  | "get-serializable"
+  | "range"
+  | "txn"
+  | "mixed"
+  | "lease-keepalive"
+  | "txn-puts"
+  | "list"
+  | "compare-and-set";
 
 /** The keys of a range. */
 export const RANGE_KEYS = { range: 1000, list: 500 };
 /** The keys of a transaction. Those of "txn" are put and read by halves. */
 export const TXN_OPERATIONS = 8;
 const PUTS_OF_MIXED = 0.2;
-
-/** The most callers for ranges of a thousand keys. With more, the result depends on the free memory. */
-const CALLERS_MAX: Partial<Record<Operation, number>> = { range: 100, list: 100 };
-
-export function callersMax(operation: Operation): number {
-  return CALLERS_MAX[operation] ?? Infinity;
-}
 
 /** Returns keys and values by their number. */
 export interface LoadData {
