@@ -24,10 +24,10 @@ interface Section {
   readonly title: string;
 }
 
-const THREE_MACHINES = "start/three-machines.md";
+const BY_HAND = "tasks/by-hand.md";
 const MEMBERS = "tasks/members.md";
-const VARIABLES: Section = { page: THREE_MACHINES, title: "What the commands assume" };
-const THREE_MEMBERS: Section = { page: THREE_MACHINES, title: "Start three members" };
+const VARIABLES: Section = { page: BY_HAND, title: "What the commands assume" };
+const THREE_MEMBERS: Section = { page: BY_HAND, title: "Start three members" };
 const ADD_MEMBER: Section = { page: MEMBERS, title: "Add a member" };
 
 interface WalkThrough {

@@ -9,7 +9,7 @@ export interface ContainerOptions {
 
 /** A container without a network. Disposing of it removes it with its data. */
 export class Container implements AsyncDisposable {
-  private constructor(private readonly id: string) {}
+  private constructor(readonly id: string) {}
 
   static async start(image: string, { flags = [] }: ContainerOptions = {}): Promise<Container> {
     const id = await succeed("docker", ["run", "--detach", "--network=none", ...flags, image]);

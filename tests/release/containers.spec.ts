@@ -1,12 +1,12 @@
 import { existsSync, readFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, join } from "node:path";
 
 import { isRequired, whatIsMissing } from "../containers/docker-access";
 import { stepsOf } from "../e2e/walk-through";
 import { succeed } from "../harness/child-process";
 import { repositoryRoot } from "../harness/repository";
 import { Container } from "./container";
-import { debianImage } from "./debian-image";
+import { debianImage, startSystemd } from "./debian-image";
 import { useMember, WITHIN_MS } from "./installed-member";
 import { releaseFile, Stopwatch } from "./release-files";
 
@@ -128,15 +128,3 @@ settings backup-agent-a1 "TARGET=/var/lib/quorate-backups CONTINUOUS=true"`;
     INSTALL_AND_USE_MS,
   );
 });
-
-/** Starts a machine that has the directory of `file` as /release. */
-function startSystemd(image: string, file: string): Promise<Container> {
-  return Container.start(image, {
-    // systemd mounts and writes control groups.
-    flags: ["--cap-add=SYS_ADMIN", "--security-opt=apparmor=unconfined", "--cgroupns=private"].concat([
-      "--tmpfs=/run",
-      "--tmpfs=/tmp",
-      `--volume=${dirname(file)}:/release:ro`,
-    ]),
-  });
-}

@@ -1,10 +1,11 @@
 import { execFile } from "node:child_process";
 import { copyFileSync, existsSync, lstatSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 
 import { succeed } from "../harness/child-process";
 import { temporaryFolder } from "../harness/temporary-folder";
+import { Container } from "./container";
 
 /** What a Debian has besides its essential packages: systemd, apt, and what the package of Quorate depends on. */
 const PACKAGES = ["systemd", "apt", "passwd", "libstdc++6", "procps"];
@@ -73,6 +74,19 @@ export async function debianImage(): Promise<AsyncDisposable & { readonly tag: s
     tag,
   ]);
   return { tag, [Symbol.asyncDispose]: async () => void (await succeed("docker", ["rmi", tag])) };
+}
+
+/** Starts a machine that has the directory of `file` as /release. */
+export function startSystemd(image: string, file: string, flags: readonly string[] = []): Promise<Container> {
+  return Container.start(image, {
+    // systemd mounts and writes control groups.
+    flags: ["--cap-add=SYS_ADMIN", "--security-opt=apparmor=unconfined", "--cgroupns=private"].concat([
+      "--tmpfs=/run",
+      "--tmpfs=/tmp",
+      `--volume=${dirname(file)}:/release:ro`,
+      ...flags,
+    ]),
+  });
 }
 
 /** Its answers are longer than what `succeed` keeps. */

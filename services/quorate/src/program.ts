@@ -8,6 +8,7 @@ import { checkProgram } from "./admin/check/check-command";
 import { doctorCommand } from "./admin/doctor/doctor-command";
 import { exportCommand } from "./admin/export/export-command";
 import { importCommand } from "./admin/import/import-command";
+import { initCommand } from "./admin/init/init-command";
 import { eventsCommand } from "./admin/inspect/events-command";
 import { topCommand } from "./admin/inspect/top-command";
 import { usageCommand } from "./admin/inspect/usage-command";
@@ -32,6 +33,7 @@ export function quorateProgram({
   const program = programOf([
     devProgram(),
     ...serviceCommands(listsServiceFlags),
+    initCommand(),
     brokerConfigCommand(),
     certsCommand(),
     checkProgram(),

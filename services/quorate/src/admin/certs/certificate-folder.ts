@@ -50,9 +50,13 @@ export class CertificateFolder {
     ];
   }
 
+  get hasAuthorities(): boolean {
+    return this.#clients.exists && this.#members.exists;
+  }
+
   /** @throws {CommandError} There is no CA yet. */
   ensureExists(): void {
-    if (this.#clients.exists && this.#members.exists) return;
+    if (this.hasAuthorities) return;
     throw new CommandError(`${this.path} has no CA. Make one with quorate certs create.`);
   }
 

@@ -18,8 +18,8 @@ interface CreateFlags extends FolderFlags {
   readonly caDays: string;
 }
 
-const DAYS = "365";
-const AUTHORITY_DAYS = "3650";
+export const DAYS = "365";
+export const AUTHORITY_DAYS = "3650";
 const DAYS_ALLOWED = { min: 1, max: 36_500 };
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
 const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
@@ -87,7 +87,7 @@ function renewCommand(): Command {
 function renewAuthorityCommand(): Command {
   return withFolder(new Command("renew-ca"))
     .description(
-      "replace the CAs in three steps: this command, `quorate certs renew`, and this command with --finish. Copy all folders to their machines after each step",
+      "replace the CAs in three steps: this command, `quorate certs renew`, and this command with --finish. Copy all directories to their machines after each step",
     )
     .option("--finish", "stop trusting the old CAs")
     .option("--ca-days <days>", "how long the new CAs are valid", AUTHORITY_DAYS)
@@ -107,7 +107,7 @@ function renewAuthorityCommand(): Command {
 
 function revokeCommand(): Command {
   return withFolder(new Command("revoke"))
-    .description("revoke all certificates that clients have got so far, and remove their folders")
+    .description("revoke all certificates that clients have got so far, and remove their directories")
     .argument("<clients...>")
     .action((names: readonly string[], flags: FolderFlags) => {
       const folder = existing(flags);
@@ -122,7 +122,7 @@ function revokeCommand(): Command {
 }
 
 function withFolder(command: Command): Command {
-  return command.option("--dir <dir>", "folder of the certificates", "certs");
+  return command.option("--dir <dir>", "directory of the certificates", "certs");
 }
 
 function existing({ dir }: FolderFlags): CertificateFolder {
@@ -174,7 +174,7 @@ function print(text: string): void {
 }
 
 /** The options of a member that use the files in its folder. */
-const MEMBER_FILES: readonly (readonly [flag: string, file: string])[] = [
+export const MEMBER_FILES: readonly (readonly [flag: string, file: string])[] = [
   ["--cert-file", "server.crt"],
   ["--key-file", "server.key"],
   ["--trusted-ca-file", "ca.crt"],

@@ -1,0 +1,95 @@
+import { isAbsolute } from "node:path";
+import { messageOf } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
+import { addressProblem } from "@quorate/witness";
+import * as z from "zod";
+import { usageError } from "../../terminal/command-error";
+
+const MEMBER = z.object({
+  name: z.string(),
+  /** Others reach the member at the first one. The rest are only in its certificates. */
+  hosts: z.array(z.string()).min(1).readonly(),
+  /** False if a later run has added it. It then joins the running cluster. */
+  isInitial: z.boolean(),
+});
+
+/** What all runs of `quorate init` in one directory have asked for. */
+export const CLUSTER_PLAN = z.object({
+  cluster: z.string(),
+  members: z.array(MEMBER).readonly(),
+  witness: z.string().optional(),
+  backupTarget: z.string().optional(),
+});
+
+export type ClusterPlan = z.infer<typeof CLUSTER_PLAN>;
+export type PlannedMember = z.infer<typeof MEMBER>;
+
+/** What one run asks for. */
+export interface PlanRequest {
+  readonly cluster?: string | undefined;
+  readonly members: readonly Omit<PlannedMember, "isInitial">[];
+  readonly witness?: string | undefined;
+  readonly backupTarget?: string | undefined;
+}
+
+export const CLUSTER_DEFAULT = "prod";
+/** The name is also that of a systemd instance and of a directory. */
+const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
+
+/**
+ * Adds a request to the plan of the earlier runs. Whatever the request leaves out stays as it was.
+ *
+ * @throws {CommandError} The request is invalid, or contradicts the earlier runs.
+ */
+export function extendPlan(earlier: ClusterPlan | undefined, request: PlanRequest): ClusterPlan {
+  const cluster = request.cluster ?? earlier?.cluster ?? CLUSTER_DEFAULT;
+  if (earlier !== undefined && cluster !== earlier.cluster)
+    throw usageError(`This directory belongs to the cluster ${earlier.cluster}. Give another --out.`);
+  checkClusterName(cluster);
+  const members = [...(earlier?.members ?? [])];
+  for (const member of request.members)
+    if (isNew(member, members)) members.push({ ...member, isInitial: earlier === undefined });
+  if (members.length === 0) throw usageError("Name each machine with --member NAME=ADDRESS.");
+  const { witness = earlier?.witness, backupTarget = earlier?.backupTarget } = request;
+  const problem = witness === undefined ? undefined : addressProblem(witness);
+  if (problem !== undefined) throw usageError(`--witness is invalid: ${problem}.`);
+  if (backupTarget !== undefined) checkBackupTarget(backupTarget);
+  return { cluster, members, witness, backupTarget };
+}
+
+function isNew({ name, hosts }: PlanRequest["members"][number], members: readonly PlannedMember[]): boolean {
+  const [address = ""] = hosts;
+  const known = members.find((member) => member.name === name);
+  if (known?.hosts.join() === hosts.join()) return false;
+  if (known !== undefined)
+    throw usageError(
+      `${name} is at ${known.hosts.join()} already. Add the new machine under another name. If the cluster has never run, delete the directory and begin again.`,
+    );
+  if (!MEMBER_NAME.test(name))
+    throw usageError(`The name ${name} must begin with a letter or digit, and have only those, _ . and -.`);
+  if (/^(?:\*|0\.0\.0\.0$|::$)/.test(address))
+    throw usageError(`The first address of ${name} must be one that the other machines can connect to.`);
+  const neighbour = members.find((member) => member.hosts[0] === address);
+  if (neighbour !== undefined)
+    throw usageError(`${name} has the address of ${neighbour.name}. Each member needs a machine of its own.`);
+  return true;
+}
+
+function checkClusterName(cluster: string): void {
+  try {
+    parseClusterName(cluster);
+  } catch (error) {
+    throw usageError(messageOf(error));
+  }
+}
+
+function checkBackupTarget(target: string): void {
+  const url = URL.parse(target);
+  const isBucket = target.startsWith("s3://") && url !== null && url.host !== "";
+  if ((!isBucket && !target.startsWith("file:///") && !isAbsolute(target)) || /\p{Cc}/u.test(target))
+    throw usageError(
+      "--backup-target is s3://BUCKET/PREFIX, or the absolute path of a directory on the machines.",
+    );
+  if (url !== null && url.username + url.password !== "")
+    throw usageError("Credentials don't belong into --backup-target. Give --s3-credentials.");
+}

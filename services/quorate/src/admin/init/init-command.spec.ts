@@ -1,0 +1,159 @@
+import { execFileSync } from "node:child_process";
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CertificateFolder } from "../certs/certificate-folder";
+import { writeCluster, type InitFlags } from "./init-command";
+
+const THREE = ["m1=10.0.0.1", "m2=10.0.0.2,m2.example", "m3=[fd00::3]"];
+
+describe("quorate init", () => {
+  let root: string;
+  let out: string;
+  let warnings: string[];
+  beforeEach(() => (out = join((root = mkdtempSync(join(tmpdir(), "init-"))), "cluster")));
+  afterEach(() => rmSync(root, { recursive: true }));
+
+  const init = (flags: Partial<InitFlags> = {}) => {
+    warnings = [];
+    return writeCluster({ member: [], out, ...flags }, (line) => warnings.push(line));
+  };
+  const files = () =>
+    Object.fromEntries(
+      globSync("**", { cwd: out })
+        .filter((name) => statSync(join(out, name)).isFile())
+        .map((name) => [name, readFileSync(join(out, name), "utf8")]),
+    );
+  const setting = (file: string, name: string) =>
+    execFileSync("sh", ["-c", `. "$0" && printf %s "$${name}"`, join(out, "machines", file)], {
+      encoding: "utf8",
+    });
+
+  it("gives no machine the key of a CA, of a client or of another machine", () => {
+    init({ member: THREE });
+    const all = files();
+    const keys = Object.keys(all).filter((name) => all[name]!.includes("PRIVATE KEY"));
+    const own = keys.filter((name) => name.startsWith("machines/m1/"));
+    expect(own.sort()).toEqual(["machines/m1/tls/peer.key", "machines/m1/tls/server.key"]);
+    expect(all["machines/m1/tls/peer.key"]).not.toBe(all["machines/m2/tls/peer.key"]);
+    for (const name of ["admin", "machines", "applications"])
+      expect(statSync(join(out, name)).mode & 0o077).toBe(0);
+  });
+
+  it("adds a machine that joins, and an application, and changes no other file but the lists", () => {
+    init({ member: THREE, witness: "file:///mnt/share" });
+    const before = files();
+    init({ member: ["m1=10.0.0.1", "m4=10.0.0.4"], clients: "billing" });
+    const after = files();
+    const changed = Object.keys(before).filter((name) => before[name] !== after[name]);
+    expect(
+      changed.filter((name) => !/(?:applications\.txt|issued|permissions\.conf)$/.test(name)).sort(),
+    ).toEqual(["admin/cluster.json", "admin/env.sh"]);
+    expect(setting("m4/member.env", "ETCD_JOIN")).toBe(
+      "https://10.0.0.1:2380,https://10.0.0.2:2380,https://[fd00::3]:2380",
+    );
+    expect(setting("m4/member.env", "ETCD_INITIAL_CLUSTER")).toBe("");
+    expect(setting("m4/member.env", "ETCD_WITNESS")).toBe("file:///mnt/share");
+    expect(after["machines/m4/backup.key"]).toBe(before["admin/backup.key"]);
+    expect(after["machines/m1/credentials/client-billing.nkey"]).toBe(
+      after["applications/billing/nats.nkey"],
+    );
+  });
+
+  it("gives a revoked application no new certificate", () => {
+    init({ member: THREE });
+    new CertificateFolder(join(out, "admin/certs")).revoke("app");
+    expect(init()).not.toContain("applications");
+    expect(files()["machines/m1/credentials/applications.txt"]).toContain("removed client-app.nkey");
+  });
+
+  it.each(["admin/certs/authorities", "admin/backup.key", "admin/cluster.json"])(
+    "makes no new secret if %s was moved away",
+    (name) => {
+      init({ member: THREE });
+      renameSync(join(out, name), join(root, "safe"));
+      const before = files();
+      expect(() => init({ member: ["m4=10.0.0.4"] })).toThrow(name);
+      expect(files()).toEqual(before);
+    },
+  );
+
+  it("finishes a first run that was interrupted", () => {
+    init({ member: THREE });
+    for (const name of ["machines", "applications", "admin/certs/clients", "admin/backup.key"])
+      rmSync(join(out, name), { recursive: true });
+    init({ member: THREE });
+    expect(Object.keys(files())).toEqual(
+      expect.arrayContaining(["machines/m3/backup.key", "applications/app/client.key"]),
+    );
+  });
+
+  it("quotes an address, and lets the unit write to a share", () => {
+    const backupTarget = `/mnt/a "b" $HOME 100%`;
+    init({ member: THREE, backupTarget, witness: "file:///mnt/my%20share" });
+    expect(setting("m1/backup-agent.env", "QUORATE_TARGET")).toBe(backupTarget);
+    expect(files()["machines/m1/backup-agent.conf"]).toContain(
+      String.raw`ReadWritePaths="-/mnt/a \"b\" $HOME 100%%"`,
+    );
+    expect(files()["machines/m1/member.conf"]).toContain('ReadWritePaths="-/mnt/my share"');
+  });
+
+  it("hands out credentials for S3, and replaces none", () => {
+    const s3Credentials = join(root, "credentials");
+    init({ member: THREE, backupTarget: "s3://bucket/prod" });
+    expect(warnings).toEqual([expect.stringContaining("no credentials for S3")]);
+    writeFileSync(s3Credentials, "[default]\naws_access_key_id=one\n");
+    init({ s3Credentials });
+    expect(warnings).toEqual([]);
+    expect(setting("m2/backup-agent.env", "AWS_SHARED_CREDENTIALS_FILE")).toBe(
+      "/etc/quorate/prod/s3-credentials",
+    );
+    writeFileSync(s3Credentials, "[default]\naws_access_key_id=two\n");
+    expect(() => init({ s3Credentials })).toThrow("has other credentials");
+    expect(files()["machines/m2/s3-credentials"]).toContain("=one");
+  });
+
+  it("warns of two machines without a witness, and of backups on the members' disks", () => {
+    init({ member: THREE.slice(0, 2) });
+    expect(warnings).toEqual([
+      expect.stringContaining("2 voters"),
+      expect.stringContaining("--backup-target"),
+    ]);
+  });
+
+  it.each<[Partial<InitFlags>, string]>([
+    [{ member: [] }, "Name each machine"],
+    [{ member: ["m1"] }, "NAME=HOST"],
+    [{ member: ["m1=10.0.0.1", "m2=10.0.0.1"] }, "has the address of m1"],
+    [{ member: ["m1=0.0.0.0"] }, "can connect to"],
+    [{ member: ["m@1=10.0.0.1"] }, "must begin with a letter"],
+    [{ clients: "root" }, "is the administrator"],
+    [{ clients: "a@b" }, "is not a name"],
+    [{ cluster: "../x" }, "../x"],
+    [{ witness: "/mnt/share" }, "--witness is invalid"],
+    [{ backupTarget: "backups" }, "absolute path"],
+    [{ backupTarget: "s3://id:secret@bucket" }, "--s3-credentials"],
+    [{ s3Credentials: "/nowhere" }, "Can't read"],
+  ])("refuses %j, and writes nothing", (flags, why) => {
+    expect(() => init({ member: THREE, ...flags })).toThrow(why);
+    expect(existsSync(out)).toBe(false);
+  });
+
+  it("refuses another name, another address, and a directory with other files", () => {
+    init({ member: THREE });
+    expect(() => init({ cluster: "other" })).toThrow("belongs to the cluster prod");
+    expect(() => init({ member: ["m1=10.0.0.9"] })).toThrow("m1 is at 10.0.0.1 already");
+    mkdirSync(join(root, "home/documents"), { recursive: true });
+    expect(() => init({ member: THREE, out: join(root, "home") })).toThrow("is not empty");
+  });
+});

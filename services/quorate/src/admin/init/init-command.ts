@@ -1,0 +1,129 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf } from "@quorate/base";
+import { voterCountAdvice } from "@quorate/service";
+import { Command } from "commander";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { shellWord } from "../../terminal/command-name";
+import { repeatedList } from "../../terminal/repeated-list";
+import { plannedLogins } from "../broker/broker-config-command";
+import { plannedOwners } from "../certs/certs-command";
+import { ADMINISTRATOR, ClusterDirectory } from "./cluster-directory";
+import { CLUSTER_DEFAULT, extendPlan, type ClusterPlan } from "./cluster-plan";
+import { LOCAL_BACKUPS } from "./machine-files";
+
+export interface InitFlags {
+  readonly member: readonly string[];
+  readonly out: string;
+  readonly cluster?: string;
+  readonly clients?: string;
+  readonly witness?: string;
+  readonly backupTarget?: string;
+  readonly s3Credentials?: string;
+}
+
+const APPLICATION_DEFAULT = "app";
+
+/** `quorate init`: writes the files of a production cluster. */
+export function initCommand(): Command {
+  return new Command("init")
+    .description(
+      "write the certificates, secrets and settings of a production cluster, with mTLS, compaction, healing and backups. Run it again to add a machine or an application",
+    )
+    .option(
+      "--member <name=hosts>",
+      "a machine: NAME=ADDRESS, optionally followed by ,OTHER-ADDRESS for its certificate; repeat it for each machine",
+      (given: string, others: readonly string[]) => [...others, given],
+      [],
+    )
+    .option(
+      "--witness <address>",
+      "for two or four machines: s3://BUCKET/PREFIX, or file:///DIRECTORY on a share",
+    )
+    .option(
+      "--backup-target <address>",
+      `s3://BUCKET/PREFIX, or a directory on a share (default: ${LOCAL_BACKUPS} on each machine)`,
+    )
+    .option(
+      "--s3-credentials <file>",
+      "a file like ~/.aws/credentials, whose default profile the machines use",
+    )
+    .option("--clients <names>", `applications: NAME,NAME (default: ${APPLICATION_DEFAULT})`, repeatedList)
+    .option("--cluster <name>", `the cluster's name (default: ${CLUSTER_DEFAULT})`)
+    .option("--out <dir>", "the directory to write", "cluster")
+    .action((flags: InitFlags) => {
+      process.stdout.write(writeCluster(flags, (line) => void process.stderr.write(`Warning: ${line}\n`)));
+    });
+}
+
+/** @returns The text to print. @throws {CommandError} A flag is invalid. Nothing is written then. */
+export function writeCluster(flags: InitFlags, warn: (line: string) => void): string {
+  const directory = new ClusterDirectory(flags.out);
+  const earlier = directory.readPlan();
+  const clients = flags.clients ?? (directory.hasMachines ? undefined : APPLICATION_DEFAULT);
+  const applications = clients?.split(",") ?? [];
+  if (applications.includes(ADMINISTRATOR))
+    throw usageError(`${ADMINISTRATOR} is the administrator. Give the application another name.`);
+  const names = [ADMINISTRATOR, ...applications].join();
+  const owners = plannedOwners({ member: flags.member, clients: names });
+  plannedLogins({ clients: names }); // a broker allows fewer names than a certificate
+  const members = owners.flatMap((owner) =>
+    owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
+  );
+  const plan = extendPlan(earlier, { ...flags, members });
+  directory.write(
+    plan,
+    applications,
+    flags.s3Credentials === undefined ? undefined : readCredentials(flags.s3Credentials),
+  );
+  for (const line of warningsOf(plan, earlier, directory.hasS3Credentials)) warn(line);
+
+  const pathOf = (...parts: string[]): string => shellWord(join(flags.out, ...parts));
+  return [
+    ...plan.members.map(
+      ({ name, isInitial }) =>
+        `${pathOf("machines", name)}: copy it to ${name}, and run its install.sh there as root${isInitial ? "" : `; ${name} joins the running cluster`}`,
+    ),
+    ...directory.applications.map(
+      (name) => `${pathOf("applications", name)}: the certificate and NATS secret of ${name}`,
+    ),
+    `${pathOf("admin")}: the CAs and the encryption key of the backups. Keep a copy that is safe, and not on these machines`,
+    `To use the cluster from here: . ${pathOf("admin", "env.sh")} && quorate doctor`,
+    "",
+  ].join("\n");
+}
+
+function readCredentials(file: string): string {
+  let text: string;
+  try {
+    text = readFileSync(file, "utf8");
+  } catch (cause) {
+    throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
+  }
+  if (!/^\s*\[default\]/m.test(text))
+    throw usageError(
+      `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
+    );
+  return text;
+}
+
+function warningsOf(
+  plan: ClusterPlan,
+  earlier: ClusterPlan | undefined,
+  hasS3Credentials: boolean,
+): string[] {
+  const { members, witness, backupTarget } = plan;
+  const shape = voterCountAdvice(members.length, witness !== undefined);
+  const usesS3 = [witness, backupTarget].some((address) => address?.startsWith("s3://"));
+  return [
+    shape && `${shape.text}. ${shape.remedy}`,
+    backupTarget === undefined &&
+      `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
+    usesS3 &&
+      !hasS3Credentials &&
+      "the machines have no credentials for S3. Give --s3-credentials, or set them up on each machine.",
+    earlier?.witness !== undefined &&
+      earlier.witness !== witness &&
+      "a cluster that has run keeps its witness. Move it with quorate witness set.",
+  ].filter((line) => typeof line === "string");
+}

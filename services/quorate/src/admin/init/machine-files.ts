@@ -1,0 +1,149 @@
+import { isIPv6 } from "node:net";
+import { fileURLToPath } from "node:url";
+import { MEMBER_FILES } from "../certs/certs-command";
+import type { ClusterPlan, PlannedMember } from "./cluster-plan";
+
+/** The names of the secrets in the directory of a machine. */
+export const SECRETS = {
+  tls: "tls",
+  applications: "credentials",
+  backupKey: "backup.key",
+  s3: "s3-credentials",
+} as const;
+
+/** The units in infra/systemd have these paths. */
+export const LOCAL_BACKUPS = "/var/lib/quorate-backups";
+const DATA_DIRECTORY = "/var/lib/quorate/member";
+
+export const PORTS = { clients: 2379, peers: 2380, metrics: 2381, nats: 4222 } as const;
+
+type Settings = Readonly<Record<string, string | undefined>>;
+
+export function urlOf(scheme: "https" | "tls", [host = ""]: readonly string[], port: number): string {
+  return `${scheme}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+}
+
+/** Returns the text of each file of a machine that is no secret, by its name. */
+export function machineFiles(
+  plan: ClusterPlan,
+  member: PlannedMember,
+  hasS3Credentials: boolean,
+): Record<string, string> {
+  // A directory of its own, so that the installation replaces nothing that somebody has written by hand.
+  const home = `/etc/quorate/${plan.cluster}`;
+  const s3 = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${home}/${SECRETS.s3}` : undefined };
+  const [witness, backups] = [plan.witness, plan.backupTarget].map(directoryOf);
+  const ownOfMember = ["/etc/default/quorate", "/etc/quorate/member.env"];
+  const ownOfAgent = [`/etc/quorate/backup-agent-${member.name}.env`];
+  return {
+    "member.env": settingsText({ ...memberSettings(plan, member, home), ...s3 }, ownOfMember),
+    "member.conf": dropIn(`${home}/member.env`, ownOfMember, witness),
+    "backup-agent.env": settingsText({ ...agentSettings(plan, home), ...s3 }, ownOfAgent),
+    "backup-agent.conf": dropIn(`${home}/backup-agent.env`, ownOfAgent, backups),
+    "install.sh": installScript(member.name, home),
+  };
+}
+
+function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string): Settings {
+  // The address may be a DNS name, or belong to a NAT gateway.
+  const everywhere = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
+  const peerUrlOf = ({ hosts }: PlannedMember): string => urlOf("https", hosts, PORTS.peers);
+  const initial = plan.members.filter(({ isInitial }) => isInitial);
+  const others = plan.members.filter(({ name }) => name !== member.name);
+  const tlsFiles = MEMBER_FILES.map(([flag, file]): [string, string] => [
+    `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
+    `${home}/${SECRETS.tls}/${file}`,
+  ]);
+  return {
+    ETCD_NAME: member.name,
+    ETCD_INITIAL_CLUSTER_TOKEN: plan.cluster,
+    ...(member.isInitial
+      ? { ETCD_INITIAL_CLUSTER: initial.map((one) => `${one.name}=${peerUrlOf(one)}`).join() }
+      : { ETCD_JOIN: others.map(peerUrlOf).join() }),
+    ETCD_LISTEN_CLIENT_URLS: urlOf("https", everywhere, PORTS.clients),
+    ETCD_ADVERTISE_CLIENT_URLS: urlOf("https", member.hosts, PORTS.clients),
+    ETCD_LISTEN_PEER_URLS: urlOf("https", everywhere, PORTS.peers),
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrlOf(member),
+    ETCD_LISTEN_METRICS_URLS: `http://127.0.0.1:${PORTS.metrics}`,
+    ETCD_LISTEN_NATS_URL: urlOf("tls", everywhere, PORTS.nats),
+    ETCD_NATS_CLIENTS: `${home}/${SECRETS.applications}`,
+    ...Object.fromEntries(tlsFiles),
+    ETCD_CLIENT_CERT_AUTH: "true",
+    ETCD_AUTO_COMPACTION_MODE: "space",
+    ETCD_AUTO_HEAL: "true",
+    ETCD_WITNESS: plan.witness,
+  };
+}
+
+function agentSettings({ cluster, backupTarget = LOCAL_BACKUPS }: ClusterPlan, home: string): Settings {
+  return {
+    QUORATE_CLUSTER: cluster,
+    // The member's own broker takes the port after the one with TLS.
+    QUORATE_NATS_URL: `nats://127.0.0.1:${PORTS.nats + 1}`,
+    QUORATE_BROKER_CREDENTIALS: `${DATA_DIRECTORY}/broker/backup.nkey`,
+    QUORATE_TARGET: backupTarget,
+    QUORATE_CONTINUOUS: "true",
+    QUORATE_ENCRYPTION_KEY_FILE: `${home}/${SECRETS.backupKey}`,
+  };
+}
+
+/** systemd and a shell read these quotes in the same way. */
+function settingsText(settings: Settings, ownFiles: readonly string[]): string {
+  const lines = Object.entries(settings).flatMap(([name, value]) =>
+    value === undefined ? [] : `${name}="${value.replaceAll(/["$`\\]/g, "\\$&")}"\n`,
+  );
+  return `# quorate init rewrites this file. Put your own settings into ${ownFiles.join(" or ")}, where they override these.\n${lines.join("")}`;
+}
+
+function directoryOf(address: string | undefined): string | undefined {
+  if (address === undefined || address.startsWith("s3://")) return undefined;
+  return address.startsWith("file:") ? fileURLToPath(address) : address;
+}
+
+function dropIn(settings: string, ownFiles: readonly string[], writable: string | undefined): string {
+  return [
+    "[Service]",
+    "# The empty value clears the unit's list. Later files override earlier ones.",
+    ...["", settings, ...ownFiles.map((file) => `-${file}`)].map((file) => `EnvironmentFile=${file}`),
+    ...(writable === undefined
+      ? []
+      : [`ReadWritePaths=${JSON.stringify(`-${writable.replaceAll("%", "%%")}`)}`]),
+    "",
+  ].join("\n");
+}
+
+function installScript(name: string, home: string): string {
+  return String.raw`#!/bin/sh
+# Installs the files of the member ${name}. Run it as root on that machine, after installing Quorate. It starts and restarts nothing.
+set -eu
+cd "$(dirname "$0")"
+unit=
+for candidate in quorate-member quorate; do
+  if systemctl cat "$candidate.service" >/dev/null 2>&1; then unit=$candidate; fi
+done
+[ -n "$unit" ] || { echo "Install Quorate and its systemd units first." >&2; exit 1; }
+if grep -qs '^ETCD_NAME=' ${home}/member.env && ! grep -qxF 'ETCD_NAME="${name}"' ${home}/member.env; then
+  echo "This machine has the files of another member in ${home}. If that was a mistake, delete them first." >&2
+  exit 1
+fi
+
+mkdir -p /etc/quorate
+for directory in . ${SECRETS.tls} ${SECRETS.applications}; do
+  install -d -m 750 -g quorate "${home}/$directory"
+  for file in "$directory"/*; do
+    [ -f "$file" ] || continue
+    # A running member reads some of these files, and must not see half of one.
+    install -m 600 -o quorate -g quorate "$file" "${home}/$file.new"
+    mv "${home}/$file.new" "${home}/$file"
+  done
+done
+install -D -m 644 member.conf "/etc/systemd/system/$unit.service.d/10-quorate-init.conf"
+install -D -m 644 backup-agent.conf /etc/systemd/system/backup-agent@${name}.service.d/10-quorate-init.conf
+systemctl daemon-reload
+
+if grep -s '^[A-Z].*=' /etc/default/quorate /etc/quorate/member.env -l; then
+  echo "The settings in the file above override the generated ones."
+fi
+echo "Installed in ${home}. To start: systemctl enable --now $unit backup-agent@${name}"
+`;
+}
