@@ -128,7 +128,7 @@ function optionsPage() {
     ["raft-node", "One member's log and state, without a gateway.", parseNodeOptions],
     ["kv-gateway", "The API for clients.", parseGatewayOptions],
     ["watch-fanout", "Delivers changes to watchers.", parseFanoutOptions],
-    ["backup-agent", "Makes backups by a schedule.", parseAgentOptions],
+    ["backup-agent", "Makes backups on a schedule.", parseAgentOptions],
   ];
   return `${GENERATED}
 
@@ -249,7 +249,7 @@ ${metricsTable(own(await gatewayMetrics()))}
 
 ## Measured by members
 
-A \`raft-node\` shows these on its own page, with those above that describe a member. Gateways show them as well.
+A \`raft-node\` shows these at its own \`/metrics\`, with those above that describe a member. Gateways show them as well.
 
 ${metricsTable(own(nodeMetrics()))}
 

@@ -121,7 +121,7 @@ describe("users of the client library and the command line", () => {
     expect((await quorate(get, { ETCDCTL_USER: "ann", ETCDCTL_PASSWORD: "ann-secret" })).stdout).toBe(stdout);
     expect(await quorate(get)).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringContaining("This cluster wants a user: --user NAME") as string,
+      stderr: expect.stringContaining("This cluster requires authentication: --user NAME") as string,
     });
   }, 40_000);
 

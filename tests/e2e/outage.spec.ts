@@ -62,7 +62,7 @@ describe("the command line without a majority", () => {
     ]);
     expect(status).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("has no leader") });
     expect(wrong).toMatchObject({ stdout: "", stderr: expect.stringContaining("authentication failed") });
-    expect(nobody).toMatchObject({ stdout: "", stderr: expect.stringContaining("wants a user") });
+    expect(nobody).toMatchObject({ stdout: "", stderr: expect.stringContaining("requires authentication") });
   });
 
   it("shows the timeline to users only", async () => {

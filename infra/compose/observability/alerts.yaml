@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewithoutleader"
-          summary: The cluster has no leader, so nothing is written.
+          summary: "Quorum loss: the cluster has no leader, so writes fail."
           description: >-
             Start the members and brokers that are down, or repair the network: that loses nothing.
             If a majority of the voters is lost for good,
@@ -28,8 +28,8 @@ groups:
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratesplitbrain"
-          summary: After a recovery or a failover, the old and the new cluster each have writes that the other lacks.
-          description: Run `quorate recover --keep` on a machine of the side that shall stay. It shows what the other side loses, and asks first.
+          summary: "Split brain: after a recovery or a failover, the old and the new cluster each have writes that the other lacks."
+          description: Run `quorate recover --keep` on a machine of the side that you want to keep. It shows what the other side loses, and asks first.
       - alert: QuorateMemberDown
         # The other members tell it, so it also fires when service discovery has dropped the member.
         expr: max by (To, member) (quorate_peer_up) == 0
@@ -37,28 +37,28 @@ groups:
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratememberdown"
-          summary: "No other member reaches {{ $labels.member }} ({{ $labels.To }})."
+          summary: "The member {{ $labels.member }} ({{ $labels.To }}) is down, or no other member can reach it."
       - alert: QuorateStandbyLags
         expr: max by (To, member) (quorate_standby_lag_seconds) > 10
         for: 1m
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratestandbylags"
-          summary: "The standby {{ $labels.member }} is {{ $value | humanizeDuration }} behind."
+          summary: "Replication lag: the standby {{ $labels.member }} is {{ $value | humanizeDuration }} behind."
       - alert: QuorateHalfServesAlone
         expr: quorate_witness_claimed == 1
         for: 2m
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratehalfservesalone"
-          summary: "{{ $labels.instance }} says that half of the voters serve alone. New writes may be on one disk."
+          summary: "{{ $labels.instance }} reports degraded mode: only half of the voters serve. New writes may be on one disk."
       - alert: QuorateWitnessUnavailable
         expr: quorate_witness_available == 0
         for: 2m
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewitnessunavailable"
-          summary: "{{ $labels.instance }} can't use the witness, so the cluster has no reserve."
+          summary: "{{ $labels.instance }} can't use the witness, so losing half of the voters loses quorum."
       - alert: QuorateWritesQuarantined
         expr: quorate_writes_quarantined == 1
         labels: { severity: critical }
@@ -77,20 +77,20 @@ groups:
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quorateleaderchanges"
-          summary: The leadership changes again and again; look at disks and network of the members.
+          summary: The leader changes frequently. Check the members' disk latency and network.
       - alert: QuorateAlarm
         expr: max by (server_id, alarm_type) (etcd_debugging_server_alarms) == 1
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratealarm"
-          summary: "The alarm {{ $labels.alarm_type }} is active, of member {{ $labels.server_id }}."
+          summary: "The alarm {{ $labels.alarm_type }} is active on member {{ $labels.server_id }}."
       - alert: QuorateEntryHeld
         expr: max by (instance) (quorate_held_entry) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quorateentryheld"
-          summary: "The member of {{ $labels.instance }} can't apply an entry of its log, and waits there."
+          summary: "The member of {{ $labels.instance }} is stuck at a Raft log entry that it can't apply."
           description: Its log names the entry and the reason.
       - alert: QuorateRequestsVoided
         expr: increase(quorate_voided_requests_total[1h]) > 0
@@ -105,8 +105,8 @@ groups:
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratenearlyfull"
-          summary: "{{ $labels.instance }} has used four fifths of its quota."
-          description: Compact the history, delete, or raise --quota-backend-bytes on all members.
+          summary: "{{ $labels.instance }} has used more than 80% of its storage quota."
+          description: Compact the history, delete keys, or raise --quota-backend-bytes on all members.
       - alert: QuorateQuotaNearlyUsed
         # A client may well use all of its rate.
         expr: max by (resource) (quorate_quota_fullest_ratio{resource!~".*-rate"}) > 0.8
@@ -122,7 +122,7 @@ groups:
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratequeuehasdeadjobs"
-          summary: "Work queues have given up {{ $value }} jobs."
+          summary: "Work queues have {{ $value }} dead jobs."
           description: "`quorate queue list` names the queues, and `quorate queue dead` tells why."
       - alert: QuorateQueueWaits
         expr: max(quorate_queues_oldest_job_seconds) > 900
@@ -145,7 +145,7 @@ groups:
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratediskslow"
-          summary: "A sync on the disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
+          summary: "The disk of {{ $labels.instance }} is slow: its p50 fsync latency is {{ $value | humanizeDuration }}."
       - alert: QuorateCertificateExpires
         # QuorateCredentialExpires judges the certificate for the brokers by its lifetime.
         expr: >-
@@ -154,7 +154,7 @@ groups:
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratecertificateexpires"
-          summary: "The certificate of {{ $labels.flag }} on {{ $labels.instance }} has less than two weeks left."
+          summary: "The certificate of {{ $labels.flag }} on {{ $labels.instance }} expires in less than two weeks."
       - alert: QuorateCredentialExpires
         expr: quorate_credential_renew_by_timestamp_seconds < time()
         labels: { severity: warning }
@@ -182,7 +182,7 @@ groups:
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackuplate"
-          summary: There was no backup for too long.
+          summary: A backup is overdue.
           description: "`quorate backup status` says what the last attempt failed with."
       - alert: QuorateBackupBehind
         # An agent without a broker counts only if no other agent is up to date.
@@ -191,16 +191,16 @@ groups:
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupbehind"
-          summary: The continuous backup lacks the writes of more than a minute.
-          description: "A restore would lose them. `quorate backup status` says why."
+          summary: The continuous backup lags, so the RPO is more than a minute.
+          description: "A restore would lose the newest writes. `quorate backup status` says why."
       - alert: QuorateBackupWithoutAgent
         expr: sum(quorate_backup_active) == 0
         for: 10m
         labels: { severity: warning }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupwithoutagent"
-          summary: Backup agents run, and none of them makes backups.
-          description: They cannot agree on one, or the cluster does not answer.
+          summary: Backup agents run, but none of them makes backups.
+          description: They can't elect an active agent, or the cluster does not answer.
       - alert: QuorateBackupFails
         expr: sum(increase(quorate_backup_runs_total{outcome="failed"}[1h])) > 0
         labels: { severity: warning }
@@ -212,4 +212,4 @@ groups:
         labels: { severity: critical }
         annotations:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupnotrestorable"
-          summary: A backup that was to be verified could not be restored, or held something else than the cluster.
+          summary: A backup failed verification. It could not be restored, or its data differ from the cluster's.

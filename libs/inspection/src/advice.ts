@@ -95,10 +95,10 @@ export function alarmProblem(
     : {
         subject: "data",
         state: "error",
-        text: `the data of member ${memberId} are damaged`,
+        text: `the data of member ${memberId} are corrupt`,
         remedy: hasLeader
           ? mending
-          : `It needs a leader to fetch sound data from, so start the other members first. ${mending}`,
+          : `It needs a leader to fetch intact data from, so start the other members first. ${mending}`,
       };
 }
 
@@ -179,7 +179,7 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
   return {
     subject: "leader",
     state: "error",
-    text: "this member has no leader, because a majority of its voters doesn't run, or because it is cut off from them",
+    text: "this member has no leader, because a majority of its voters doesn't run (quorum loss), or because it is cut off from them (network partition)",
     ...advised(advice),
   };
 }
@@ -200,10 +200,10 @@ export function keptWritesProblem(name: string, kept: KeptWrites): Problem {
   return {
     subject: "kept writes",
     state: kept.isUnconfirmed === true ? "error" : "warning",
-    text: `${name} has kept ${keptRevisionsText(kept)} in ${kept.path}, which the cluster may lack`,
+    text: `${name} has quarantined ${keptRevisionsText(kept)} in ${kept.path}, which the cluster may lack`,
     ...advised(
       { kind: "read-kept-writes", path: kept.path },
-      `Remove ${kept.path} when you need it no more.`,
+      `Remove ${kept.path} when you no longer need it.`,
     ),
   };
 }
@@ -247,7 +247,7 @@ export function leaderlessCopyProblem(members: readonly MemberOverview[]): Probl
   return {
     subject: "copy",
     state: "error",
-    text: `the data of ${moved.name} have run at ${moved.peerUrls?.join()} before, so they may be a copy of a cluster that lives`,
+    text: `the data of ${moved.name} have run at ${moved.peerUrls?.join()} before, so they may be a copy of a live cluster`,
     remedy: `Never run \`quorate recover\` on a copy: it would stop the original from being ready. ${remedyText({ kind: "separate-copy" })}`,
   };
 }
@@ -302,7 +302,7 @@ export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | 
         ? `Or start the voters that are down, and then remove it: quorate member remove ${ids[0]}. If none of them can come, `
         : "It can't be removed without a majority. If it will never come, ") +
       `${survivor} once with --force-new-cluster (a raft-node also needs a new ` +
-      "--cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which costs no majority.",
+      "--cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which doesn't change the quorum.",
     action: { kind: "start", members: ids.map((id) => `member ${id}`) },
   };
 }

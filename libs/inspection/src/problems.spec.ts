@@ -180,7 +180,7 @@ describe("problemsOf", () => {
     expect(problemsOf(cluster(roles, { keptWrites }))).toContainEqual({
       subject: "kept writes",
       state: "warning",
-      text: expect.stringContaining("m1 has kept revisions 5 to 9 in /data/former-1") as string,
+      text: expect.stringContaining("m1 has quarantined revisions 5 to 9 in /data/former-1") as string,
       remedy: expect.stringContaining("cp -a /data/former-1") as string,
       action: { kind: "read-kept-writes", path: "/data/former-1" },
     });

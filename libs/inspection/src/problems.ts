@@ -214,7 +214,7 @@ function diskProblems({ name, state }: MemberOverview): Problem[] {
     problems.push({
       subject: name,
       state: "warning",
-      text: `its disk is slow: a sync takes ${numberText(syncMs)} ms`,
+      text: `its disk is slow: an fsync takes ${numberText(syncMs)} ms`,
       remedy: "Stop other programs that use this disk, or move the member to a faster one.",
     });
   if (disk !== undefined && disk.freeBytes < Math.min(FREE_PART_MIN * disk.sizeBytes, FREE_BYTES_ENOUGH))
@@ -309,7 +309,7 @@ function clockProblems(members: readonly MemberOverview[]): Problem[] {
       state: "warning",
       text: `the clock of ${slow.name} is ${durationText((fast.time - slow.time) / 1000)} behind that of ${fast.name}`,
       remedy:
-        "Synchronise them with a time server. JSON Web Tokens, certificates and the times in logs depend on them.",
+        "Synchronise them with a time server (NTP). JSON Web Tokens, certificates and the times in logs depend on them.",
     },
   ];
 }

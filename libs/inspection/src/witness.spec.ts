@@ -27,14 +27,14 @@ describe("the reserve of a cluster with a witness", () => {
     [[{}, {}], 1, undefined],
     [[{}, {}, {}, {}], 2, undefined],
     [[{ state: "idle" }, { state: "idle" }, { state: "idle" }], 1, undefined],
-    [[CLAIMED, "down"], 0, /^m1 serves alone, so new writes may be on one disk$/],
-    [[{}, CLAIMED], 0, /^m1 serves alone/],
-    [[{ state: "claimed", half: ["1", "2"] }, "down", {}, {}], 0, /^m1 and m2 serve alone/],
+    [[CLAIMED, "down"], 0, /^degraded mode: m1 serves alone, so new writes may be on one disk$/],
+    [[{}, CLAIMED], 0, /^degraded mode: m1 serves alone/],
+    [[{ state: "claimed", half: ["1", "2"] }, "down", {}, {}], 0, /^degraded mode: m1 and m2 serve alone/],
     [["down", CLAIMED], -1, /^m1 has claimed it/],
-    [[{}, { state: "unknown", failure: "refused" }], 0, /no reserve \(m2: refused\)/],
+    [[{}, { state: "unknown", failure: "refused" }], 0, /loses quorum \(m2: refused\)/],
     [[{}, { state: "missing" }], 0, /m2: its object is missing/],
-    [[{ state: "changing" }, {}], 0, /no reserve until then/],
-    [[{}, { object: "old" }], 0, /no reserve until then/],
+    [[{ state: "changing" }, {}], 0, /until then losing half of the voters loses quorum/],
+    [[{}, { object: "old" }], 0, /until then losing half of the voters loses quorum/],
   ])("is for %j the loss of %i", (facts, spare, text) => {
     const members = voters(...facts);
     expect(reserveOf(members).spare).toBe(spare);

@@ -46,12 +46,12 @@ export function witnessText(
 ): string {
   const names = members.flatMap(({ id, name }) => (half.includes(id) ? name : [])).join(" and ");
   const [serves, disks] = half.length === 1 ? ["serves", "one disk"] : ["serve", "their disks only"];
-  if (state === "claimed") return `${names} ${serves} alone, so new writes may be on ${disks}`;
+  if (state === "claimed") return `degraded mode: ${names} ${serves} alone, so new writes may be on ${disks}`;
   if (state === "idle") return "it is idle, because the number of voters is odd";
   if (state === "open") return "either half of the voters may be lost";
   if (faults.length === 0)
-    return "not all voters have the witness's new object yet, and there is no reserve until then";
-  return `the witness can't be used, so the cluster has no reserve (${faults.join("; ")})`;
+    return "not all voters have the witness's new object yet, and until then losing half of the voters loses quorum";
+  return `the witness can't be used, so losing half of the voters loses quorum (${faults.join("; ")})`;
 }
 
 export function witnessProblem(members: readonly MemberOverview[]): Problem | undefined {
@@ -82,8 +82,8 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
       state: "error",
       text: `${lost.join(" and ")} ${lost.length === 1 ? "has" : "have"} claimed it, and may have writes that no running member has, so the others don't take over`,
       remedy:
-        `Start ${lost.join(" and ")}, or repair the way there. A member with damaged data runs but doesn't answer, and its log says so. ` +
-        "If the data are lost or damaged, stop that half, and `quorate recover` says what a recovery costs.",
+        `Start ${lost.join(" and ")}, or repair the network. A member with corrupt data runs but doesn't answer, and its log says so. ` +
+        "If the data are lost or corrupt, stop that half, and `quorate recover` says what a recovery costs.",
     };
   const text = [problem.text, ...faults].join("; ");
   return { ...problem, text, remedy: `If this half fails too, the other one does not take over. ${next}` };
@@ -105,5 +105,5 @@ function nextStep(
   if (isSilent) return "Bring the other voters back, or replace them.";
   return half === undefined
     ? "Wait a few seconds."
-    : "The others count again once they have kept up, within a minute.";
+    : "Degraded mode ends within a minute, once the others have caught up.";
 }

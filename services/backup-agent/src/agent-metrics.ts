@@ -81,7 +81,7 @@ export class AgentMetrics {
     );
     gauge(
       "quorate_backup_lag_seconds",
-      "Age of the oldest write that no restorable backup has; 0 if there is none. Only on the active agent.",
+      "The current RPO: age of the oldest write that no restorable backup has; 0 if there is none. Only on the active agent.",
       ({ lagMs }) => (lagMs === undefined ? undefined : lagMs / 1000),
     );
   }

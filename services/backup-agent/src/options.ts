@@ -27,7 +27,7 @@ const keptFor = (period: string, count: number) => ({
 export const parseAgentOptions = defineOptions({
   name: "quorate backup-agent",
   description:
-    "Backs up a Quorate cluster by a schedule. If a cluster has several agents, only one makes the backups.",
+    "Backs up a Quorate cluster on a schedule. If a cluster has several agents, only one makes the backups.",
   options: {
     name: processName("backup-agent"),
     ...SERVICE_OPTIONS,
@@ -46,7 +46,7 @@ export const parseAgentOptions = defineOptions({
     continuous: {
       schema: onOrOff(),
       description:
-        "Back up the changes every second, in place of --incremental-schedule. A restore then loses at most the last two seconds, and can go back to any second of the last --keep-hourly hours",
+        "Back up the changes every second, in place of --incremental-schedule. A restore then loses at most the last two seconds (RPO), and can go back to any second of the last --keep-hourly hours (point-in-time recovery)",
       default: false,
     },
     fullSchedule: {

@@ -53,7 +53,7 @@ export const GATEWAY_SETTINGS = {
   listenMetricsUrls: {
     aliases: ["listen-metrics-url"],
     schema: listOf(listenUrl).optional(),
-    description: "Further addresses that serve only the metrics and health pages",
+    description: "Further addresses that serve only the metrics and health endpoints",
   },
   ...TLS_SETTINGS,
   ...MEMORY_SETTINGS,

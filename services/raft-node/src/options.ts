@@ -151,7 +151,7 @@ export const NODE_SETTINGS = {
   autoCompactionRetention: {
     schema: text().optional(),
     description:
-      "How much history automatic compaction keeps. Mode periodic: a time such as 10m or 1h30m, or a number of hours. Mode revision: a number of revisions. In both, 0 is the default: no automatic compaction. Mode space: the least time, 5m by default",
+      "How much history automatic compaction keeps. Mode periodic: a time such as 10m or 1h30m, or a number of hours. Mode revision: a number of revisions. In both, 0 is the default: no automatic compaction. Mode space: the minimum time, 5m by default",
   },
   defaultAutoCompactionMode: {
     schema: oneOf("none", "space"),
@@ -162,7 +162,7 @@ export const NODE_SETTINGS = {
   autoHeal: {
     schema: onOrOff(),
     description:
-      "If its data are lost or damaged, this member replaces itself while the others are a healthy majority. Damaged data are set aside, never deleted",
+      "Self-healing: if its data are lost or corrupt, this member replaces itself while the others are a healthy majority. Corrupt data are quarantined, never deleted",
     default: false,
   },
   autoHealAfter: {
@@ -180,7 +180,7 @@ export const NODE_SETTINGS = {
   site: {
     schema: matching(/[A-Za-z0-9_.-]{1,64}/, "1 to 64 letters, digits, _, . and -").optional(),
     description:
-      "Where this member is, such as a rack, a zone or a data centre. Reports say which sites may be lost, and a spare replaces a voter of its own site first",
+      "Where this member is, such as a rack, a zone or a data centre. Reports say whether the cluster survives the loss of each site, and a spare replaces a voter of its own site first",
   },
   standby: {
     schema: onOrOff(),
@@ -197,7 +197,7 @@ export const NODE_SETTINGS = {
   witness: {
     schema: text().optional(),
     description:
-      "Lets an even number of voters go on after the loss of half of them: s3://BUCKET/PREFIX, or file:///DIRECTORY that all voters share. The leader's value counts, until the cluster has a witness or `quorate witness` changes it",
+      "Tie-breaker that keeps an even number of voters available after the loss of half of them: s3://BUCKET/PREFIX, or file:///DIRECTORY that all voters share. The leader's value counts, until the cluster has a witness or `quorate witness` changes it",
   },
   ...DIRECT_SETTINGS,
   ...MEMORY_SETTINGS,
@@ -233,7 +233,7 @@ export const NODE_SETTINGS = {
   scrubInterval: {
     schema: text(),
     description:
-      "Time in which a member reads all its data on disk once, to find damage early, such as 24h; 0: never",
+      "Time in which a member reads all its data on disk once (a scrub), to find corruption early, such as 24h; 0: never",
     default: "24h",
   },
   logKeepBytes: {
@@ -258,7 +258,7 @@ export const NODE_SETTINGS = {
   ballastBytes: {
     schema: integer(0, 2 ** 40),
     description:
-      "Size of a reserve file, which is deleted if a start finds the disk full. The file is written when the disk has four times this size free. 0: no file",
+      "Size of the ballast file, which is deleted if a start finds the disk full. The file is written when the disk has four times this size free. 0: no file",
     unit: "bytes",
     default: 64 * 1024 * 1024,
   },
@@ -290,7 +290,7 @@ const NODE_OPTIONS = {
   ...BROKER_OPTIONS,
   initialCluster: {
     schema: listOf(initialMember).optional(),
-    description: "All founding members, the same for each of them; this member alone unless given",
+    description: "All initial members, the same for each of them; this member alone unless given",
   },
   join: {
     schema: joinWord.optional(),
@@ -301,7 +301,7 @@ const NODE_OPTIONS = {
   initialClusterState: {
     schema: oneOf("new", "join", "existing").optional(),
     description:
-      "What an empty data directory means: found a new cluster (new, the default), or join a running cluster to which this member was added (existing, or join). With --member-id, existing is the default, and means lost data",
+      "What an empty data directory means: bootstrap a new cluster (new, the default), or join a running cluster to which this member was added (existing, or join). With --member-id, existing is the default, and means lost data",
   },
   memberId: {
     schema: hexId.optional(),
@@ -312,7 +312,7 @@ const NODE_OPTIONS = {
   forceNewCluster: {
     schema: onOrOff(),
     description:
-      "UNSAFE, for one start after a majority was lost for good: this survivor becomes the only member of a new cluster. Needs a new --cluster-id if that is given. Prefer quorate recover",
+      "UNSAFE, for one start after permanent quorum loss: this survivor becomes the only member of a new cluster. Needs a new --cluster-id if that is given. Prefer quorate recover",
     default: false,
   },
   clientUrls: {

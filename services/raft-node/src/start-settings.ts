@@ -28,12 +28,12 @@ export const START_SETTINGS = {
   kubernetesAccount: {
     schema: text().optional(),
     description:
-      "With --member-files: directory with token, ca.crt and namespace of a service account that may read the scale of the StatefulSet. The scale then counts in place of the files, and a member leaves the cluster before its pod ends for good",
+      "With --member-files: directory with token, ca.crt and namespace of a service account that may read the scale of the StatefulSet. The scale then counts in place of the files, and a member leaves the cluster before its pod is removed for good",
   },
   initialBackup: {
     schema: text().optional(),
     description:
-      "Id of the backup with which a new cluster begins, the same for all founders. It never replaces data",
+      "Id of the backup with which a new cluster begins, the same for all initial members. It never replaces data",
   },
   initialBackupFrom: {
     schema: text().optional(),
@@ -46,7 +46,7 @@ export const START_SETTINGS = {
   initialClusterWithout: {
     schema: listOf(text()).optional(),
     description:
-      "Names of founders that the others don't wait for: a minority that never ran or is lost for good. Their data never becomes part of this cluster",
+      "Names of initial members that the others don't wait for: a minority that never ran or is lost for good. Their data never becomes part of this cluster",
   },
 } as const;
 

@@ -85,7 +85,7 @@ export function ClusterView({
       {sites.length > 0 && (
         <Card title="Sites">
           <Table
-            head={["Site", "Members", "The cluster survives its loss", "Round trips"]}
+            head={["Site", "Members", "The cluster survives its loss", "Round-trip times"]}
             rows={sites.map((site) => [
               <b>{site.name}</b>,
               siteMembersText(site),
@@ -102,7 +102,7 @@ export function ClusterView({
         {details?.services && (
           <Card title="Services">
             <Table
-              head={["Service", "Address or host", "Doing", "Uptime", "Version"]}
+              head={["Service", "Address or host", "Activity", "Uptime", "Version"]}
               numeric={[3, 4]}
               rows={details.services.map((service) => serviceCells(service, time))}
               empty="No service has reported yet."
@@ -134,7 +134,7 @@ function memberCells(
   );
   if (state === undefined) return [<b>{name}</b>, ...silenceCells(member, address, overview, events)];
   const { machine } = state;
-  const trouble = state.fault !== undefined ? "faulty" : member.absence && "out of step";
+  const trouble = state.fault !== undefined ? "faulty" : member.absence && "out of sync";
   return [
     <b>{name}</b>,
     <span class={trouble === undefined ? `badge ${role}` : "badge error"}>

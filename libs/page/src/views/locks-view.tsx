@@ -34,7 +34,7 @@ export function LocksView({ prefix, rights }: { readonly prefix: string; readonl
       </form>
       <Failure to="read the locks" error={error} />
       <Table
-        head={["Name", "Holder", "Asked at", "Waiting", "Queue"]}
+        head={["Name", "Holder", "Requested at", "Waiting", "Queue"]}
         numeric={[3]}
         rows={value?.queues.map((queue) => cellsOf(queue, times)) ?? []}
         empty={value ? "No lock or election was found." : error ? "" : "Searching…"}

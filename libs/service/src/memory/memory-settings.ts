@@ -6,6 +6,6 @@ export const MEMORY_SETTINGS = {
   memoryLimit: {
     schema: size(MEMORY_LIMIT_MIN).optional(),
     description:
-      "Memory that this process may take, together with a broker that it starts. Caches, queues and heaps are sized from it. Unless given: the limit of the container, or half of the machine",
+      "Memory that this process may use, together with a broker that it starts. Caches, queues and heaps are sized from it. Unless given: the limit of the container, or half of the machine",
   },
 } as const;

@@ -74,7 +74,7 @@ export function registerMemberMetrics(registry: MetricRegistry, status: () => No
   );
   counter(
     "quorate_integrity_checks_total",
-    "Finished checks of the home member's data for damage.",
+    "Finished checks of the home member's data for corruption.",
     ({ integrity }) => [
       { labels: { check: "state_scrub" }, value: integrity.stateScrubs },
       { labels: { check: "log_scrub" }, value: integrity.logScrubs },

@@ -9,11 +9,16 @@ import { EXPORT_FAILURES } from "../telemetry/export-failures";
 
 /** Adds metrics of the process, with the names that Prometheus's client libraries use. */
 export function registerProcessMetrics(registry: MetricRegistry, credentials = credentialExpiries): void {
-  registry.observe("counter", "process_cpu_seconds_total", "Processor time spent, in seconds.", () => {
+  registry.observe("counter", "process_cpu_seconds_total", "CPU time spent, in seconds.", () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
   });
-  registry.observe("gauge", "process_resident_memory_bytes", "Resident memory, in bytes.", residentBytes);
+  registry.observe(
+    "gauge",
+    "process_resident_memory_bytes",
+    "Resident memory (RSS), in bytes.",
+    residentBytes,
+  );
   registry.observe(
     "gauge",
     "quorate_credential_expiry_timestamp_seconds",

@@ -65,7 +65,7 @@ export const PROBE_OPTIONS = {
     aliases: ["listen-metrics-url"],
     schema: listOf(listenUrl).optional(),
     description:
-      "Addresses that serve /livez, /readyz, /health and /metrics. Unless given, these pages are not served",
+      "Addresses that serve /livez, /readyz, /health and /metrics. Unless given, these endpoints are not served",
   },
   ...PAGE_TLS_SETTINGS,
 } as const;

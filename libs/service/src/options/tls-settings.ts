@@ -46,12 +46,12 @@ export const TLS_SETTINGS = {
   trustedCaFile: {
     schema: text().optional(),
     description:
-      "PEM file with the CA that signs client certificates. If this file is given, every client needs a certificate",
+      "PEM file with the CA that signs client certificates. If this file is given, every client needs a certificate (mTLS)",
   },
   clientCertAuth: {
     schema: onOrOff(),
     description:
-      "Require client certificates, and use a certificate's common name as the user. Without --trusted-ca-file, certificates are checked against the system's CAs",
+      "Require client certificates (mTLS), and use a certificate's common name as the user. Without --trusted-ca-file, certificates are checked against the system's CAs",
     default: false,
   },
   clientCrlFile: {

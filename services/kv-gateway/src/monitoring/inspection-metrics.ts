@@ -85,7 +85,7 @@ export function registerQuotaMetrics(
   named.observe(
     "gauge",
     "quorate_quota_used",
-    "Use of the 100 fullest limits of prefixes and users.",
+    "Usage of the 100 quota limits of prefixes and users that are closest to being reached.",
     samples("used"),
   );
   named.observe(
@@ -97,7 +97,7 @@ export function registerQuotaMetrics(
   registry.observe(
     "gauge",
     "quorate_quota_fullest_ratio",
-    "The greatest part of its limit that any prefix or user uses.",
+    "The highest ratio of usage to quota limit among all prefixes and users.",
     () => Array.from(sampler.fullestParts, ([resource, value]) => ({ labels: { resource }, value })),
   );
 }

@@ -10,7 +10,7 @@ export const ACCESS_SETTINGS = {
   enableGrpcGateway: {
     schema: oneOf("true", "false"),
     description:
-      "Whether the API is served as HTTP/JSON. false also turns off the live page, which needs that API",
+      "Whether the API is served as HTTP/JSON. false also turns off the web UI, which needs that API",
     default: "true",
   },
   hostWhitelist: {

@@ -4,18 +4,18 @@ import { integer, listenUrl, listOf, oneOf, onOrOff } from "@quorate/service";
 export const INSPECTION_SETTINGS = {
   page: {
     schema: oneOf("on", "off"),
-    description: "Whether browsers get the live page at / of the client addresses",
+    description: "Whether the web UI is served at / of the client addresses",
     default: "on",
   },
   listenPageUrls: {
     schema: listOf(listenUrl).optional(),
     description:
-      "Addresses that serve the live page in place of the client addresses. They also serve the HTTP/JSON API, which the page uses",
+      "Addresses that serve the web UI in place of the client addresses. They also serve the HTTP/JSON API, which the web UI uses",
   },
   prefixDepth: {
     schema: integer(0, 8),
     description:
-      "How many leading parts of a key, separated by slashes, form its prefix. Metrics, the live page and quorate top group requests and sizes by this prefix. 0: metrics name no prefixes",
+      "How many leading parts of a key, separated by slashes, form its prefix. Metrics, the web UI and quorate top group requests and sizes by this prefix. 0: metrics name no prefixes",
     default: 2,
   },
   traceKeys: {

@@ -25,13 +25,13 @@ export const LIMIT_SETTINGS = {
   userRequestRate: {
     schema: integer(0, RATE_LIMIT),
     description:
-      "Requests per second that each user may send to this gateway; more are refused with 'too many requests'. Lease renewals and open watches don't count. 0: no limit",
+      "Rate limit: requests per second that each user may send to this gateway; more are refused with 'too many requests'. Lease renewals and open watches don't count. 0: no limit",
     default: 0,
   },
   connectionRequestRate: {
     schema: integer(0, RATE_LIMIT),
     description:
-      "Requests per second that a client may send over each connection, counted as for --user-request-rate. 0: no limit",
+      "Rate limit: requests per second that a client may send over each connection, counted as for --user-request-rate. 0: no limit",
     default: 0,
   },
 } as const;

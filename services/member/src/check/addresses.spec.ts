@@ -81,9 +81,9 @@ describe("checkOpenAddresses", () => {
 
   it("names each address of a member that everybody may use", () => {
     expect(found(...listening("http", "nats"))).toEqual([
-      expect.stringMatching(/^--listen-client-urls .* INSECURE unless users are turned on/),
-      expect.stringMatching(/^--listen-client-http-urls .* INSECURE unless users are turned on/),
-      expect.stringMatching(/^--listen-nats-url .* INSECURE unless users are turned on/),
+      expect.stringMatching(/^--listen-client-urls .* INSECURE unless authentication is on/),
+      expect.stringMatching(/^--listen-client-http-urls .* INSECURE unless authentication is on/),
+      expect.stringMatching(/^--listen-nats-url .* INSECURE unless authentication is on/),
       expect.stringMatching(/^--listen-peer-urls .* INSECURE: whoever reaches it can act as a member/),
     ]);
   });

@@ -65,11 +65,11 @@ export function checkOpenAddresses(open: readonly OpenAddress[]): Finding[] {
     isFor === "members"
       ? warning(flag, {
           text: `${url} is INSECURE: whoever reaches it can act as a member of the cluster`,
-          remedy: "Demand certificates from members: --peer-trusted-ca-file and https://.",
+          remedy: "Require mTLS between members: --peer-trusted-ca-file and https://.",
         })
       : warning(flag, {
-          text: `${url} is INSECURE unless users are turned on: whoever reaches it can read and write all keys`,
-          remedy: "Demand client certificates with --trusted-ca-file, or turn on users: etcdctl auth enable.",
+          text: `${url} is INSECURE unless authentication is on: whoever reaches it can read and write all keys`,
+          remedy: "Require mTLS with --trusted-ca-file, or turn on authentication: etcdctl auth enable.",
         }),
   );
 }

@@ -27,7 +27,7 @@ async function checkClock(url: string): Promise<Finding> {
     if (Math.abs(offset) <= OFFSET_MS_MAX) return ok(subject, "within two seconds of this one");
     return warning(subject, {
       text: `it is ${(Math.abs(offset) / 1000).toFixed(0)} s ${offset > 0 ? "ahead of" : "behind"} this one, which can make certificates invalid and logs misleading`,
-      remedy: "Synchronise both clocks with a time server.",
+      remedy: "Synchronise both clocks with a time server (NTP).",
     });
   } catch {
     return warning(subject, { text: "it does not answer", remedy: "Check that this member runs." });

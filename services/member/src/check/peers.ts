@@ -35,7 +35,10 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   const isAbsent = (problem: NodeJS.ErrnoException | undefined): boolean => ABSENT.has(problem?.code ?? "");
   if (urls.length > 0 && problems.every(isAbsent))
     return [
-      ok(SUBJECT, "none answers yet; a founder waits for all others, a member with data for a majority"),
+      ok(
+        SUBJECT,
+        "none answers yet; an initial member waits for all others, a member with data for a majority",
+      ),
     ];
   return urls.map((url, at) => {
     const problem = problems[at];

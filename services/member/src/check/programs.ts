@@ -47,7 +47,7 @@ export function checkProcessor(level = processorLevel()): Finding {
   if (level !== "older") return ok("processor", level === "avx2" ? "x64 with AVX2" : "x86-64-v2");
   return failure("processor", {
     text: "it is older than x86-64-v2, which the storage engine needs",
-    remedy: "Use another machine, or let the hypervisor pass on the processor's features.",
+    remedy: "Use another machine, or let the hypervisor pass on the CPU's features.",
   });
 }
 

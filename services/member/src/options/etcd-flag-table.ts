@@ -37,7 +37,7 @@ function refused(value: FlagKind, why: string, harmless: readonly string[]): Etc
 }
 
 function discovery(value: FlagKind): EtcdFlag {
-  const why = "name all founding members in --initial-cluster, or use --discovery-srv";
+  const why = "name all initial members in --initial-cluster, or use --discovery-srv";
   return { value, effect: { kind: "refused", why, harmless: [], onlyNew: true } };
 }
 

@@ -51,7 +51,7 @@ export const MEMBER_OPTIONS = {
       "NAME=PEER_URL,NAME=PEER_URL,...",
     ).optional(),
     description:
-      "All founding members or, for a member that joins, the members of the running cluster; this member alone unless given",
+      "All initial members or, for a member that joins, the members of the running cluster; this member alone unless given",
   },
   join: {
     schema: listOf(listenUrl).optional(),
@@ -61,7 +61,7 @@ export const MEMBER_OPTIONS = {
   discoverySrv: {
     schema: text().optional(),
     description:
-      "Domain whose SRV records name the founding members, in place of --initial-cluster: _etcd-server-ssl._tcp or _etcd-server._tcp",
+      "Domain whose SRV records name the initial members, in place of --initial-cluster: _etcd-server-ssl._tcp or _etcd-server._tcp",
   },
   discoverySrvName: {
     schema: text().optional(),
@@ -71,7 +71,7 @@ export const MEMBER_OPTIONS = {
     // "join" is a raft-node's word for the same. `member add` prints it.
     schema: oneOf("new", "existing", "join"),
     description:
-      "What an empty data directory means: found a new cluster (new), or join a running cluster to which this member was added (existing)",
+      "What an empty data directory means: bootstrap a new cluster (new), or join a running cluster to which this member was added (existing)",
     default: "new",
   },
   initialClusterToken: {
@@ -83,7 +83,7 @@ export const MEMBER_OPTIONS = {
   forceNewCluster: {
     schema: onOrOff(),
     description:
-      "UNSAFE, after a majority was lost for good: this survivor becomes the only member of a new cluster. The flag acts only once: later starts ignore it",
+      "UNSAFE, after permanent quorum loss: this survivor becomes the only member of a new cluster. The flag acts only once: later starts ignore it",
     default: false,
   },
   listenNatsUrl: {
@@ -172,7 +172,8 @@ export const MEMBER_OPTIONS = {
   },
   peerClientCertAuth: {
     schema: onOrOff(),
-    description: "Require certificates of brokers that connect; --peer-trusted-ca-file alone already does",
+    description:
+      "Require certificates of brokers that connect (mTLS between members); --peer-trusted-ca-file alone already does",
     default: false,
   },
   spoolDirectory: {

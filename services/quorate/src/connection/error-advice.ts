@@ -10,26 +10,27 @@ import { commandName } from "../terminal/command-name";
 /** What to do after an error of the cluster. `quorate` stands for the name of this command. */
 const ADVICE: Partial<Record<Failure | AccessErrorReason, string>> = {
   compacted: "That history is deleted. Leave out --rev, or choose a later revision.",
-  "future-revision": "The cluster is not there yet: `quorate status` shows its newest revision.",
+  "future-revision":
+    "The cluster has not reached that revision yet: `quorate status` shows its newest revision.",
   "lease-not-found":
     "It has expired, was revoked, or never existed. `quorate lease list` shows those that exist.",
   "member-not-found": "`quorate member list` shows the ids of all members.",
   "bad-transferee": "Only a voter can lead. `quorate member list` shows the ids of all members.",
   "peer-urls-exist":
     "`quorate member list` shows who has them. Remove that member first, or give other URLs.",
-  "learner-not-ready": "It still fetches what it lacks. Start it if it doesn't run, and try again.",
+  "learner-not-ready": "The learner is still catching up. Start it if it doesn't run, and try again.",
   "member-not-learner": "This member votes already.",
   "too-many-learners": "Promote or remove the other learner first.",
-  "not-enough-started": "The others would be no majority. Start the members that are down, or add one first.",
+  "not-enough-started": "The others would lose quorum. Start the members that are down, or add one first.",
   "unhealthy-cluster": "Start the members that are down, then try again.",
   "no-space":
     "Delete keys, then free the history with `quorate compact REVISION`. `quorate status` shows the newest revision.",
-  "corrupt-cluster": "`quorate alarm list` names the damaged members.",
+  "corrupt-cluster": "`quorate alarm list` names the members with corrupt data.",
   "key-not-provided": "A key has at least one character.",
   "too-large": "A request has at most 1.5 MiB, unless --max-request-bytes of the members allows more.",
   "too-many-operations":
     "Divide the transaction: each list has at most 128 operations, unless --max-txn-ops allows more.",
-  "user-needed": "This cluster wants a user: --user NAME:PASSWORD, or the variable QUORATE_USER.",
+  "user-needed": "This cluster requires authentication: --user NAME:PASSWORD, or the variable QUORATE_USER.",
   "invalid-password": "Check --user and its password.",
   "permission-denied":
     "`quorate user get NAME --detail` shows what a user may do. Only a user with the role root may change users, roles, quotas and members.",

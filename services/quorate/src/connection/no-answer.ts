@@ -12,7 +12,7 @@ const STATUS_MS = 2000;
 /** The first overview after a pause can take almost three seconds. */
 const OVERVIEW_MS = 3500;
 const NO_MEMBER =
-  "no member answers it. Start the members. If they have founded a new cluster, such as from a backup, restart all separate gateways and fan-outs.";
+  "no member answers it. Start the members. If they have formed a new cluster, such as from a backup, restart all separate gateways and fan-outs.";
 
 /** Returns why a call had no answer in time, and what to do, after looking at the cluster once more. */
 export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string> {

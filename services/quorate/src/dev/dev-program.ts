@@ -28,7 +28,7 @@ export function devProgram(): Command {
     .option("--fanouts <count>", "watch-fanouts, which deliver changes to watchers (1)")
     .option(
       "--witness [address]",
-      "with --members 2 or 4: go on after the loss of half of them (a folder in --data-dir)",
+      "with --members 2 or 4: stay available after the loss of half of them (a directory in --data-dir)",
     )
     .option("--backup-target <url>", "run a backup agent that stores backups in this directory, or s3://…")
     .option("--backup-schedule <cron>", "when the agent makes an incremental backup (*/5 * * * *)")
@@ -48,9 +48,9 @@ export function devProgram(): Command {
     )
     .option(
       "--auto-compaction-retention <retention>",
-      "history to keep: a time such as 10m, or a number of hours or revisions; 0: all. Mode space: the least time (5m)",
+      "history to keep: a time such as 10m, or a number of hours or revisions; 0: all. Mode space: the minimum time (5m)",
     )
-    .option("--auto-heal [on|off]", "a member whose folder is lost or damaged replaces itself (on)")
+    .option("--auto-heal [on|off]", "a member whose data directory is lost or corrupt replaces itself (on)")
     .option("--data-dir <dir>", `data directory of the cluster (${DATA_DIR_DEFAULT})`)
     .option("--nats-url <url>", "use this running broker instead of a new one")
     .option("--broker-port <port>", "port of the new broker (4222, or any free one)")
@@ -63,13 +63,13 @@ export function devProgram(): Command {
     .option("--alarm-clear <how>", "how the alarm NOSPACE ends: auto or manual (auto)")
     .option(
       "--ballast-bytes <bytes>",
-      "size of each member's reserve file for a full disk; 0: none (8388608)",
+      "size of each member's ballast file, which frees space on a full disk; 0: none (8388608)",
     )
     .option("--memory-limit <size>", "memory of each raft-node, gateway and watch-fanout, such as 384MiB")
     .option("--corrupt-check-time <time>", "how often the members' hashes are compared; 0: never (6h)")
     .option(
       "--scrub-interval <time>",
-      "time in which a member reads all its data once, to find damage; 0: never (24h)",
+      "time in which a member scrubs all its data once, to find corruption; 0: never (24h)",
     )
     .option("--logs", "show the log lines of all processes; their files in DIR/logs always have them")
     .option("--fresh", "delete the contents of the data directory first")

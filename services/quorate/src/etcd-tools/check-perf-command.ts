@@ -44,8 +44,10 @@ const VALUE = new Uint8Array(1024);
 
 export function checkPerfCommand(): Command {
   return new Command("perf")
-    .description("write keys for a minute, say whether the cluster kept up, and delete the keys")
-    .option("--load <size>", "s, m, l or xl: 150, 1000, 8000 or 15000 writes a second", "s")
+    .description(
+      "test write performance: write keys for a minute, report throughput and latency, and delete the keys",
+    )
+    .option("--load <size>", "s, m, l or xl: 150, 1000, 8000 or 15000 writes per second", "s")
     .option("--prefix <prefix>", "where the keys go; there must be none yet", "/etcdctl-check-perf/")
     .option("--auto-compact", "afterwards, delete the history of all keys of the cluster")
     .option("--auto-defrag", "afterwards, run defrag")

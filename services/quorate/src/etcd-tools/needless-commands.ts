@@ -2,7 +2,7 @@ import { Command } from "commander";
 import { CommandError } from "../terminal/command-error";
 
 export const NO_DEFRAG_OF_FOLDERS =
-  "A data folder of Quorate needs no defragmentation: a running member frees unused space by itself. Leave this step out.";
+  "A data directory of Quorate needs no defragmentation: a running member frees unused space by itself. Leave this step out.";
 
 /** The commands of etcd's tools that make no sense with Quorate, and why. */
 const REASONS = {

@@ -61,18 +61,18 @@ export function hashKvCommand(): Command {
 
 export function snapshotRestoreCommand(): Command {
   return new Command("restore")
-    .description("make the data folder for a member of a new cluster from a snapshot")
+    .description("make the data directory for a member of a new cluster from a snapshot")
     .argument("<file>")
-    .option("--data-dir <dir>", "the new folder; it must be empty or missing (NAME.etcd)")
+    .option("--data-dir <dir>", "the new directory; it must be empty or missing (NAME.etcd)")
     .option(
       "--wal-dir <dir>",
-      "another folder for the log; it must be missing, and the member needs this flag too",
+      "another directory for the write-ahead log; it must be missing, and the member needs this flag too",
     )
     .option("--name <name>", "name of this member", "default")
     .option("--initial-cluster <members>", "all members, as NAME=URL with commas", `default=${PEER_URL}`)
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", PEER_URL)
     .option("--initial-cluster-token <token>", "gives the cluster and its members other ids", "etcd-cluster")
-    .option("--skip-hash-check", "accept a database that was copied from a folder of etcd")
+    .option("--skip-hash-check", "accept a database that was copied from a data directory of etcd")
     .option("--bump-revision <count>", "add this to the revision; needs --mark-compacted", "0")
     .option("--mark-compacted", "compact at the new revision, so that watchers read everything again")
     .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())

@@ -79,7 +79,7 @@ function clusterCommands(given: readonly string[]): Command[] {
   ])
     member.addCommand(command);
   const check = new Command("check")
-    .description("put the cluster under load")
+    .description("test the performance of the cluster")
     .addCommand(checkPerfCommand())
     .addCommand(needlessCommand("datascale"));
   return [

@@ -62,7 +62,7 @@ export function registerNodeMetrics(
   );
   registry.show(
     "etcd_disk_wal_fsync_duration_seconds",
-    "Time to write and sync a batch of log entries.",
+    "Time to write and fsync a batch of log entries.",
     meters.syncSeconds,
   );
   registry.observe(
@@ -178,7 +178,7 @@ export function registerNodeMetrics(
   registry.observe(
     "gauge",
     "quorate_standby_lag_seconds",
-    "Age of the oldest write that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
+    "Replication lag: age of the oldest write that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
     lags("seconds"),
   );
   registry.observe(
@@ -194,7 +194,7 @@ export function registerNodeMetrics(
   registry.observe(
     "gauge",
     "quorate_witness_claimed",
-    "1 while half of the voters serve alone, so that new writes may be only on their disks. Only with a witness.",
+    "1 in degraded mode: half of the voters serve alone, so that new writes may be only on their disks. Only with a witness.",
     ofWitness(({ state }) => state === "claimed"),
   );
   registry.observe(
@@ -208,13 +208,13 @@ export function registerNodeMetrics(
   registry.observe(
     "gauge",
     "quorate_writes_quarantined",
-    "1 while this member keeps acknowledged writes that the cluster has lost, other than by a recovery or a failover.",
+    "1 while this member has quarantined acknowledged writes that the cluster has lost, other than by a recovery or a failover.",
     () => Number(keptWrites().some(({ isUnconfirmed }) => isUnconfirmed)),
   );
   registry.observe(
     "gauge",
     "quorate_quorum_lost",
-    "1 while this member has been without a leader for more than 10 s. `command` recovers the cluster from this member's place.",
+    "1 during quorum loss: this member has been without a leader for more than 10 s. `command` recovers the cluster on this member's machine.",
     (): Sample[] => {
       const { command } = recovery();
       return command === undefined ? [] : [{ labels: { command }, value: 1 }];
@@ -223,7 +223,7 @@ export function registerNodeMetrics(
   registry.observe(
     "gauge",
     "quorate_split_brain",
-    "1 while a recovered cluster and the one that it has replaced each have writes that the other lacks.",
+    "1 during a split brain: a recovered cluster and the one that it has replaced each have writes that the other lacks.",
     () => Number(["held", "serving"].includes(recovery().split ?? "")),
   );
   roundTrips.showIn(registry);

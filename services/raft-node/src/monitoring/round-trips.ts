@@ -122,7 +122,7 @@ export class RoundTrips implements Disposable {
       this.#peers.set(id, peer);
       this.#registry?.show(
         "etcd_network_peer_round_trip_time_seconds",
-        "Time that another member needs to answer.",
+        "Round-trip time to another member.",
         peer.seconds,
         { To: id },
       );

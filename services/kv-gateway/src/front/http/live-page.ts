@@ -17,7 +17,7 @@ export function withLivePage(load: () => PageCode | undefined, others: HttpHandl
       page ??= code && pageOf(code);
     } catch {
       // A file that can't be read must not end the member.
-      return answer(response, 503, "text/plain", utf8("The code of the page can't be loaded.\n"));
+      return answer(response, 503, "text/plain", utf8("The code of the web UI can't be loaded.\n"));
     }
     return (page ?? others)(request, response);
   };

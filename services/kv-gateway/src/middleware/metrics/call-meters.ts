@@ -119,7 +119,7 @@ export class CallMeter {
     this.#started = registry.counter(`${prefix}_started_total`, "Calls that began.", labels);
     this.#seconds = registry.histogram(
       `${prefix}_handling_seconds`,
-      "Time from the start of a call to its answer.",
+      "Latency of calls: time from the start of a call to its answer.",
       LATENCY_SECONDS,
       labels,
     );

@@ -30,7 +30,7 @@ interface Flags extends Omit<OutputFlags, "key"> {
 export function auditCommand(): Command {
   return brokerOptions(new Command("audit"))
     .description("show who did what to which keys, by the audit logs of all members")
-    .option("--key <key>", "only requests for this key, and the end of its lease", wordBytes)
+    .option("--key <key>", "only requests for this key, and the expiry or revocation of its lease", wordBytes)
     .option("--prefix <key>", "only requests for keys that begin like this", wordBytes)
     .option("--user <name>", "only requests of this user")
     .option(

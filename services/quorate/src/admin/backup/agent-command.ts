@@ -6,7 +6,7 @@ import { clusterAddressOf } from "../../connection/connection";
 /** `quorate backup agent`: runs a backup agent in this process, which parses its own options. */
 export function agentCommand(): Command {
   return new Command("agent")
-    .description("back up the cluster by a schedule, until Ctrl-C (quorate backup agent --help)")
+    .description("back up the cluster on a schedule, until Ctrl-C (quorate backup agent --help)")
     .helpOption(false)
     .allowUnknownOption()
     .allowExcessArguments()

@@ -59,7 +59,7 @@ function nowCommand(): Command {
     readonly encryptionKeyFile?: string;
   }
   return clusterCommand("now")
-    .description("make a backup of the changes since the last backup")
+    .description("make an incremental backup: the changes since the last backup")
     .option("--full", "make a full backup")
     .option(
       "--target <url>",
@@ -140,7 +140,7 @@ function listCommand(): Command {
 
 function verifyCommand(): Command {
   return storeCommand("verify")
-    .description("read a backup and those that it continues, and check that they are undamaged")
+    .description("read a backup and those that it depends on, and check them for corruption")
     .argument("[id]", "default: the newest backup")
     .option("--all", "check all backups")
     .action((id: string | undefined, flags: StoreFlags & { readonly all?: boolean }) =>

@@ -50,12 +50,12 @@ const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => 
 export function checkProgram(): Command {
   return new Command("check")
     .description(
-      "check whether a process can start: [member|raft-node|kv-gateway|watch-fanout] and its flags",
+      "preflight check of whether a process can start: [member|raft-node|kv-gateway|watch-fanout] and its flags",
     )
     .option("-o, --output <format>", "table or json", "table")
     .option(
       "--sync-ms <milliseconds>",
-      "time for measuring the sync latency of the disk; 0: no measurement",
+      "time for measuring the fsync latency of the disk; 0: no measurement",
       String(SYNC_MS),
     )
     .allowUnknownOption()

@@ -134,9 +134,11 @@ function majorityFinding(overview: Overview, facts: ClusterFacts): Finding {
     spare < 0
       ? `only ${count}, so writes wait`
       : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more`;
-  const forTwo = witnessOf(overview.members) ? "First see to the witness." : "Add a third voter.";
+  const forTwo = witnessOf(overview.members)
+    ? "First follow the advice for the witness."
+    : "Add a third voter.";
   const whileAllAreUp = voters > 2 ? "Repair the network between the voters." : forTwo;
-  const remedy = up === voters ? whileAllAreUp : "First see to the other voters.";
+  const remedy = up === voters ? whileAllAreUp : "First follow the advice for the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
@@ -165,7 +167,7 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
       }
     : {
         text: `it can't be asked from here: ${silence}`,
-        remedy: `Look on its machine whether it runs. ${remedy}`,
+        remedy: `Check on its machine whether it runs. ${remedy}`,
       };
   return [warning(name, advice)];
 }

@@ -44,7 +44,7 @@ interface Survey {
 /** `quorate doctor`: examines a running cluster. */
 export function doctorCommand(): Command {
   return clusterCommand("doctor")
-    .description("examine a running cluster, and tell what to do first")
+    .description("diagnose the health and security of a running cluster, and say what to do first")
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, reached) => {

@@ -16,7 +16,7 @@ const both = (security: Partial<GatewaySecurity>): Partial<SecurityFacts> => ({
 const open = (url: string, isFor: OpenAddressFacts["isFor"]): Partial<SecurityFacts> => ({
   gateways: [{ name: "m1", security: { ...CLOSED, openAddresses: [{ url, isFor }] } }],
 });
-const USERS_OFF = "users are off";
+const USERS_OFF = "authentication is off";
 
 describe("the part of quorate doctor on security", () => {
   it.each<[string, Partial<SecurityFacts>, string[]]>([

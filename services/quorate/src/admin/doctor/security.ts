@@ -67,7 +67,7 @@ function addressAdvice(
     remedy,
   });
   if (isFor === "members")
-    return open("act as a member", "Demand certificates from members: --peer-trusted-ca-file and https://.");
+    return open("act as a member", "Require mTLS between members: --peer-trusted-ca-file and https://.");
   if (isFor === "metrics")
     return isLocalUrl(url)
       ? undefined
@@ -79,7 +79,7 @@ function addressAdvice(
   if (!hasUsers)
     return open(
       "read and write all keys",
-      `Demand client certificates (${scheme} and --trusted-ca-file), or turn on users.`,
+      `Require mTLS (${scheme} and --trusted-ca-file), or turn on authentication.`,
     );
   if (isLocalUrl(url) || url.startsWith(scheme)) return undefined;
   return {
@@ -91,8 +91,9 @@ function addressAdvice(
 function usersAdvice(hasUsers: boolean | undefined): Advice | undefined {
   if (hasUsers !== false) return undefined;
   return {
-    text: "users are off, so every client that gets in may do everything",
-    remedy: "If clients should differ in their rights, add users and roles, then run quorate auth enable.",
+    text: "authentication is off, so every client that connects may do everything",
+    remedy:
+      "If clients should differ in their rights, add users and roles (RBAC), then run quorate auth enable.",
   };
 }
 

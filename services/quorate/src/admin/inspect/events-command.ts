@@ -20,7 +20,7 @@ const SUM_AGAIN_MS = 60_000;
 export function eventsCommand(): Command {
   return clusterCommand("events")
     .description(
-      "show what has happened: elections, members, healings, alarms, compactions, backups, refusals",
+      "show the cluster's timeline: elections, membership changes, healing, alarms, compactions, backups, refused requests",
     )
     .option(
       "--since <time>",

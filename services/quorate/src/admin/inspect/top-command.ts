@@ -34,8 +34,8 @@ const CLEAR_SCREEN = "\x1b[H\x1b[J";
 /** `quorate top`: who loads the cluster. */
 export function topCommand(): Command {
   return clusterCommand("top")
-    .description("show who loads the cluster: requests by client, service, user and prefix, until Ctrl-C")
-    .option("--once", "print once and end; the default outside of a terminal, and with -w json")
+    .description("show the live load: requests by client, service, user and prefix, until Ctrl-C")
+    .option("--once", "print once and exit; the default outside of a terminal, and with -w json")
     .option("--limit <count>", "largest number of lines in each table", "5")
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);

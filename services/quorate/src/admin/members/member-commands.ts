@@ -34,7 +34,7 @@ export function memberChangeCommands(render: typeof renderAddition = renderAddit
     changeCommand(
       "remove",
       "removed from",
-      "remove a member for ever; its process ends by itself",
+      "remove a member permanently; its process exits by itself",
       (client, id, options) => client.remove(id, options),
     ),
     changeCommand(
@@ -112,7 +112,7 @@ function addCommand(render: typeof renderAddition): Command {
 /** `quorate member recover` works on the data directory of a stopped member, without a broker. */
 function recoverCommand(): Command {
   return new Command("recover")
-    .description("let a member with damaged data fetch its state from the others at its next start")
+    .description("let a member with corrupt data fetch its state from the others at its next start")
     .requiredOption("--data-dir <dir>", "data directory of that member")
     .action(({ dataDir }: { readonly dataDir: string }) => {
       const directory = resolve(dataDir);

@@ -29,7 +29,7 @@ export function queueCommand(): Command {
       return withClient(flags, (client) => printQueues(start ?? EMPTY_BYTES, isJson, client));
     });
   const dead = clusterCommand("dead")
-    .description("show the jobs that were given up, oldest first, and why")
+    .description("show the dead jobs (dead-letter queue), oldest first, and why they failed")
     .argument("<queue>")
     .option("--limit <count>", "largest number of jobs to show", "100")
     .action((name: string, flags: OutputFlags & { readonly limit: string }) => {

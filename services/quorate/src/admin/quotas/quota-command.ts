@@ -43,7 +43,7 @@ export function quotaCommand(): Command {
     );
   }).description("remove the quota of a prefix or a user");
   return new Command("quota")
-    .description("limit what a prefix or a user may take")
+    .description("manage the storage quotas and rate limits of prefixes and users")
     .addCommand(set)
     .addCommand(list)
     .addCommand(remove);

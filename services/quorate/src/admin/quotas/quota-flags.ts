@@ -21,8 +21,13 @@ export const LIMIT_FLAGS: Readonly<Record<QuotaLimitName, LimitFlag>> = {
     example: "100MiB",
     help: "size of old versions (default: four times --bytes)",
   },
-  "write-rate": { of: ["prefix", "user"], value: "size", example: "1MiB/s", help: "bytes put in a second" },
-  "request-rate": { of: ["user"], value: "count", example: "500/s", help: "requests in a second" },
+  "write-rate": {
+    of: ["prefix", "user"],
+    value: "size",
+    example: "1MiB/s",
+    help: "bytes written per second",
+  },
+  "request-rate": { of: ["user"], value: "count", example: "500/s", help: "requests per second" },
   leases: { of: ["user"], value: "count", example: "100", help: "number of leases" },
   watchers: { of: ["user"], value: "count", example: "100", help: "number of open watchers" },
 };

@@ -85,7 +85,7 @@ const LEADER_LOSS_MS = 3000;
 export function recoverCommand(): Command {
   return new Command("recover")
     .description(
-      "after quorum loss or a split brain: find the most up-to-date copy, ask, and make it the cluster",
+      "disaster recovery after quorum loss or a split brain: rebuild the cluster from the most up-to-date replica or backup; asks first",
     )
     .option(
       "--data-dir <dir>",
@@ -100,7 +100,10 @@ export function recoverCommand(): Command {
       "--name <name>",
       "the member that gets the backup, if its data directory is empty (env ETCD_NAME)",
     )
-    .option("--use <name>", `take the copy of this member, or "${BACKUP}", even if it is not the fullest`)
+    .option(
+      "--use <name>",
+      `take the copy of this member, or "${BACKUP}", even if it is not the most up-to-date`,
+    )
     .option("--bump-revision <count>", "raise the revision by this number", "1000000000")
     .option(
       "--keep",

@@ -31,7 +31,10 @@ export function restoreCommand(): Command {
     )
     .option("--backup <id>", "restore the state of this backup")
     .option("--to-revision <revision>", "restore the state at this revision")
-    .option("--to-time <time>", "restore the state at this time, such as 2026-01-31T12:00:00Z")
+    .option(
+      "--to-time <time>",
+      "point-in-time recovery: restore the state at this time, such as 2026-01-31T12:00:00Z",
+    )
     .option("--encryption-key-file <file>", "file with the key of the backups")
     .option(
       "--layout <layout>",

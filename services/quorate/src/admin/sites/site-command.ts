@@ -19,13 +19,13 @@ const FINISH_MS = 90_000;
 export function siteCommand(): Command {
   return (
     new Command("site")
-      .description("move the votes to a site of standbys")
+      .description("switch over or fail over to a standby site")
       // A wrong format must be refused before anything is changed.
       .hook("preAction", (_site, command) => void parseOutputFormat(command.opts<SiteFlags>().writeOut))
       .addCommand(
         clusterCommand("switch")
           .description(
-            "while both sites live: give these sites the votes, and make the other voters standbys",
+            "planned switchover, while both sites are up: give these sites the votes, and make the other voters standbys",
           )
           .argument("<site...>", "one or several, as --site names them")
           .option("--dry-run", "only show what would be done")
@@ -33,7 +33,9 @@ export function siteCommand(): Command {
       )
       .addCommand(
         clusterCommand("failover")
-          .description("at the standby site, after the loss of the main site: make its standbys the cluster")
+          .description(
+            "disaster recovery after the loss of the main site: run it at the standby site, to make its standbys the cluster",
+          )
           .argument("[site]", "needed only if the standbys of several sites answer")
           .option("--dry-run", "only show what would be done, and what may be lost")
           .option("--yes", "don't ask")

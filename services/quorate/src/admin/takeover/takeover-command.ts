@@ -37,7 +37,7 @@ interface PrepareFlags extends FolderFlags {
 
 /** `quorate takeover`. Its own options may stand anywhere among those of etcd. */
 export function takeoverProgram(): Command {
-  const program = new Command("takeover").description("get ready to take the place of a running etcd");
+  const program = new Command("takeover").description("prepare the migration from a running etcd");
   program
     .command("check")
     .summary("tell what a takeover would refuse, need and cost; changes nothing")
@@ -50,7 +50,7 @@ export function takeoverProgram(): Command {
     .description(`Converts the data while etcd runs, or adds what is new since the last run. ${SAME_OPTIONS}`)
     .option(
       "--rate <bytes>",
-      "how much of etcd's data is read in a second, such as 500KiB or 100MiB; KB, MB and GB mean KiB, MiB and GiB here; 0: no limit (default: 32MiB, and less while etcd writes on a small machine)",
+      "how much of etcd's data is read per second, such as 500KiB or 100MiB; KB, MB and GB mean KiB, MiB and GiB here; 0: no limit (default: 32MiB, and less while etcd writes on a small machine)",
     )
     .option("--follow", "keep the prepared data current until etcd stops")
     .option(

@@ -23,12 +23,12 @@ export function authCommand(): Command {
     )
     .addCommand(
       changeCommand("replace-token-key", "Token key replaced", (auth) => auth.replaceTokenKey()).description(
-        "sign tokens with a new key; all tokens end, and clients log in again",
+        "sign tokens with a new key; all tokens become invalid, and clients log in again",
       ),
     )
     .addCommand(
       clusterCommand("status")
-        .description("show whether requests need a user")
+        .description("show whether authentication is on")
         .action((flags: OutputFlags) =>
           printCall(flags, ({ auth }, options) => auth.status(options), renderAuthStatus),
         ),

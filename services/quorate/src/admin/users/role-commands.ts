@@ -13,7 +13,7 @@ const ACCESSES: readonly string[] = ["read", "write", "readwrite"] satisfies Key
 /** `quorate role …`, with the commands of `etcdctl role`. */
 export function roleCommand(): Command {
   return new Command("role")
-    .description("manage roles, and the keys that they may use")
+    .description("manage roles (RBAC), and the keys that they may use")
     .addCommand(
       clusterCommand("add")
         .description("add a role, which may use no keys yet")
@@ -77,7 +77,7 @@ function grantPermissionCommand(): Command {
 function revokePermissionCommand(): Command {
   return rangeArguments(
     clusterCommand("revoke-permission")
-      .description("take back a permission, for the same key or range as it was granted")
+      .description("revoke a permission, for the same key or range as it was granted")
       .argument("<role>"),
   ).action(async (role: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
     const range = permittedRange(key, end, flags);

@@ -67,7 +67,7 @@ function addCommand(): Command {
     readonly newUserPassword?: string;
     readonly noPassword?: boolean;
   }
-  const noPassword = new Option("--no-password", "the user can only log in by the name in a certificate");
+  const noPassword = new Option("--no-password", "the user can log in only with a client certificate (mTLS)");
   noPassword.negate = false; // it is no opposite of --password, which belongs to the user who runs the command
   return interactiveOption(clusterCommand("add"))
     .description("add a user; the password is asked for if it is missing")

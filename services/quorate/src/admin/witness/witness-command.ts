@@ -16,11 +16,15 @@ const POLL_MS = 100;
 export function witnessCommand(): Command {
   return (
     new Command("witness")
-      .description("show or change the witness, which lets half of an even number of voters go on")
+      .description(
+        "show or change the witness, a tie-breaker that keeps the cluster available when half of its voters are lost",
+      )
       // A wrong format must be refused before anything is changed.
       .hook("preAction", (_witness, command) => void parseOutputFormat(command.opts<OutputFlags>().writeOut))
       .addCommand(
-        clusterCommand("show").description("show the witness, and whether it gives a reserve").action(show),
+        clusterCommand("show")
+          .description("show the witness, and whether it provides fault tolerance now")
+          .action(show),
         {
           isDefault: true,
         },
@@ -36,7 +40,7 @@ export function witnessCommand(): Command {
       )
       .addCommand(
         clusterCommand("remove")
-          .description("go on without a witness, so that writes need a majority again")
+          .description("remove the witness, so that writes need a majority again")
           .action((flags: OutputFlags) =>
             change(flags, ({ membership }, timeoutMs) => membership.removeWitness({ timeoutMs })),
           ),
