@@ -53,19 +53,19 @@ const walkThroughs: readonly WalkThrough[] = [
     done`,
   },
   {
-    start: { page: "tasks/services-apart.md", title: "Start services apart" },
+    start: { page: "tasks/services-apart.md", title: "Start separate services" },
     sections: sectionsOf("tasks/services-apart.md", "Replace or stop a broker"),
   },
   { sections: sectionsOf("tasks/upgrade.md", "Rolling upgrade", "Cluster version") },
-  { sections: sectionsOf("tasks/monitoring.md", "Health pages") },
+  { sections: sectionsOf("tasks/monitoring.md", "Health checks") },
   {
-    sections: sectionsOf("troubleshooting/cluster.md", "No member has a leader"),
+    sections: sectionsOf("troubleshooting/cluster.md", "Quorum loss: no member has a leader"),
     // The survivor has led to the end, so it has all that was acknowledged.
     given: 'etcdctl move-leader "$(id_of m1)" || true\ncrash m2\ncrash m3',
   },
   {
     sections: [
-      { page: "troubleshooting/members.md", title: "A member ends with exit code 74" },
+      { page: "troubleshooting/members.md", title: "Data corruption: exit code 74" },
       { page: "troubleshooting/requests.md", title: "Writes fail with `database space exceeded`" },
       { page: MEMBERS, title: "Replace a member" },
     ],
@@ -88,7 +88,7 @@ const walkThroughs: readonly WalkThrough[] = [
     losesWrites: true,
   },
   {
-    sections: sectionsOf("tasks/coming-from-etcd.md", "Check", "Prepare", "Switch", "Verify", "The way back"),
+    sections: sectionsOf("tasks/coming-from-etcd.md", "Check", "Prepare", "Switch", "Verify", "Roll back to etcd"),
     needs: ["etcd"],
     start: null,
     given: "practice_etcd",

@@ -69,8 +69,8 @@ async function site(stack: AsyncDisposableStack, count: number) {
     let output = "";
     await eventually("doctor to have no advice", { withinMs: 120_000, everyMs: 1000 }, async () => {
       output = await run("quorate doctor || true");
-      const isKnown = subjects.every((subject) => new RegExp(`^ok +${subject}\\b`, "m").test(output));
-      return isKnown && !/^(?:warning|error)/im.test(output);
+      const isKnown = subjects.every((subject) => new RegExp(`^│ ${subject} +│ ok `, "m").test(output));
+      return isKnown && !/│ (?:warning|error) +│/i.test(output);
     }).catch((cause: unknown) => Promise.reject(new Error(output, { cause })));
     return output;
   };
