@@ -1,5 +1,5 @@
 /** Finds the keys of an earlier time or revision: in the cluster's history if that still has them, and otherwise in the backups. */
-import { QuorateError, type KeyRange, type QuorateClient } from "@quorate/client";
+import { QuorateError, type KeyRange, type QuorateClient, type ResponseHeader } from "@quorate/client";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
 import { timeText } from "../restore/point-notes";
@@ -65,12 +65,8 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
   return { source: "backups", pages: chosenPages({ ...store, ...point }, selection), notes: [] };
 }
 
-export async function currentRevision(
-  { range }: KeySelection,
-  client: Pick<Client, "range">,
-): Promise<number> {
-  return (await withRetries((options) => client.range(range, { ...options, limit: 1, keysOnly: true })))
-    .revision;
+export async function currentHeader({ range }: KeySelection, client: Pick<Client, "range">): Promise<ResponseHeader> {
+  return (await withRetries((options) => client.range(range, { ...options, limit: 1, keysOnly: true }))).header;
 }
 
 /** False if the revision is compacted. */
@@ -98,7 +94,7 @@ async function inHistory(
   selection: KeySelection,
   client: Client,
 ): Promise<{ readonly revision: number; readonly knownUntil?: number } | undefined> {
-  const newest = await currentRevision(selection, client);
+  const { revision: newest } = await currentHeader(selection, client);
   if ("revision" in moment) {
     if (moment.revision <= newest) return moment;
     throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);

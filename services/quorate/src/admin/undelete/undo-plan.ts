@@ -3,7 +3,7 @@ import type { KeyValue, QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
 import type { KeyPage } from "./backup-pages";
-import { currentRevision, isReadable, type KeySelection } from "./past-keys";
+import { currentHeader, isReadable, type KeySelection } from "./past-keys";
 import { endedLeases, needsLease } from "./undelete-writes";
 
 /** "changed": it has changed after the plan. "leased": its lease has ended, or it is a place in a lock. Both are left alone. */
@@ -82,7 +82,7 @@ export async function planUndo(
     [pastRevision, pastClusterId] = [page.revision, page.clusterId];
     // Only now, because the first page of a backup may take so long that this revision would be compacted.
     if (now === 0) {
-      now = await currentRevision(selection, client);
+      now = (await currentHeader(selection, client)).revision;
       if ((earlierPlanAt ?? 0) > now)
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
@@ -120,7 +120,7 @@ export async function planUndo(
     unchanged,
     newer,
     missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
-    isOfOtherCluster: pastClusterId !== undefined && pastClusterId !== (await clusterIdOf(selection, client)),
+    isOfOtherCluster: pastClusterId !== undefined && pastClusterId !== (await currentHeader(selection, client)).clusterId,
   };
 }
 
@@ -136,11 +136,6 @@ async function deletedAfter(
   const later = keys.filter((key) => key.revision > revision);
   const isIncomplete = compactRevision > revision || (more && later.length === keys.length);
   return isIncomplete ? undefined : new Set(later.map(({ key }) => binaryString(key)));
-}
-
-async function clusterIdOf({ range }: KeySelection, client: Client): Promise<bigint> {
-  return (await withRetries((options) => client.range(range, { ...options, limit: 1, keysOnly: true })))
-    .header.clusterId;
 }
 
 export function isWrite({ action }: UndoStep): boolean {
