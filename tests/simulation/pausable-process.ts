@@ -94,8 +94,9 @@ export class PausableProcess implements Clock, Scheduler {
         transport.subscribe(subject, this.#received(handler), options),
       openInbox: (handler) => transport.openInbox(this.#received(handler)),
       request: (subject, payload, options, callback) => {
-        // A request may be made inside a promise, which would turn the crash into a rejection.
-        this.#run(() => this.ends.sending(subject, payload));
+        // Members ask on this subject inside a promise, which would turn the crash into a rejection.
+        if (subject.includes("founding")) this.#run(() => this.ends.sending(subject, payload));
+        else this.#sending(subject, payload);
         transport.request(subject, payload, options, (result) => {
           if (!this.#paused) return this.#run(() => callback(result));
           const kept =

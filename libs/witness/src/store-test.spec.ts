@@ -1,6 +1,6 @@
 import { MemoryStore } from "../testing/memory-store";
 import { describeWitnessStore, testAsVoters } from "../testing/witness-store.contract";
-import { RacyStoreError } from "./store-test";
+import { TwoWinnersError } from "./store-test";
 import type { WitnessStore } from "./witness-store";
 
 describeWitnessStore("memory", async () => {
@@ -46,7 +46,7 @@ describe("the test of a store", () => {
     const error = await testAsVoters(store, store).catch((thrown: unknown) => thrown);
     expect(String(error)).toMatch(reason);
     // A share that is unmounted for a moment can cause any other fault, so only this one is never tested again.
-    expect(error instanceof RacyStoreError).toBe(/concurrent/.test(reason.source));
+    expect(error instanceof TwoWinnersError).toBe(/concurrent|\$$/.test(reason.source));
     expect(store.objects.size).toBe(0);
   });
 

@@ -41,7 +41,7 @@ export async function contend(
 
 /**
  * @param prefix Begins the names of the objects, and is used only once.
- * @throws {RacyStoreError} The store must not be used. Any other error may pass, as when a share was unmounted during the test.
+ * @throws {TwoWinnersError} The store must not be used. Any other error may pass, as when a share was unmounted during the test.
  */
 export async function testStore(
   store: WitnessStore,
@@ -83,8 +83,11 @@ export async function testStore(
 
 async function testClaimed(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
   const version = await versionOf(store, name, signal);
-  await store.swap(name, version, [1n], signal);
-  expect(!(await store.swap(name, version, [2n], signal)), "it ignores the condition of a write (If-Match)");
+  const isClaimed = await store.swap(name, version, [1n], signal);
+  const isClaimedAgain = await store.swap(name, version, [2n], signal);
+  const ignored = "it ignores the condition of a write (If-Match)";
+  if (isClaimed && isClaimedAgain) throw new TwoWinnersError(ignored);
+  expect(!isClaimedAgain, ignored);
   expect(!(await store.create(name, signal)), "it ignores the condition of a write (If-None-Match)");
   expect(
     halfOf(await store.read(name, signal))[0] === 1n,
@@ -117,7 +120,7 @@ async function race(name: string, contenders: readonly Contender[]): Promise<voi
     );
   const winners = new Set(contests.flatMap((contest) => contest.winners));
   if (winners.size > 1)
-    throw new RacyStoreError("it has accepted two concurrent writes with the same condition");
+    throw new TwoWinnersError("it has accepted two concurrent writes with the same condition");
 }
 
 async function versionOf(store: WitnessStore, name: string, signal: AbortSignal): Promise<string> {
@@ -150,5 +153,5 @@ class UnfitStoreError extends Error {
   }
 }
 
-/** The fault shows only in some races, so a later test that passes doesn't clear the store. Any other fault shows in every test. */
-export class RacyStoreError extends UnfitStoreError {}
+/** The store has accepted two claims of one object. It may do that only now and then, so a later test that passes doesn't clear it. */
+export class TwoWinnersError extends UnfitStoreError {}

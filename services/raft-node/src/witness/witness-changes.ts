@@ -6,8 +6,8 @@ import { SINCE, type Membership, type MembershipChange } from "@quorate/state-ma
 import {
   addressProblem,
   objectAddress,
-  RacyStoreError,
   testStore,
+  TwoWinnersError,
   WITNESS_REQUEST_MS,
   type Contender,
   type WitnessStores,
@@ -57,6 +57,8 @@ export class WitnessChanges {
   #tested: string | undefined;
   /** A voter was down during the last test. It may be unable to write, so the next renewal tests again. */
   #hasUntestedVoters = false;
+  /** The store that only an operator's order tests again. */
+  #unfit: { readonly address: string; readonly why: string } | undefined;
   #failures = 0;
   #nextAttemptAt = -Infinity;
 
@@ -83,8 +85,8 @@ export class WitnessChanges {
     const plan = this.#isSettled()
       ? planWitness(address, membership(), status().witness, isHurried)
       : undefined;
-    // No attempt follows a racy store, so nothing would report it again.
-    if (plan === undefined) this.failure = this.#nextAttemptAt === Infinity ? this.failure : undefined;
+    if (plan === undefined) this.failure = undefined;
+    else if (this.#unfit?.address === address) this.failure = this.#unfit.why;
     // This is no failed attempt, so the change begins as soon as the others are back.
     else if (plan.needsObject && !this.#isMajority(votersThatAnswer(status())))
       this.failure ??= "a new object needs a majority of the voters";
@@ -153,11 +155,9 @@ export class WitnessChanges {
     this.failure = why;
     this.#failures += 1;
     // A store that fails only some races would pass one of many tests.
-    const pauseMs =
-      error instanceof RacyStoreError
-        ? Infinity
-        : backOffMs(PAUSES[needsTest || this.#hasUntestedVoters ? "test" : "renewal"], this.#failures);
-    this.#nextAttemptAt = clock.now() + pauseMs;
+    if (error instanceof TwoWinnersError) this.#unfit = { address, why };
+    const pauses = PAUSES[needsTest || this.#hasUntestedVoters ? "test" : "renewal"];
+    this.#nextAttemptAt = clock.now() + backOffMs(pauses, this.#failures);
   }
 
   async #change({ address, needsTest, needsObject }: WitnessPlan): Promise<Outcome> {
@@ -182,7 +182,7 @@ export class WitnessChanges {
       address === "" ? "the witness is removed" : needsTest ? "the witness is set" : "the witness is renewed",
       { address },
     );
-    this.failure = this.#tested = undefined;
+    this.failure = this.#tested = this.#unfit = undefined;
     this.#failures = 0;
     this.#nextAttemptAt = -Infinity;
     return "done";
