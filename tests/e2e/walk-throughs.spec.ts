@@ -88,7 +88,14 @@ const walkThroughs: readonly WalkThrough[] = [
     losesWrites: true,
   },
   {
-    sections: sectionsOf("tasks/coming-from-etcd.md", "Check", "Prepare", "Switch", "Verify", "Roll back to etcd"),
+    sections: sectionsOf(
+      "tasks/coming-from-etcd.md",
+      "Check",
+      "Prepare",
+      "Switch",
+      "Verify",
+      "Roll back to etcd",
+    ),
     needs: ["etcd"],
     start: null,
     given: "practice_etcd",

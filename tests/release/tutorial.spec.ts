@@ -64,13 +64,13 @@ async function site(stack: AsyncDisposableStack, count: number) {
       }
     }
   };
-  /** Returns the findings of `doctor` once it has no advice, and knows of these subjects. */
+  /** Returns the findings of `doctor` once it knows of these subjects, and has no advice but on the disk, which other tests share. */
   const healthy = async (...subjects: string[]) => {
     let output = "";
     await eventually("doctor to have no advice", { withinMs: 120_000, everyMs: 1000 }, async () => {
       output = await run("quorate doctor || true");
       const isKnown = subjects.every((subject) => new RegExp(`^│ ${subject} +│ ok `, "m").test(output));
-      return isKnown && !/│ (?:warning|error) +│/i.test(output);
+      return isKnown && !/│ (?:warning|error) +│ (?!its disk is slow)/i.test(output);
     }).catch((cause: unknown) => Promise.reject(new Error(output, { cause })));
     return output;
   };
@@ -97,6 +97,8 @@ async function site(stack: AsyncDisposableStack, count: number) {
       expect(await run("scp -r cluster/machines/m2 m1: && ssh m1 sh m2/install.sh || true")).toContain(
         "another member",
       );
+      await run("quorate init --member m1=10.0.0.1 --out other && scp -r other/machines/m1 m1:");
+      expect(await run("ssh m1 sh m1/install.sh || true")).toContain("other secrets");
     },
     BUILD_MS,
   );

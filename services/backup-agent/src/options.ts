@@ -13,7 +13,7 @@ import {
 import { cronFault, NEVER } from "./cron-schedule";
 
 const KEPT_MAX = 100_000;
-/** Reads 8 GiB, the default quota, in 17 minutes. tests/performance/RESULTS.md has what a higher rate costs writers. */
+/** Reads 8 GiB, the default quota, in 17 minutes. A higher rate raises the p99 latency of writes. */
 export const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 const pattern = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${NEVER}`);
 const kept = () => integer(0, KEPT_MAX);

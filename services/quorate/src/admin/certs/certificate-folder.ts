@@ -57,7 +57,9 @@ export class CertificateFolder {
   /** @throws {CommandError} There is no CA yet. */
   ensureExists(): void {
     if (this.hasAuthorities) return;
-    throw new CommandError(`${this.path} has no CA. Make one with quorate certs create.`);
+    throw new CommandError(
+      `${this.path} has no CA. Make one with quorate certs create. For a cluster from quorate init, give --dir cluster/admin/certs.`,
+    );
   }
 
   /** Makes the CAs, unless they exist. @returns Whether they are new. */

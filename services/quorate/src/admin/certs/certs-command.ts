@@ -23,6 +23,7 @@ export const AUTHORITY_DAYS = "3650";
 const DAYS_ALLOWED = { min: 1, max: 36_500 };
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
 const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
+const AFTER_INIT = "If quorate init made the cluster, run it again, and then each machine's install.sh.";
 const PURPOSE =
   "For development and small clusters: the keys of the CAs are in DIR/authorities, without a password. Keep them off the members.";
 
@@ -80,7 +81,9 @@ function renewCommand(): Command {
         folder.issue(owner, days);
         print(`${folder.folderOf(owner)}: renewed`);
       }
-      print("Copy the folders to their machines. Members use replaced files without a restart.");
+      print(
+        `Copy the folders to their machines. Members use replaced files without a restart. ${AFTER_INIT}`,
+      );
     });
 }
 
@@ -117,7 +120,7 @@ function revokeCommand(): Command {
             `${name} is a member. To shut out a member, remove it from the cluster and replace the CAs: quorate certs renew-ca.`,
           );
       for (const name of names) folder.revoke(name);
-      print("Copy revoked.crl to the members. It counts for new connections, without a restart.");
+      print(`Copy revoked.crl to the members. It takes effect without a restart. ${AFTER_INIT}`);
     });
 }
 
@@ -161,7 +164,7 @@ export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): r
 }
 
 /** @throws {CommandError} The member has a certificate for other hosts, which is never replaced unasked. */
-function checkHosts(owner: Owner, folder: CertificateFolder): void {
+export function checkHosts(owner: Owner, folder: CertificateFolder): void {
   const missing = folder.missingHosts(owner);
   if (missing.length === 0) return;
   throw new CommandError(

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { messageOf } from "@quorate/base";
 import { secretPathOf } from "@quorate/broker";
@@ -8,7 +8,7 @@ import { CommandError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
 import { writeBrokerConfig } from "../broker/broker-config-command";
 import { CertificateFolder, type Owner } from "../certs/certificate-folder";
-import { AUTHORITY_DAYS, DAYS } from "../certs/certs-command";
+import { AUTHORITY_DAYS, checkHosts, DAYS } from "../certs/certs-command";
 import { CLUSTER_PLAN, type ClusterPlan } from "./cluster-plan";
 import { machineFiles, PORTS, SECRETS, urlOf } from "./machine-files";
 
@@ -22,10 +22,12 @@ const PLAN_FILE = "cluster.json";
  */
 export class ClusterDirectory {
   readonly #admin: string;
+  readonly #natsSecrets: string;
   readonly #certificates: CertificateFolder;
 
   constructor(private readonly path: string) {
     this.#admin = join(path, "admin");
+    this.#natsSecrets = join(this.#admin, "broker", "credentials");
     this.#certificates = new CertificateFolder(join(this.#admin, "certs"));
   }
 
@@ -68,10 +70,15 @@ export class ClusterDirectory {
    */
   write(plan: ClusterPlan, newApplications: readonly string[], s3Credentials: string | undefined): void {
     this.#expectOriginals(s3Credentials);
+    for (const member of plan.members) checkHosts({ kind: "members", ...member }, this.#certificates);
+    // An application that was revoked must not get its former secret back.
+    for (const name of newApplications)
+      if (!this.applications.includes(name))
+        rmSync(secretPathOf(this.#natsSecrets, `client-${name}`), { force: true });
     writeFiles(this.#admin, { [PLAN_FILE]: `${JSON.stringify(plan, undefined, 2)}\n` });
     this.#makeSecrets(plan, [...new Set([ADMINISTRATOR, ...this.applications, ...newApplications])]);
     if (s3Credentials !== undefined) writeFiles(this.#admin, { [SECRETS.s3]: s3Credentials });
-    const credentials = join(this.#admin, "broker", "credentials");
+    const credentials = this.#natsSecrets;
     for (const member of plan.members) {
       const machine = join(this.path, "machines", member.name);
       writeFiles(
@@ -92,16 +99,15 @@ export class ClusterDirectory {
     writeFiles(this.#admin, { "env.sh": this.#environment(plan) });
   }
 
-  /** A new CA would lock the cluster out, and a new key couldn't read its backups. */
+  /** A new CA would lock the cluster out, and new NATS secrets its applications. A new key couldn't read its backups. */
   #expectOriginals(s3Credentials: string | undefined): void {
     const s3 = join(this.#admin, SECRETS.s3);
     if (s3Credentials !== undefined && this.hasS3Credentials && readFileSync(s3, "utf8") !== s3Credentials)
       throw new CommandError(`${s3} has other credentials. To replace them, delete that file first.`);
     if (!this.hasMachines) return;
-    const key = join(this.#admin, SECRETS.backupKey);
     const missing = [
       ...(this.#certificates.hasAuthorities ? [] : [join(this.#admin, "certs", "authorities")]),
-      ...(existsSync(key) ? [] : [key]),
+      ...[join(this.#admin, SECRETS.backupKey), this.#natsSecrets].filter((path) => !existsSync(path)),
     ];
     if (missing.length > 0)
       throw new CommandError(

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { isAbsolute } from "node:path";
 import { messageOf } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
@@ -69,6 +70,8 @@ function isNew({ name, hosts }: PlanRequest["members"][number], members: readonl
     throw usageError(`The name ${name} must begin with a letter or digit, and have only those, _ . and -.`);
   if (/^(?:\*|0\.0\.0\.0$|::$)/.test(address))
     throw usageError(`The first address of ${name} must be one that the other machines can connect to.`);
+  const mistyped = hosts.find((host) => /^[\d.]+$/.test(host) && isIP(host) === 0);
+  if (mistyped !== undefined) throw usageError(`${mistyped} of ${name} is no IP address.`);
   const neighbour = members.find((member) => member.hosts[0] === address);
   if (neighbour !== undefined)
     throw usageError(`${name} has the address of ${neighbour.name}. Each member needs a machine of its own.`);

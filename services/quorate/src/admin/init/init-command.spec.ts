@@ -75,9 +75,18 @@ describe("quorate init", () => {
     new CertificateFolder(join(out, "admin/certs")).revoke("app");
     expect(init()).not.toContain("applications");
     expect(files()["machines/m1/credentials/applications.txt"]).toContain("removed client-app.nkey");
+    const revoked = files()["applications/app/nats.nkey"];
+    init({ clients: "app" });
+    expect(files()["applications/app/nats.nkey"]).not.toBe(revoked);
   });
 
-  it.each(["admin/certs/authorities", "admin/backup.key", "admin/cluster.json"])(
+  it("warns if the only initial member gets company", () => {
+    init({ member: ["m1=10.0.0.1"] });
+    init({ member: ["m2=10.0.0.2"] });
+    expect(warnings[0]).toContain("ETCD_INITIAL_CLUSTER");
+  });
+
+  it.each(["admin/certs/authorities", "admin/backup.key", "admin/broker", "admin/cluster.json"])(
     "makes no new secret if %s was moved away",
     (name) => {
       init({ member: THREE });
@@ -112,7 +121,7 @@ describe("quorate init", () => {
     const s3Credentials = join(root, "credentials");
     init({ member: THREE, backupTarget: "s3://bucket/prod" });
     expect(warnings).toEqual([expect.stringContaining("no credentials for S3")]);
-    writeFileSync(s3Credentials, "[default]\naws_access_key_id=one\n");
+    writeFileSync(s3Credentials, "[other]\r\nkey=private\r\n[default]\r\naws_access_key_id=one\r\n");
     init({ s3Credentials });
     expect(warnings).toEqual([]);
     expect(setting("m2/backup-agent.env", "AWS_SHARED_CREDENTIALS_FILE")).toBe(
@@ -120,13 +129,13 @@ describe("quorate init", () => {
     );
     writeFileSync(s3Credentials, "[default]\naws_access_key_id=two\n");
     expect(() => init({ s3Credentials })).toThrow("has other credentials");
-    expect(files()["machines/m2/s3-credentials"]).toContain("=one");
+    expect(files()["machines/m2/s3-credentials"]).toBe("[default]\naws_access_key_id=one\n");
   });
 
   it("warns of two machines without a witness, and of backups on the members' disks", () => {
     init({ member: THREE.slice(0, 2) });
     expect(warnings).toEqual([
-      expect.stringContaining("2 voters"),
+      expect.stringContaining("2 members"),
       expect.stringContaining("--backup-target"),
     ]);
   });
@@ -135,6 +144,7 @@ describe("quorate init", () => {
     [{ member: [] }, "Name each machine"],
     [{ member: ["m1"] }, "NAME=HOST"],
     [{ member: ["m1=10.0.0.1", "m2=10.0.0.1"] }, "has the address of m1"],
+    [{ member: ["m1=10.0.0,1"] }, "is no IP address"],
     [{ member: ["m1=0.0.0.0"] }, "can connect to"],
     [{ member: ["m@1=10.0.0.1"] }, "must begin with a letter"],
     [{ clients: "root" }, "is the administrator"],

@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
-import { voterCountAdvice } from "@quorate/service";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
@@ -80,9 +79,10 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void): st
 
   const pathOf = (...parts: string[]): string => shellWord(join(flags.out, ...parts));
   return [
+    `${earlier === undefined ? "Created the NEW cluster" : "Updated the cluster"} ${plan.cluster}.`,
     ...plan.members.map(
-      ({ name, isInitial }) =>
-        `${pathOf("machines", name)}: copy it to ${name}, and run its install.sh there as root${isInitial ? "" : `; ${name} joins the running cluster`}`,
+      ({ name, hosts, isInitial }) =>
+        `${pathOf("machines", name)}: copy it to ${name} (${hosts.join(", ")}), and run its install.sh there as root${isInitial ? "" : `; ${name} joins the running cluster`}`,
     ),
     ...directory.applications.map(
       (name) => `${pathOf("applications", name)}: the certificate and NATS secret of ${name}`,
@@ -100,11 +100,16 @@ function readCredentials(file: string): string {
   } catch (cause) {
     throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
   }
-  if (!/^\s*\[default\]/m.test(text))
+  // The file may have other profiles, which are none of the machines' business.
+  const profile = text
+    .replaceAll("\r\n", "\n")
+    .split(/^\s*(?=\[)/m)
+    .find((section) => section.startsWith("[default]"));
+  if (profile === undefined)
     throw usageError(
       `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
     );
-  return text;
+  return profile;
 }
 
 function warningsOf(
@@ -113,10 +118,17 @@ function warningsOf(
   hasS3Credentials: boolean,
 ): string[] {
   const { members, witness, backupTarget } = plan;
-  const shape = voterCountAdvice(members.length, witness !== undefined);
+  const count = members.length;
   const usesS3 = [witness, backupTarget].some((address) => address?.startsWith("s3://"));
   return [
-    shape && `${shape.text}. ${shape.remedy}`,
+    count === 1 &&
+      "one member tolerates no failure. If you meant to add it to a cluster, delete these files, and give that cluster's --out.",
+    count > 1 &&
+      members[1]?.isInitial === false &&
+      `once the others have joined, list all members in ETCD_INITIAL_CLUSTER in the own settings of ${members[0]?.name}. Otherwise it may begin an empty cluster after losing its disk.`,
+    count % 2 === 0 &&
+      witness === undefined &&
+      `${count} members tolerate no more failures than ${count - 1}. Add a --member, or give --witness.`,
     backupTarget === undefined &&
       `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
     usesS3 &&

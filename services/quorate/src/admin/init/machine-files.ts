@@ -126,6 +126,13 @@ if grep -qs '^ETCD_NAME=' ${home}/member.env && ! grep -qxF 'ETCD_NAME="${name}"
   echo "This machine has the files of another member in ${home}. If that was a mistake, delete them first." >&2
   exit 1
 fi
+drop_in=/etc/systemd/system/$unit.service.d/10-quorate-init.conf
+# Each cluster has a key of its own, and the installed one may be its last copy.
+if [ -e "$drop_in" ] && ! cmp -s ${SECRETS.backupKey} ${home}/${SECRETS.backupKey}; then
+  echo "This machine belongs to a cluster with other secrets. Use the directory that quorate init wrote for that cluster." >&2
+  echo "To give the machine to a new cluster, move $drop_in, the files that it names, and /var/lib/quorate/member away." >&2
+  exit 1
+fi
 
 mkdir -p /etc/quorate
 for directory in . ${SECRETS.tls} ${SECRETS.applications}; do
@@ -137,7 +144,7 @@ for directory in . ${SECRETS.tls} ${SECRETS.applications}; do
     mv "${home}/$file.new" "${home}/$file"
   done
 done
-install -D -m 644 member.conf "/etc/systemd/system/$unit.service.d/10-quorate-init.conf"
+install -D -m 644 member.conf "$drop_in"
 install -D -m 644 backup-agent.conf /etc/systemd/system/backup-agent@${name}.service.d/10-quorate-init.conf
 systemctl daemon-reload
 

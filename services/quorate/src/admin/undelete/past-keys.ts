@@ -65,8 +65,12 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
   return { source: "backups", pages: chosenPages({ ...store, ...point }, selection), notes: [] };
 }
 
-export async function currentHeader({ range }: KeySelection, client: Pick<Client, "range">): Promise<ResponseHeader> {
-  return (await withRetries((options) => client.range(range, { ...options, limit: 1, keysOnly: true }))).header;
+export async function currentHeader(
+  { range }: KeySelection,
+  client: Pick<Client, "range">,
+): Promise<ResponseHeader> {
+  return (await withRetries((options) => client.range(range, { ...options, limit: 1, keysOnly: true })))
+    .header;
 }
 
 /** False if the revision is compacted. */

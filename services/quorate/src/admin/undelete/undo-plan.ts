@@ -120,7 +120,8 @@ export async function planUndo(
     unchanged,
     newer,
     missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
-    isOfOtherCluster: pastClusterId !== undefined && pastClusterId !== (await currentHeader(selection, client)).clusterId,
+    isOfOtherCluster:
+      pastClusterId !== undefined && pastClusterId !== (await currentHeader(selection, client)).clusterId,
   };
 }
 
