@@ -19,7 +19,7 @@ async function sourceOf(
   const client = {
     range: async (_range: unknown, { revision = 100 }) => {
       if (revision < compacted) throw new QuorateError("OUT_OF_RANGE", "compacted", "definite");
-      return { revision };
+      return { revision, header: { revision } };
     },
     pages: () => [{ keyValues: [] }],
     inspection: {
