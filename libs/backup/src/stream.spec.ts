@@ -7,7 +7,7 @@ import type { Manifest } from "./manifest";
 import { planMerge } from "./merge-plan";
 import { mergeBackups } from "./pieces";
 import { planRetention } from "./retention";
-import { coveredIn, isInStream } from "./stream";
+import { chainInStream, coveredIn, isInStream } from "./stream";
 
 const HOUR_MS = 3_600_000;
 
@@ -57,6 +57,12 @@ function inStream(
 }
 
 describe("a stream of backups", () => {
+  it("has no chain to an entry behind a hole", () => {
+    const [full, first, second] = [inStream(undefined, 2), inStream(2, 4), inStream(4, 6)];
+    expect(chainInStream([full, first, second], full, 6)).toEqual([full, first, second]);
+    expect(chainInStream([full, second], full, 6)).toBeUndefined();
+  });
+
   it("gives a point the same id before and after its merge, and accepts that id", async () => {
     const { stream, written, listed, merge } = await build(5);
     const targets = [
