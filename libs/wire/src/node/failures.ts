@@ -42,8 +42,15 @@ export function failureOf(error: StateError | RangeTooLargeError): Failure {
   }
 }
 
+const VOIDED = "no member could apply this request, so it changed nothing";
+
 function voidedText(index: number): string {
-  return `no member could apply this request, so it changed nothing; the members' logs tell why, at entry ${index}`;
+  return `${VOIDED}; the members' logs tell why, at entry ${index}`;
+}
+
+/** A member may fail to encode the answer of a write that it has applied. A voided request has the same code, so only its text tells. */
+export function mayFollowEffect({ code, detail }: Failure): boolean {
+  return code === "internal" && detail?.startsWith(VOIDED) !== true;
 }
 
 export function wireFailure(failure: Failure): quorate.internal.v1.Failure.$Properties {

@@ -1,5 +1,5 @@
 import { tryDecode } from "@quorate/protocol";
-import { decodeNodeAnswer, type NodeAnswer, type Result } from "@quorate/wire";
+import { decodeNodeAnswer, mayFollowEffect, type NodeAnswer, type Result } from "@quorate/wire";
 import { definite } from "../call/request-failure";
 import { AnswerParts, type AnswerPartsOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
@@ -37,10 +37,10 @@ export function settleFromResult(
     call.succeed(result.bytes, result.next, isLasting && result.bytes.length > COPIED_BYTES_MAX);
   else {
     const { code, detail } = result.failure;
-    // A member may fail to encode the answer of a write that it has applied. Only for a write is `lost` an unknown outcome.
+    // Only for a write is `lost` an unknown outcome.
     call.fail({
       ...definite(code, detail),
-      unknownOutcome: code === "internal" && source.lost.unknownOutcome,
+      unknownOutcome: mayFollowEffect(result.failure) && source.lost.unknownOutcome,
     });
   }
 }
