@@ -13,7 +13,6 @@ import type { NodeStatus } from "@quorate/wire";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { HistoryViolation } from "../checkers/violation";
 import { expectExactUse } from "./quota-setter";
-import { isAtLeast } from "@quorate/raft";
 import type { SimulatedMember } from "./simulated-member";
 
 /**
@@ -144,23 +143,4 @@ function unneededValues({ store, stateMachine }: AppliedState): number {
     if (valueBefore(row.key, row.value, compactRevision) !== undefined && !needed.has(hexOf(row.key)))
       count += 1;
   return count;
-}
-
-/**
- * Whether the cluster is in the one state in which a held member halts it by design. Only two voters are left, without an object of a
- * witness. The held one has the longer log, so it can't vote for the other. And it is two changes of the members behind, so it doesn't
- * know the voters, and must not campaign.
- */
-export function isHaltedByHeldVoter(members: readonly SimulatedMember[]): boolean {
-  const held = members.find(({ isHeld }) => isHeld);
-  if (held === undefined || members.some(({ node, id }) => node?.status().leader === id)) return false;
-  const changeBeforeLast = held.lastChangeUpTo(held.lastChangeUpTo(held.logEnd.index) - 1);
-  if (changeBeforeLast <= held.node!.status().appliedIndex) return false;
-  const { commitIndex } = held.node!.status();
-  return members.some(({ id, node, state, logEnd }) => {
-    if (node === undefined || node.status().appliedIndex < commitIndex) return false;
-    const { incoming, incomingObject } = state!.stateMachine.membership.configuration;
-    const isPair = incoming.length === 2 && incoming.includes(id) && incoming.includes(held.id);
-    return isPair && incomingObject === undefined && !isAtLeast(logEnd, held.logEnd);
-  });
 }

@@ -230,11 +230,10 @@ export class SimulatedMember implements CheckedMember {
     return this.#running?.isFull === true;
   }
 
-  /** The number of voters as far as it knows; of the smaller set during a change. Infinity if it is down or has no cluster yet. */
+  /** The number of voters as far as it knows. Infinity if it is down or doesn't belong to a cluster yet. */
   get voters(): number {
-    const { members = [], joint } = this.node?.status() ?? {};
-    if (joint !== undefined) return Math.min(joint.incoming.length, joint.outgoing.length);
-    return members.filter(hasVote).length || Infinity;
+    const voters = this.node?.status().members.filter(hasVote) ?? [];
+    return voters.length === 0 ? Infinity : voters.length;
   }
 
   /** How often the previous version found that it is too old, and ended. */

@@ -12,7 +12,7 @@ import { HistoryViolation, NotCheckedError } from "../checkers/violation";
 import { checkWatches, type WatchRecord } from "../checkers/watches";
 import { changesOf } from "../workloads/store-messages";
 import { LISTS, Participants, SUBJECTS } from "./participants";
-import { areLevel, expectAgreement, isHaltedByHeldVoter } from "./convergence";
+import { areLevel, expectAgreement } from "./convergence";
 import { directFaults, directModeOf, directOptions, type DirectMode } from "./direct-mode";
 import { drawSchedule } from "./draw-schedule";
 import { CommitChecker } from "./commit-checker";
@@ -168,7 +168,6 @@ export class Simulation {
     quotaSetter.stop();
     yield* this.#recover();
     yield* this.#outlastLateHeartbeats();
-    if (isHaltedByHeldVoter(this.#participants.members)) return;
     const lost = this.#options.hasWitness ? yield* this.#loseHalf() : [];
     yield* this.#serveAgain();
     for (const member of lost) member.start();
@@ -287,9 +286,8 @@ export class Simulation {
     const log = changesOf(events);
     checkRevisions(operations, log);
     expectFresh(operations, revisionTimes);
+    const { stateMachine } = members.find(({ node, id }) => node?.status().leader === id)!.state!;
     const { revision } = this.#observer;
-    const { stateMachine } = (members.find(({ node, id }) => node?.status().leader === id) ??
-      members.find(({ node }) => node?.status().revision === revision))!.state!;
     expectPast(stateMachine, log, [
       compactRevision - 1,
       compactRevision,
