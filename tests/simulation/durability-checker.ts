@@ -285,7 +285,11 @@ export class DurabilityChecker {
     if (kind === "pre-vote" || kind === "pre-vote-response") return undefined; // its term is one that nobody has entered
     const isOnItsWay = (is: (write: Outstanding) => boolean): boolean => this.#outstanding.some(is);
     if (term === this.#written.term && isOnItsWay(({ isNewTerm }) => isNewTerm)) return `term ${term}`;
-    if (kind === "vote-response" && message.granted && isOnItsWay(({ isNewVote }) => isNewVote))
+    if (
+      kind === "vote-response" &&
+      (message.granted || message.unsure) &&
+      isOnItsWay(({ isNewVote }) => isNewVote)
+    )
       return `its vote in term ${term}`;
     if (kind !== "append-response" || message.outcome.kind !== "accepted") return undefined;
     const { match } = message.outcome;

@@ -9,6 +9,14 @@ export {
 } from "./configuration";
 export { isHalf, isMajority, includesMajority, majorityOf, spareVoters } from "./majority";
 export { hasVote, isLearnerRole, roleOfLearnerFlag, type ByRole, type MemberRole } from "./member-role";
-export { couldBeQuorum, isQuorum, quorumValue, voteResult, type Claims, type VoteResult } from "./quorum";
+export {
+  couldBeQuorum,
+  isQuorum,
+  meetsEveryQuorum,
+  quorumValue,
+  voteResult,
+  type Claims,
+  type VoteResult,
+} from "./quorum";
 export { spareVotersOverLinks } from "./links";
 export { isStandby, standbySitesOf, type StandbyFlag, type Standing } from "./standby";

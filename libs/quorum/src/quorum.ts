@@ -54,13 +54,30 @@ export function isQuorum<Id>(
 
 /** Whether the members that count are a quorum, or would be one if they got the claims that they need. */
 export function couldBeQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
-  const suffices = (voters: readonly Id[], object: string | undefined): boolean =>
-    voters.length === 0 ||
-    voters.filter((voter) => counts(voter)).length >= neededVoters(voters.length, object !== undefined);
   return (
-    suffices(configuration.incoming, configuration.incomingObject) &&
-    suffices(configuration.outgoing, configuration.outgoingObject)
+    suffice(configuration.incoming, configuration.incomingObject, counts) &&
+    suffice(configuration.outgoing, configuration.outgoingObject, counts)
   );
+}
+
+/** Whether every quorum of each voter set has one of the members that count, whichever half may claim the set's object. */
+export function meetsEveryQuorum<Id>(configuration: VoterSets<Id>, counts: (member: Id) => boolean): boolean {
+  const others = (member: Id): boolean => !counts(member);
+  const meets = (voters: readonly Id[], object: string | undefined): boolean =>
+    voters.length === 0 || !suffice(voters, object, others);
+  return (
+    meets(configuration.incoming, configuration.incomingObject) &&
+    meets(configuration.outgoing, configuration.outgoingObject)
+  );
+}
+
+function suffice<Id>(
+  voters: readonly Id[],
+  object: string | undefined,
+  counts: (member: Id) => boolean,
+): boolean {
+  const count = voters.filter((voter) => counts(voter)).length;
+  return voters.length === 0 || count >= neededVoters(voters.length, object !== undefined);
 }
 
 function claimOf<Id>(object: string | undefined, claims: Claims<Id> | undefined): readonly Id[] | undefined {

@@ -19,9 +19,12 @@ export type Message =
       readonly term: Term;
       readonly granted: boolean;
       readonly committed: CommittedHint;
+      /** This and `tail` come only with a refusal, which is all that older versions see. See `last-resort.ts`. */
+      readonly unsure?: true;
+      readonly tail?: AppendMessage;
     }
   | { readonly kind: "vote"; readonly term: Term; readonly last: EntryId; readonly transfer: boolean }
-  | { readonly kind: "vote-response"; readonly term: Term; readonly granted: boolean }
+  | { readonly kind: "vote-response"; readonly term: Term; readonly granted: boolean; readonly unsure?: true }
   | AppendMessage
   | AppendResponse
   | InstallSnapshotMessage

@@ -226,6 +226,12 @@ export class Raft {
       return;
     }
 
+    // A pre-vote doesn't raise the term of a voter, so the help of one with an older term must count too.
+    if (message.kind === "pre-vote-response" && message.term < this.#member.term) {
+      if (message.unsure ?? message.tail) this.#role.receive(from, message);
+      return;
+    }
+
     // A `timeout-now` of another term is late, or comes from a leader whose log this member can't hold.
     if (message.kind === "timeout-now" && message.term !== this.#member.term) return;
 

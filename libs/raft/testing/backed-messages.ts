@@ -15,7 +15,7 @@ export function isBackedBy(disk: SimulatedDisk, sender: MemberId, { to, message 
     case "vote":
       return hasVoted(sender);
     case "vote-response":
-      return message.granted ? hasVoted(to) : message.term <= term;
+      return message.granted || message.unsure ? hasVoted(to) : message.term <= term;
     case "append-response":
       return message.term <= term && lastClaimed(message) <= disk.lastIndex;
     case "append":

@@ -17,7 +17,8 @@
  * The simpler way is to refuse the start and have the member replaced. That copies the whole state for a few lost entries, and needs a
  * majority without this member. In repair mode the leader just sends the entries again.
  *
- * If all members that held an entry have lost it, no leader can be elected. The cluster halts instead of losing data.
+ * If all members that held an entry have lost it, no leader can be elected. The cluster halts instead of losing data. It goes on only if
+ * the other voters prove that the entry was never committed (see `last-resort.ts`).
  */
 import { invariant } from "@quorate/base";
 import { isAtLeast } from "../log/entry-order";
@@ -53,6 +54,11 @@ export class Repair {
   /** True if the lost entries allow a vote for a candidate whose log ends with `last`. */
   permits(last: EntryId): boolean {
     return this.#until === undefined || isAtLeast(last, this.#until);
+  }
+
+  /** True if a log that ends with `last` lacks lost entries, but none that this member has applied and so knows to be committed. */
+  isInDoubt(last: EntryId): boolean {
+    return !this.permits(last) && last.index >= this.#applied;
   }
 
   /**

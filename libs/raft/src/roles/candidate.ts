@@ -3,7 +3,10 @@ import type { Message } from "../message";
 import { NO_HOLD } from "../snapshot/log-compaction";
 import type { MemberId, Term } from "../types";
 import type { RaftMember } from "../member/member";
+import { countsUnsure, takeTail } from "./last-resort";
 import type { RoleBehaviour, Transitions } from "./role-behaviour";
+
+type Answer = boolean | "unsure";
 
 /**
  * Asks for votes. A "pre-candidate" (thesis §9.6) keeps its term and first asks whether it *would* get the votes, so a
@@ -20,7 +23,7 @@ export class CandidateRole implements RoleBehaviour {
   readonly #transitions: Transitions;
   /** True if the leader asked for this campaign: then members vote even though they still hear that leader. */
   readonly #transfer: boolean;
-  readonly #votes = new Map<MemberId, boolean>();
+  readonly #votes = new Map<MemberId, Answer>();
 
   constructor(
     role: "pre-candidate" | "candidate",
@@ -66,11 +69,15 @@ export class CandidateRole implements RoleBehaviour {
     switch (message.kind) {
       case "pre-vote-response": {
         if (this.role !== "pre-candidate") return;
-        const { log, contradiction } = this.#member;
-        return this.#count(from, message.granted && contradiction.permits(log, message.committed));
+        const { log, contradiction, term } = this.#member;
+        // The new entries may change the voters, so the campaign begins anew.
+        if (message.tail && takeTail(this.#member, message.tail))
+          return this.#transitions.follow(term, undefined);
+        const answer = answerOf(message);
+        return this.#count(from, answer !== false && contradiction.permits(log, message.committed) && answer);
       }
       case "vote-response":
-        if (this.role === "candidate") this.#count(from, message.granted);
+        if (this.role === "candidate") this.#count(from, answerOf(message));
         return;
       case "read-index":
         return this.#member.send(from, {
@@ -125,9 +132,9 @@ export class CandidateRole implements RoleBehaviour {
   leave(): void {}
 
   /** Only the first answer of a member counts. */
-  #count(from: MemberId, granted: boolean): void {
+  #count(from: MemberId, answer: Answer): void {
     if (this.#votes.has(from)) return;
-    this.#votes.set(from, granted);
+    this.#votes.set(from, answer);
     this.#decide();
   }
 
@@ -141,10 +148,21 @@ export class CandidateRole implements RoleBehaviour {
       this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
   }
 
+  /** An unsure vote is pending as long as further answers could make it count. */
+  #voteOf(voter: MemberId): boolean | undefined {
+    const answer = this.#votes.get(voter);
+    if (answer !== "unsure") return answer;
+    const { configuration } = this.#member;
+    if (countsUnsure(configuration, (other) => this.#votes.get(other) === true)) return true;
+    return countsUnsure(configuration, (other) => (this.#votes.get(other) ?? true) === true)
+      ? undefined
+      : false;
+  }
+
   #decide(): void {
     const { configuration, witness, lacksCommitted } = this.#member;
     const claims = lacksCommitted ? undefined : witness.claims;
-    const result = voteResult(configuration, (voter) => this.#votes.get(voter), claims);
+    const result = voteResult(configuration, (voter) => this.#voteOf(voter), claims);
     if (result === "won") {
       if (this.role === "candidate") this.#transitions.lead();
       else this.#transitions.campaign(false);
@@ -152,4 +170,8 @@ export class CandidateRole implements RoleBehaviour {
       this.#transitions.follow(this.#member.term, undefined);
     }
   }
+}
+
+function answerOf({ granted, unsure }: { readonly granted: boolean; readonly unsure?: true }): Answer {
+  return unsure ? "unsure" : granted;
 }

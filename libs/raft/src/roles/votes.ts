@@ -1,6 +1,7 @@
 import type { Message } from "../message";
 import type { MemberId } from "../types";
 import type { RaftMember } from "../member/member";
+import { isUnsureAbout, tailFor } from "./last-resort";
 import type { RoleBehaviour } from "./role-behaviour";
 
 type PreVote = Extract<Message, { kind: "pre-vote" }>;
@@ -25,19 +26,29 @@ export function answerPreVote(
   message: PreVote,
 ): void {
   const { log } = member;
-  const granted = message.term > member.term && !isSticky(member, role) && member.isUpToDate(message.last);
-  const term = granted ? message.term : member.term;
-  member.send(from, { kind: "pre-vote-response", term, granted, committed: log.settledCommitId });
+  const willing = message.term > member.term && !isSticky(member, role);
+  const granted = willing && member.isUpToDate(message.last);
+  const unsure = willing && isUnsureAbout(member, message.last);
+  const tail = willing ? tailFor(member, message.last) : undefined;
+  member.send(from, {
+    kind: "pre-vote-response",
+    term: granted ? message.term : member.term,
+    granted,
+    committed: log.settledCommitId,
+    ...(unsure && { unsure }),
+    ...(tail && { tail }),
+  });
 }
 
-/** Answers a vote request of the current term. A granted vote is sent once it is durable. */
+/** Answers a vote request of the current term. A granted or unsure vote is sent once it is durable. */
 export function answerVote(member: RaftMember, role: RoleBehaviour, from: MemberId, message: Vote): void {
   const free = member.vote === from || (member.vote === undefined && role.leader === undefined);
   const willing = message.transfer || !isSticky(member, role);
   const granted = free && willing && member.isUpToDate(message.last);
-  if (granted) {
+  const unsure = free && willing && isUnsureAbout(member, message.last);
+  if (granted || unsure) {
     member.grantVote(from);
     member.timer.restart(); // give the candidate time to win
   }
-  member.send(from, { kind: "vote-response", term: member.term, granted });
+  member.send(from, { kind: "vote-response", term: member.term, granted, ...(unsure && { unsure }) });
 }

@@ -1,4 +1,4 @@
-import type { EntryId, EntryType, LogIndex, MemberId, Message, Term } from "@quorate/raft";
+import type { AppendMessage, EntryId, EntryType, LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import { decodePeerEnvelope, encodePeerEnvelope, type PeerEnvelope } from "./peer";
 import fc from "fast-check";
 import { DecodeError, quorate } from "@quorate/protocol";
@@ -19,7 +19,7 @@ function kind<K extends string>(value: K): fc.Arbitrary<K> {
   return fc.constant(value);
 }
 
-const append: fc.Arbitrary<Message> = fc
+const append: fc.Arbitrary<AppendMessage> = fc
   .record({
     term,
     round,
@@ -44,12 +44,15 @@ const append: fc.Arbitrary<Message> = fc
     })),
   }));
 
+const unsure = fc.constant(true as const);
 const committed = fc.option(entryId, { nil: undefined });
 
 const message: fc.Arbitrary<Message> = fc.oneof(
   append,
   fc.record({ kind: kind("pre-vote"), term, last: entryId, committed }),
   fc.record({ kind: kind("pre-vote-response"), term, granted, committed }),
+  fc.record({ kind: kind("pre-vote-response"), term, granted, committed, unsure, tail: append }),
+  fc.record({ kind: kind("vote-response"), term, granted, unsure }),
   fc.record({ kind: kind("vote"), term, last: entryId, transfer: fc.boolean() }),
   fc.record({ kind: kind("vote-response"), term, granted }),
   fc.record({

@@ -137,12 +137,16 @@ function encodeMessage(message: Message): Wire {
           term: message.term,
           granted: message.granted,
           committed: message.committed ?? null,
+          unsure: message.unsure ?? null,
+          tail: message.tail ? encodeAppend(message.tail) : null,
         },
       };
     case "vote":
       return { vote: { term: message.term, last: message.last, transfer: message.transfer } };
     case "vote-response":
-      return { voteResponse: { term: message.term, granted: message.granted } };
+      return {
+        voteResponse: { term: message.term, granted: message.granted, unsure: message.unsure ?? null },
+      };
     case "append":
       return { append: encodeAppend(message) };
     case "append-response":
@@ -238,17 +242,24 @@ function decodePeerMessage(wire: Wire): Message {
   }
   if (wire.timeoutNow) return { kind: "timeout-now", term: termOf(wire.timeoutNow.term) };
   if (wire.preVoteResponse) {
-    const { term, granted, committed } = wire.preVoteResponse;
+    const { term, granted, committed, unsure, tail } = wire.preVoteResponse;
     return {
       kind: "pre-vote-response",
       term: termOf(term),
       granted: granted ?? false,
       committed: hint(committed),
+      ...(unsure && { unsure }),
+      ...(tail && { tail: decodeAppend(tail) }),
     };
   }
   if (wire.voteResponse) {
-    const { term, granted } = wire.voteResponse;
-    return { kind: "vote-response", term: termOf(term), granted: granted ?? false };
+    const { term, granted, unsure } = wire.voteResponse;
+    return {
+      kind: "vote-response",
+      term: termOf(term),
+      granted: granted ?? false,
+      ...(unsure && { unsure }),
+    };
   }
   throw new DecodeError("PeerMessage", "its kind is not known");
 }

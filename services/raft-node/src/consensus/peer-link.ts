@@ -305,6 +305,7 @@ function split(messages: readonly Message[], bytesMax: number): (readonly Messag
 }
 
 function entryBytes(message: Message): number {
+  if (message.kind === "pre-vote-response" && message.tail) return entryBytes(message.tail);
   if (message.kind !== "append") return 0;
   let bytes = 0;
   for (const entry of message.entries) bytes += entry.data.length;
