@@ -68,6 +68,7 @@ export class Raft {
       case "tick":
         this.#member.log.retryFetches();
         this.#member.contradiction.tick(this.#role.leader !== undefined);
+        this.#member.leaderlessTicks = this.#role.leader === undefined ? this.#member.leaderlessTicks + 1 : 0;
         this.#member.witness.tick();
         this.#role.tick();
         this.#member.transfer.tick(this.#role.role === "leader");

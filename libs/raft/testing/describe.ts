@@ -31,6 +31,10 @@ function shorten(text: string): string {
   return text.length > 10 && text === text[0]!.repeat(text.length) ? `${text[0]}*${text.length}` : text;
 }
 
+function describeAnswer({ granted, unsure }: { granted: boolean; unsure?: true }): string {
+  return unsure ? "unsure" : granted ? "granted" : "refused";
+}
+
 export function describeMessage(message: Message): string {
   const head = `${message.kind} term=${message.term}`;
   switch (message.kind) {
@@ -39,9 +43,9 @@ export function describeMessage(message: Message): string {
     case "vote":
       return `${head} last=${describeId(message.last)}${message.transfer ? " transfer" : ""}`;
     case "pre-vote-response":
-      return `${head} ${message.granted ? "granted" : "refused"}${describeHint(message.committed)}`;
+      return `${head} ${describeAnswer(message)}${describeHint(message.committed)}${message.tail ? ` tail=${describeEntries(message.tail.entries)}` : ""}`;
     case "vote-response":
-      return `${head} ${message.granted ? "granted" : "refused"}`;
+      return `${head} ${describeAnswer(message)}`;
     case "append": {
       const entries = message.entries.length === 0 ? "" : ` entries=${describeEntries(message.entries)}`;
       return `${head} round=${message.round} previous=${describeId(message.previous)} commit=${message.commit}${entries}`;

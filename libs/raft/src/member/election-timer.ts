@@ -1,9 +1,6 @@
 import { type Prng, randomInteger } from "@quorate/base";
 import type { RaftOptions } from "../options";
 
-/** In election timeouts. By then each voter that can win in the usual way has tried. */
-const STUCK_TIMEOUTS = 4;
-
 /**
  * Counts the ticks since the last message from a leader. Two timeouts depend on it: after the randomised one the
  * member campaigns; after the minimum one it may vote for others.
@@ -33,11 +30,6 @@ export class ElectionTimer {
    */
   get sticky(): boolean {
     return this.#heard && this.#sinceHeard < this.#minimumTicks;
-  }
-
-  /** True if there has been no leader for so long that waiting is unlikely to bring one. */
-  get isStuck(): boolean {
-    return this.#sinceHeard >= STUCK_TIMEOUTS * this.#minimumTicks;
   }
 
   get expired(): boolean {

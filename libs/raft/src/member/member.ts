@@ -32,6 +32,8 @@ export class RaftMember {
   stateIsWhole: boolean;
   /** How far the shell has read entries that can't be applied yet, and what it found. See the input `apply-paused`. */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
+  /** The ticks since this member last knew a leader, or since its start. */
+  leaderlessTicks = 0;
   readonly #persistence: Persistence;
   readonly #outbox: Outbox;
   #configuration: Configuration;

@@ -7,7 +7,7 @@
  * But B can know what it has lost. Its anchor or its applied state shows at the start that the log was longer, or a heartbeat shows it
  * later. So B remembers the newest lost entry as `until`. Until its durable log reaches that entry again, the member
  *
- * - votes only for candidates whose log reaches at least `until`: they hold the lost entries, if those were committed;
+ * - grants its vote only to candidates whose log reaches at least `until`: they hold the lost entries, if those were committed;
  * - does not campaign, since it would lead without the lost entries;
  * - answers no linearizable reads: its applied state may be ahead of its log;
  * - appends and acknowledges entries as usual, since new entries are on its disk.

@@ -70,9 +70,11 @@ export class CandidateRole implements RoleBehaviour {
       case "pre-vote-response": {
         if (this.role !== "pre-candidate") return;
         const { log, contradiction, term } = this.#member;
-        // The new entries may change the voters, so the campaign begins anew.
-        if (message.tail && takeTail(this.#member, message.tail))
-          return this.#transitions.follow(term, undefined);
+        if (message.tail !== undefined) {
+          takeTail(this.#member, message.tail);
+          // The new entries may have changed the voters.
+          if (!this.#member.mayCampaign) return this.#transitions.follow(term, undefined);
+        }
         const answer = answerOf(message);
         return this.#count(from, answer !== false && contradiction.permits(log, message.committed) && answer);
       }

@@ -4,7 +4,7 @@ import { at, LoneMember, member, term } from "../../testing/lone-member";
 import { crcChainHash } from "../chain-hash";
 import type { Configuration, Entry } from "../types";
 
-const STUCK_TICKS = 40;
+const STUCK_TICKS = 30;
 const log = logOf([1, 1, 2, 2]);
 
 function ask(voter: LoneMember, last = idAt(log, 2)) {
@@ -21,6 +21,7 @@ describe("a voter with the longer log", () => {
     voter.holdsApplies = true;
     voter.receive(2, append(changes, 4, 4, { term: 2, commit: 3 }));
     voter.step({ kind: "apply-paused", readUpTo: at(4), changes: 3 });
+    voter.step({ kind: "leader-lost", leader: member(2), term: term(2) });
     return voter;
   }
 
@@ -46,16 +47,14 @@ describe("a voter with the longer log", () => {
     const voter = new LoneMember({ log: log.slice(0, 3), repairUntil: { term: term(5), index: at(9) } });
     voter.holdsWrites = true;
     voter.receive(2, append(log, 3, 4, { term: 2, commit: 0 }));
+    voter.step({ kind: "leader-lost", leader: member(2), term: term(2) });
     voter.tick(STUCK_TICKS);
     expect(ask(voter).tail!.entries).toEqual([log[2]]);
   });
 });
 
 describe("a candidate that gets a tail", () => {
-  function offered(own: readonly Entry[], tail: ReturnType<typeof append>, ownTerm = 2): LoneMember {
-    const candidate = new LoneMember({ voters: 2, log: own, term: ownTerm });
-    candidate.holdsApplies = true;
-    candidate.tickUntilCampaign();
+  function refuseWith(candidate: LoneMember, tail: ReturnType<typeof append>): void {
     candidate.receive(2, {
       kind: "pre-vote-response",
       term: term(2),
@@ -63,6 +62,13 @@ describe("a candidate that gets a tail", () => {
       committed: undefined,
       tail,
     });
+  }
+
+  function offered(own: readonly Entry[], tail: ReturnType<typeof append>, ownTerm = 2): LoneMember {
+    const candidate = new LoneMember({ voters: 2, log: own, term: ownTerm });
+    candidate.holdsApplies = true;
+    candidate.tickUntilCampaign();
+    refuseWith(candidate, tail);
     return candidate;
   }
 
@@ -82,13 +88,35 @@ describe("a candidate that gets a tail", () => {
     expect(candidate.status.last).toEqual(idAt(own, own.length));
   });
 
-  it("doesn't campaign before it has applied a committed change in it", () => {
-    const data = configurationData({ kind: "add-voter", member: member(3) });
-    const bare = { term: term(2), index: at(3), type: "configuration" as const, data };
-    const changed = [...log.slice(0, 2), { ...bare, chain: crcChainHash(log[1]!.chain, bare) }];
-    const candidate = offered(log.slice(0, 2), append(changed, 2, 3, { term: 2, commit: 3 }));
-    expect(candidate.status.role).toBe("follower");
-    expect(candidate.tickUntilCampaign()).toBe(Infinity);
+  it("still wins the same round with the votes of others", () => {
+    const candidate = new LoneMember({ log: log.slice(0, 2), term: 2 });
+    candidate.tickUntilCampaign();
+    refuseWith(candidate, append(log, 2, 4, { term: 2, commit: 0 }));
+    candidate.preVote(3, true);
+    expect(candidate.status).toMatchObject({ role: "candidate", last: idAt(log, 4) });
+  });
+
+  describe("with a change of the voters", () => {
+    const data = configurationData({ kind: "add-voter", member: member(4) });
+    const bare = { term: term(2), index: at(4), type: "configuration" as const, data };
+    const changed = [...log.slice(0, 3), { ...bare, chain: crcChainHash(log[2]!.chain, bare) }];
+
+    it("ends its campaign until it has applied that change", () => {
+      const candidate = new LoneMember({ log: log.slice(0, 2), term: 2 });
+      candidate.holdsApplies = true;
+      candidate.tickUntilCampaign();
+      refuseWith(candidate, append(changed, 2, 4, { term: 2, commit: 4 }));
+      expect(candidate.status.role).toBe("follower");
+      expect(candidate.tickUntilCampaign()).toBe(Infinity);
+    });
+
+    it("takes only the entries before it, if it is held", () => {
+      const candidate = new LoneMember({ log: log.slice(0, 2), term: 2 });
+      candidate.step({ kind: "apply-paused", readUpTo: at(0), changes: 0 });
+      candidate.tickUntilCampaign();
+      refuseWith(candidate, append(changed, 2, 4, { term: 2, commit: 0 }));
+      expect(candidate.status).toMatchObject({ role: "pre-candidate", last: idAt(log, 3) });
+    });
   });
 });
 

@@ -5,8 +5,8 @@
  * entry, or its log has lost its end. If the quorum needs its vote, as with two voters, it would refuse every candidate for ever. So once it
  * has had no leader for several election timeouts, such a voter helps in one of two ways:
  *
- * - It *sends the tail* of its log that the candidate lacks. That is as safe as a late append from the leader that wrote these entries: the
- *   candidate only extends its log, and acknowledges nothing.
+ * - It *sends the tail* of its log that the candidate lacks. The candidate removes and acknowledges nothing, and its log is still the
+ *   beginning of a former leader's log. Raft's elections assume no more of any log.
  * - If it has lost entries, it votes *unsure*. A vote does two things: it binds the voter to the term, and it vouches that the candidate has
  *   all committed entries. An unsure vote does only the first. It counts if the voters that vouch have a member in every possible quorum,
  *   because one of them then holds each committed entry.
@@ -21,10 +21,17 @@ import type { AppendMessage } from "../message";
 import type { Configuration, EntryId, LogIndex, MemberId } from "../types";
 import { appendEntries } from "./append-entries";
 
+/** In election timeouts. By then each voter that can win in the usual way has tried. */
+const STUCK_TIMEOUTS = 3;
+
+function isStuck({ leaderlessTicks, options }: RaftMember): boolean {
+  return leaderlessTicks >= STUCK_TIMEOUTS * options.electionTimeoutTicks;
+}
+
 /** Returns the entries for a candidate whose log ends with `last`, if this member has more and can't lead. */
 export function tailFor(member: RaftMember, last: EntryId): AppendMessage | undefined {
-  const { log, term, timer, options } = member;
-  if (!timer.isStuck || member.mayCampaign || last.index >= log.durable || !log.contains(last))
+  const { log, term, options } = member;
+  if (!isStuck(member) || member.mayCampaign || last.index >= log.durable || !log.contains(last))
     return undefined;
   const previousChain = log.chainAt(last.index);
   // What is not in memory is fetched for the candidate's next attempt.
@@ -36,17 +43,19 @@ export function tailFor(member: RaftMember, last: EntryId): AppendMessage | unde
   return { kind: "append", term, round: 0, previous: last, previousChain, entries, commit };
 }
 
-/** Appends a voter's tail, if the log still ends where the tail begins. @returns False if it doesn't. */
-export function takeTail(member: RaftMember, tail: AppendMessage): boolean {
-  const { log } = member;
-  if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return false;
-  return appendEntries(member, tail).kind === "accepted";
+/** Appends a voter's tail, if the log still ends where the tail begins. */
+export function takeTail(member: RaftMember, tail: AppendMessage): void {
+  const { log, readAhead } = member;
+  if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return;
+  // A held member can't apply a further change of the voters. With it in its log, it might never campaign again.
+  const end = readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
+  appendEntries(member, end < 0 ? tail : { ...tail, entries: tail.entries.slice(0, end) });
 }
 
 /** True if nothing speaks against a candidate whose log ends with `last`, except entries that this member has lost. */
 export function isUnsureAbout(member: RaftMember, last: EntryId): boolean {
-  const { log, repair, timer } = member;
-  return timer.isStuck && log.isUpToDate(last) && repair.isInDoubt(last);
+  const { log, repair } = member;
+  return isStuck(member) && log.isUpToDate(last) && repair.isInDoubt(last);
 }
 
 /** True if a candidate may count unsure votes. @param vouches Whether a voter has granted its vote in full. */
