@@ -14,6 +14,8 @@ export type IsQuorum = (agrees: (id: MemberId) => boolean) => boolean;
  * the right moment would show the mistake, and few seeds have both.
  */
 export class CommitChecker {
+  /** Each has the voter, the candidate and the term. */
+  readonly #unsure = new Set<string>();
   #newest = { term: 0, index: 0 } as EntryId;
   #appliedIndex = 0;
   /** The last applied configurations, the newest first. */
@@ -76,15 +78,22 @@ export class CommitChecker {
     const voted = (id: MemberId): boolean => this.memberOf(id)?.mayHaveVoted(member.id, term) === true;
     if (!this.isQuorum(voted))
       throw new HistoryViolation(`${member.name} leads term ${term}, and no quorum has voted for it`);
+    const vouched = (id: MemberId): boolean => voted(id) && !this.#unsure.has(`${id} ${member.id} ${term}`);
+    if (!this.isQuorum(vouched) && !this.#configurations.some((one) => isVouchedIn(one, vouched)))
+      throw new HistoryViolation(
+        `${member.name} leads term ${term} by votes that may hide a committed entry`,
+      );
   }
 
   /**
    * A candidate must have a log at least as complete as that of each member that votes for it, including entries that
-   * the voter has lost.
+   * the voter has lost. Only in a joint configuration may a voter in repair vote unsure, and `leads` then checks how that was counted.
    */
   votes(voter: CheckedMember, candidate: MemberId, term: number): void {
     const campaign = this.memberOf(candidate)?.campaign;
     if (campaign?.term !== term || isAtLeast(campaign.end, voter.logEnd)) return;
+    if (voter.isRepairing && voter.state!.stateMachine.membership.configuration.outgoing.length > 0)
+      return void this.#unsure.add(`${voter.id} ${candidate} ${term}`);
     const ends = `its log ends at ${campaign.end.index}, and not at ${voter.logEnd.index}`;
     throw new HistoryViolation(
       `${voter.name} votes for ${this.memberOf(candidate)!.name} in term ${term}: ${ends}`,
@@ -118,4 +127,12 @@ export class CommitChecker {
 
 function textOf({ incoming, outgoing, incomingObject, outgoingObject }: Configuration): string {
   return [incoming, outgoing, incomingObject, outgoingObject].join("/");
+}
+
+/** Whether the configuration is joint, and the voters that don't vouch could not have committed an entry in either of its sets. */
+function isVouchedIn(configuration: Configuration, vouched: (id: MemberId) => boolean): boolean {
+  const { incoming, incomingObject, outgoing, outgoingObject } = configuration;
+  const areTooFew = (voters: readonly MemberId[], object: string | undefined): boolean =>
+    2 * voters.filter((id) => !vouched(id)).length < voters.length + Number(object === undefined);
+  return outgoing.length > 0 && areTooFew(incoming, incomingObject) && areTooFew(outgoing, outgoingObject);
 }

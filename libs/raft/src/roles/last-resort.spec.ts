@@ -121,8 +121,18 @@ describe("a candidate that gets a tail", () => {
 });
 
 describe("a voter that has lost entries which the candidate lacks", () => {
-  const lost = (applied = 0) =>
-    new LoneMember({ terms: [1, 1], term: 2, applied, repairUntil: idAt(log, 4) });
+  function lost(applied = 0, outgoing = [member(1), member(2)]): LoneMember {
+    const voter = new LoneMember({ terms: [1, 1], term: 2, applied, repairUntil: idAt(log, 4) });
+    const configuration = { incoming: [member(2), member(3)], outgoing, learners: [] };
+    voter.step({ kind: "applied", index: at(applied), configuration });
+    return voter;
+  }
+
+  it("just refuses outside of a joint configuration, where its vote could not count", () => {
+    const voter = lost(0, []);
+    voter.tick(STUCK_TICKS);
+    expect(ask(voter)).not.toHaveProperty("unsure");
+  });
 
   it("votes unsure once there has long been no leader, and is bound by that vote", () => {
     const voter = lost();
