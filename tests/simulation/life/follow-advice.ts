@@ -39,7 +39,9 @@ interface Done {
 /** The operator does what the product says, and nothing else, until every machine serves and no problem is left. */
 export async function followAdvice(world: World): Promise<void> {
   const all: Done[] = [];
-  const commandsMax = COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.founders.length);
+  // An added machine that is lost for good takes one command, which removes it.
+  const lost = world.lostNames.filter((name) => !world.founders.some((one) => one.name === name)).length;
+  const commandsMax = COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.founders.length) + lost;
   for (;;) {
     await settle(world);
     // A supervisor starts a process again that has ended, and its refusal may be out of date.
@@ -176,6 +178,9 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   for (const other of world.hasSites ? left : [])
     if (other.node?.data.origin?.isSound === false && isLearner(other.node.membership, other.node.id))
       other.end();
+  // And one whose disk has gone back to before its own recovery, and that waits for the entry which only it could write.
+  for (const other of left)
+    if (other.node?.awaitsRecovery && other.node.data.origin?.isSound === false) other.end();
   const source = standbySite === undefined ? undefined : failOver(world, standbySite, machine.node);
   if (source !== undefined) return { member: source.name, commands: 1 };
   const first = randomPick(world.prng, left);
@@ -277,7 +282,10 @@ function chooseCluster(world: World): Done | undefined {
   if (candidates.length === 0) return undefined;
   const staying = randomPick(prng, candidates);
   const others = machines.filter(
-    ({ disk }) => (disk.record.identity ?? disk.data) && disk.data?.origin !== staying.data.origin,
+    // A raft-node whose flags name the other cluster belongs to it, also if it has no data.
+    ({ disk, wait }) =>
+      (disk.record.identity ?? disk.data ?? (world.givesIds && wait?.remedy?.kind === "choose-cluster")) &&
+      disk.data?.origin !== staying.data.origin,
   );
   const all = others.flatMap((machine) => startAnew(machine, staying, others.length === 1) ?? []);
   return all[0] && { ...all[0], commands: all.reduce((sum, { commands }) => sum + commands, 0) };

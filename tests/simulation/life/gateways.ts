@@ -56,8 +56,8 @@ class GatewayApart {
   memory!: GatewayMemory;
   #binding!: ClusterBinding;
   #served: Origin | undefined;
-  /** The served cluster was gone when the gateway chose another one. That one may take its first put much later. */
-  #hasLeftGone = false;
+  /** The served cluster was gone when the gateway last asked. It goes by those answers, although they are up to 2 s old. */
+  #wasGoneAtQuestion = false;
   #timer: { readonly at: number; readonly run: () => void } | undefined;
   #next: ClusterIdentity | undefined;
 
@@ -69,9 +69,12 @@ class GatewayApart {
   }
 
   tick(): void {
+    const wasGone = this.#wasGoneAtQuestion;
     if (this.#timer !== undefined && this.world.now >= this.#timer.at) this.#timer.run();
     if (this.#next !== undefined) {
-      this.#hasLeftGone = this.#isGone(this.#served);
+      // The choice is judged when it is made. The chosen cluster may take its first put much later, or be left again without one.
+      const [chosen] = this.world.originsOf(this.#next);
+      if (this.#served && chosen && this.#mayLeaveFor(chosen, this.#served, wasGone)) this.#served = chosen;
       this.#bind(this.#next);
     }
     const takers = takersOfPut(this.#binding, this.#nodes());
@@ -87,15 +90,14 @@ class GatewayApart {
         (this.#served ??= taker) === taker,
         () => `a gateway goes from ${this.#served!.name} to ${taker.name}`,
       );
-    this.#hasLeftGone &&= !this.isServing;
   }
 
   /** It follows a recovery, goes back from a cancelled one, and follows what an operator has made in place of a cluster that is gone. */
-  #mayLeaveFor(taker: Origin, served: Origin): boolean {
+  #mayLeaveFor(taker: Origin, served: Origin, wasGone = false): boolean {
     const isRival =
       served.inPlace !== undefined &&
       served.replaces.some((one) => one === taker || taker.replaces.includes(one));
-    const isMeant = !taker.name.startsWith("founded") && (this.#hasLeftGone || this.#isGone(served));
+    const isMeant = !taker.name.startsWith("founded") && (wasGone || this.#isGone(served));
     return taker.replaces.includes(served) || isRival || isMeant;
   }
 
@@ -119,6 +121,7 @@ class GatewayApart {
     const transport = {
       openInbox: (receive: typeof inbox) => ({ subject: "inbox", receive: (inbox = receive) }),
       publish: (): boolean => {
+        this.#wasGoneAtQuestion = this.#isGone(this.#served);
         for (const node of this.#nodes()) inbox({ payload: noticeOf(node) });
         return true;
       },

@@ -14,6 +14,7 @@ const TICK_MS = 1000;
 export class World extends Chronicle {
   /** Those that are lost for good are no longer here. */
   machines: Machine[] = [];
+  readonly lostNames: string[] = [];
   readonly network: Network<Machine> = new Network(() => this.machines);
   readonly founders: Flags["founders"];
   readonly autoHeal: boolean;
@@ -67,6 +68,7 @@ export class World extends Chronicle {
 
   lose(machine: Place): void {
     machine.end();
+    this.lostNames.push(machine.name);
     this.machines = this.machines.filter((other) => other !== machine);
   }
 
