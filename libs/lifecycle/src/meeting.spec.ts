@@ -91,6 +91,33 @@ describe("a starting member of a successor that is outlived", () => {
   });
 });
 
+describe("a member of a cancelled recovery, which a leader would admit", () => {
+  const record = {
+    ...{ ...RUN, identity: { ...IDENTITY, clusterId: 9n }, lineage: NEW, cancelled: ORDER },
+    ...({ retirement: { cause: "replaced", clusterId: 9n }, rejoin: ["http://m2"] } as const),
+  };
+  const recoveredAt = (index: number) => ({
+    clusterId: 11n,
+    ancestors: [{ ...REPLACED, fork: { ...FORK, index } }],
+  });
+
+  it.each([
+    ["the former cluster", OLD, false],
+    ["another recovery from the same entry", recoveredAt(FORK.index), false],
+    ["a recovery from an earlier entry", recoveredAt(FORK.index - 1), true],
+    ["a restored cluster", { ...OLD, mark: 6 }, true],
+  ])("to %s, reports quarantined writes only if that may lack some", (_, lineage, isReported) => {
+    const notices = [{ sender: 2n, name: "m2", term: 3, leader: 2n, lineage }];
+    const heard = { notices, trial: { kind: "granted", clusterId: 8n }, copy: copyUpTo(12) } as const;
+    const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] };
+    expect(next({}, { record }, heard, { network })).toMatchObject(
+      isReported
+        ? { record: { retirement: { kept: { toRevision: copyUpTo(12).revision } } } }
+        : { kind: "set-aside" },
+    );
+  });
+});
+
 function reviewed(lineage: Lineage, more: Partial<RunningFacts>, hasLeader = true) {
   const { clusterId } = lineage;
   return review({

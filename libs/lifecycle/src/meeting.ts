@@ -30,7 +30,8 @@ import {
   type Lineage,
   type Successor,
 } from "./lineage";
-import { splitOf, type MemberRecord, type Retirement } from "./record";
+import { leaderAmong } from "./leaders";
+import { lineageOf, splitOf, type MemberRecord, type Retirement } from "./record";
 import { withinLimit } from "./recovery";
 import type { OtherCluster } from "./remedy";
 import type { Review, RunningFacts } from "./running-facts";
@@ -97,6 +98,34 @@ export function goBack({ folder: { record }, heard: { copy } }: Facts, own: Line
   };
 }
 
+/**
+ * Judges retired data once more, against the cluster that would admit their member. With three clusters, that may be another one than the
+ * member has given way to, and it may lack writes which that one has.
+ */
+export function noteLackedWrites(
+  { folder: { record }, heard }: Facts,
+  retirement: Retirement,
+): Step | undefined {
+  const leader = leaderAmong(heard.notices ?? [], undefined);
+  const lineage = "why" in leader ? undefined : leader.lineage;
+  if (retirement.kept !== undefined || lineage === undefined) return undefined;
+  const { copy } = heard;
+  if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
+  const own = lineageOf(record, retirement.clusterId);
+  const [source, ...ancestors] = own.ancestors;
+  // A cancelled recovery has taken no write, so it has only what its source had.
+  const held =
+    record.cancelled?.clusterId === own.clusterId && source?.fork !== undefined
+      ? { lineage: { ...source, ancestors }, last: source.fork }
+      : copy !== "unreadable" && { lineage: own, ...copy };
+  if (held && compareCopies(held, { lineage, last: { term: Infinity, index: Infinity } }) === "behind")
+    return undefined;
+  return {
+    kind: "write",
+    record: { ...record, retirement: { ...retirement, kept: keptOf(copy, undefined) } },
+  };
+}
+
 /** A cluster that was restored on purpose has the id of a lost one. A recovery that knew only that id, from a backup, doesn't mean it. */
 export function mayReplace({ replaced }: MetSuccessor, isRestored: boolean): boolean {
   return !isRestored || (replaced.mark !== ANY_MARK && continuesLog(replaced));
@@ -131,7 +160,10 @@ export function meetAsPredecessor(
   const outlived = fellows.flatMap(({ lineage }) => lineage?.outlived ?? []);
   const news = outlived.find((one) => !own.outlived?.some((known) => known.orderedAt >= one.orderedAt));
   if (news !== undefined && held === undefined)
-    return { step: { kind: "change", changes: outlive(own, news) } };
+    return {
+      step: { kind: "change", changes: outlive(own, news) },
+      otherCluster: met && outlivedAt(met, facts),
+    };
 
   if (met !== undefined && !isSettled(record, own, met.lineage)) {
     const { replacedAt, fork } = met.replaced;
@@ -141,7 +173,9 @@ export function meetAsPredecessor(
     const mayHaveWritten = hasWritten || (replacedAt === undefined && facts.own.hasLeader);
     if (held !== undefined || !mayHaveWritten) return restart(towards(met, facts));
     const changes = contest(record, own, met, fork !== undefined && writes.lacks(fork));
-    return changes.split === undefined ? { step: { kind: "change", changes } } : restart(changes);
+    if (changes.split !== undefined) return restart(changes);
+    // A member that reports no other cluster looks around only rarely. But it has yet to send its claim, and to judge further successors.
+    return { step: { kind: "change", changes }, otherCluster: outlivedAt(met, facts) };
   }
   if (held !== undefined) {
     // A fellow's claim doesn't say where the rival's revisions have begun, and `quorate recover --keep` must jump above them.
@@ -159,14 +193,12 @@ export function meetAsPredecessor(
   const { clusterId } = met.lineage;
   if (claimsAbout(facts).some(({ kind, from }) => kind === "used" && from === clusterId))
     return restart(hold(own, rivalOf(met.lineage)));
-  const { hasLeader } = facts.own;
-  const otherCluster = {
-    url: met.url,
-    isSuccessor: true,
-    mayBeIdle: hasLeader,
-    split: hasLeader ? "cancelling" : "held",
-  } as const;
-  return { otherCluster, ...tell(hasLeader ? "outlived" : "leaderless", successorOf(met.lineage)) };
+  const kind = facts.own.hasLeader ? "outlived" : "leaderless";
+  return { otherCluster: outlivedAt(met, facts), ...tell(kind, successorOf(met.lineage)) };
+}
+
+function outlivedAt({ url }: MetSuccessor, { own: { hasLeader } }: RunningFacts): OtherCluster {
+  return { url, isSuccessor: true, mayBeIdle: hasLeader, split: hasLeader ? "cancelling" : "held" };
 }
 
 /** Returns what a running member does about the claim of a predecessor. */

@@ -137,13 +137,8 @@ function onOwnBrokers({ heard: { notices = [] }, lineage }: RunningFacts): Other
 }
 
 /** Brokers of two clusters don't connect, so the other cluster can't say whether it has a leader. */
-function behindOtherBrokers({
-  flags,
-  cluster,
-  lineage,
-  record,
-  heard,
-}: RunningFacts): OtherCluster | undefined {
+function behindOtherBrokers(facts: RunningFacts): OtherCluster | undefined {
+  const { flags, cluster, lineage, record, heard } = facts;
   const brokersOf = ({ clusterId }: { readonly clusterId: bigint }): string =>
     flags.brokersOf(cluster, clusterId);
   const callers = (heard.callers ?? []).map((name) => ({
@@ -156,8 +151,13 @@ function behindOtherBrokers({
   const other = running[0] ?? callers.find(isOther);
   if (other === undefined) return undefined;
   const former = lineage.ancestors.find((ancestor) => brokersOf(ancestor) === other.brokerCluster);
+  // A predecessor sends its claim only to the members that it knows. One that has joined later sees them answer with the claim "used",
+  // which stops the predecessor.
+  const isStopped = fellowNotices(facts).some(
+    ({ claim }) => claim?.kind === "used" && brokersOf({ clusterId: claim.about }) === other.brokerCluster,
+  );
   // The operator has chosen already. So this cluster stays ready while the other one gives way, or says why it doesn't.
-  if (former !== undefined && continuesLog(former))
+  if (isStopped || (former !== undefined && continuesLog(former)))
     return { url: other.url, isSuccessor: false, mayBeIdle: true };
   const isFormer = former !== undefined;
   // Guesses whether the other cluster has a leader. A replaced cluster that still runs has had one, or its members would have joined the

@@ -1,6 +1,6 @@
 import { parseHexId } from "@quorate/base";
 import type { Answers, Greeting, BrokerName } from "./facts";
-import { rankedBy, replacementOf, supersedes, type Ancestor, type Lineage } from "./lineage";
+import { hasOutlived, rankedBy, replacementOf, supersedes, type Ancestor, type Lineage } from "./lineage";
 
 /** A member of another cluster. */
 export interface Met {
@@ -26,7 +26,10 @@ export function metAt(greetings: Answers["greetings"]): Met[] {
   }));
 }
 
-/** Returns those whose cluster replaces `own`. The newest cluster comes first, and there the member that knows the latest order. */
+/**
+ * Returns those whose cluster replaces `own`. The newest cluster comes first, and there the member that knows the latest order. Clusters
+ * that `own` has outlived come last, or they would hide an order that it has yet to answer.
+ */
 export function successorsAmong(met: readonly Met[], own: Lineage): MetSuccessor[] {
   const successors = met
     .flatMap((one) => {
@@ -38,7 +41,9 @@ export function successorsAmong(met: readonly Met[], own: Lineage): MetSuccessor
         Number(a.fork === undefined) - Number(b.fork === undefined) ||
         (b.replacedAt ?? 0) - (a.replacedAt ?? 0),
     );
-  return rankedBy(successors, (one, other) => supersedes(one.lineage, other.lineage));
+  return rankedBy(successors, (one, other) => supersedes(one.lineage, other.lineage)).sort(
+    (a, b) => Number(hasOutlived(own, a.lineage)) - Number(hasOutlived(own, b.lineage)),
+  );
 }
 
 /** Returns the id of a forced or recovered cluster, which ends the name of its brokers. */

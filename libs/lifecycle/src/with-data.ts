@@ -26,7 +26,7 @@ import type { Facts, Network } from "./facts";
 import { findNetwork } from "./find-network";
 import { leaderAmong } from "./leaders";
 import { ancestorIn, continuesLog } from "./lineage";
-import { goBack, keptOf, mayReplace, meetAtStart } from "./meeting";
+import { goBack, keptOf, mayReplace, meetAtStart, noteLackedWrites } from "./meeting";
 import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
 import { refuseOtherCluster } from "./raft-node-ids";
 import {
@@ -106,7 +106,8 @@ function askForPlace(facts: Facts, identity: Identity): Step | undefined {
 }
 
 /** Sets the data of a replaced cluster aside. They stay in place until the new cluster would admit this member, because it may be lost too. */
-function makeRoom(facts: Facts, { kept }: Retirement): Step {
+function makeRoom(facts: Facts, retirement: Retirement): Step {
+  const { kept } = retirement;
   const application = { id: facts.drawn.memberId, requestedRole: requestedRoleOf(facts) };
   // The search for the new cluster goes by what will be left of the record.
   const { folder } = facts;
@@ -127,6 +128,8 @@ function makeRoom(facts: Facts, { kept }: Retirement): Step {
       `Cannot join the recovered cluster: ${verdict.why}. The former data are kept. To join as a new member, move its data directory away first.`,
     );
   if (verdict.kind !== "granted") return verdict;
+  const lacked = noteLackedWrites(facts, retirement);
+  if (lacked !== undefined) return lacked;
   const loss = kept && ` They hold ${keptRevisionsText(kept)}, which the new cluster may lack`;
   const cause =
     cancelled === undefined

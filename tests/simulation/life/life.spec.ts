@@ -42,6 +42,10 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [49271, "a cluster is forced after a failover, and recovered from its backup"],
     [61704, "a replaced member must be added by hand"],
     [95274, "the only two voters swap their volumes, and their flags name only a lost founder"],
+    [424097749, "a member of a cancelled recovery is admitted by a restored cluster"],
+    [424102317, "a cluster outlives two failovers that it meets at once"],
+    [16076233, "a held rival doesn't know one member of the serving side"],
+    [16086137, "a member gives way to one cluster, and is admitted by another"],
     [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "sites")).resolves.toBeUndefined();
@@ -51,10 +55,18 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [111, "a majority of four voters has gone on without the recovered copy"],
     [280, "a member that has joined starts again without its data"],
     [4839, "each half has claimed one object of a joint configuration"],
+    [5698, "a member has joined the serving side of a split brain, and the held side doesn't know it"],
     [7723, "a learner is recovered while the witness is open"],
     [79714, "the clone of a member that was just recovered lacks the first write"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
+  });
+
+  it.each([
+    [94933463, "a cluster has outlived one failover, and meets a later one"],
+    [94933487, "members join a forced cluster whose predecessor is held"],
+  ])("pass the rare seed %i with sites and a witness, in which %s", async (seed) => {
+    await expect(runLife(seed, undefined, "both")).resolves.toBeUndefined();
   });
 
   it("do the same in each run of a seed", async () => {
