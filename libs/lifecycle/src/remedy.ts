@@ -115,7 +115,7 @@ export function remedyText(remedy: Remedy): string {
       const where =
         standbySite === undefined ? ` on the machine of ${at?.name ?? "a member that has its data"}` : "";
       return (
-        `Start ${silent.join(", ") || "the other members"}, or repair the network: that loses nothing. If a majority is lost for good, ` +
+        `Start ${silent.join(", ") || "the other members"}, or repair the network: that loses nothing. If the quorum is lost for good, ` +
         `run \`${recoveryCommand(remedy)}\`${where}. It shows what is lost, and asks first.`
       );
     }
@@ -131,7 +131,7 @@ export function remedyText(remedy: Remedy): string {
         ? `Start ${remedy.members.join(", ")}. If data of this cluster may be there, wait for them: they may be the only copy. If the ` +
             `data never existed or are lost for good, --initial-cluster-without ${remedy.members.join()} lets a majority begin an empty cluster. ` +
             "If the cluster runs on other machines, use --join."
-        : `Start ${remedy.members.join(", ")}. To begin without a founder, leave it out of every founder's --initial-cluster, and add it ` +
+        : `Start ${remedy.members.join(", ")}. To begin without an initial member, leave it out of every --initial-cluster, and add it ` +
             "to the running cluster later.";
     case "replace-member":
       return (

@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import { isAbsolute } from "node:path";
+import { fileURLToPath } from "node:url";
 import { messageOf } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import { addressProblem } from "@quorate/witness";
@@ -55,7 +56,19 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
   const problem = witness === undefined ? undefined : addressProblem(witness);
   if (problem !== undefined) throw usageError(`--witness is invalid: ${problem}.`);
   if (backupTarget !== undefined) checkBackupTarget(backupTarget);
+  // A bad address must be refused before any file is written.
+  for (const address of [witness, backupTarget]) directoryOf(address);
   return { cluster, members, witness, backupTarget };
+}
+
+/** Returns the directory of a witness or a backup target, unless that is a bucket. @throws {CommandError} It is no valid URL of a file. */
+export function directoryOf(address: string | undefined): string | undefined {
+  if (address === undefined || address.startsWith("s3://")) return undefined;
+  try {
+    return address.startsWith("file:") ? fileURLToPath(address) : address;
+  } catch (error) {
+    throw usageError(`${address} names no directory: ${messageOf(error)}. In a URL, write % as %25.`);
+  }
 }
 
 function isNew({ name, hosts }: PlanRequest["members"][number], members: readonly PlannedMember[]): boolean {

@@ -151,6 +151,8 @@ describe("quorate init", () => {
     [{ clients: "a@b" }, "is not a name"],
     [{ cluster: "../x" }, "../x"],
     [{ witness: "/mnt/share" }, "--witness is invalid"],
+    [{ witness: "file:///mnt/100%" }, "names no directory"],
+    [{ backupTarget: "file:///mnt/a%2Fb" }, "names no directory"],
     [{ backupTarget: "backups" }, "absolute path"],
     [{ backupTarget: "s3://id:secret@bucket" }, "--s3-credentials"],
     [{ s3Credentials: "/nowhere" }, "Can't read"],

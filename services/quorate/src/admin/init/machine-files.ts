@@ -1,7 +1,6 @@
 import { isIPv6 } from "node:net";
-import { fileURLToPath } from "node:url";
 import { MEMBER_FILES } from "../certs/certs-command";
-import type { ClusterPlan, PlannedMember } from "./cluster-plan";
+import { directoryOf, type ClusterPlan, type PlannedMember } from "./cluster-plan";
 
 /** The names of the secrets in the directory of a machine. */
 export const SECRETS = {
@@ -93,11 +92,6 @@ function settingsText(settings: Settings, ownFiles: readonly string[]): string {
     value === undefined ? [] : `${name}="${value.replaceAll(/["$`\\]/g, "\\$&")}"\n`,
   );
   return `# quorate init rewrites this file. Put your own settings into ${ownFiles.join(" or ")}, where they override these.\n${lines.join("")}`;
-}
-
-function directoryOf(address: string | undefined): string | undefined {
-  if (address === undefined || address.startsWith("s3://")) return undefined;
-  return address.startsWith("file:") ? fileURLToPath(address) : address;
 }
 
 function dropIn(settings: string, ownFiles: readonly string[], writable: string | undefined): string {

@@ -394,7 +394,7 @@ export function choose(
     throw new CommandError(
       use === undefined
         ? "There is no copy. Give the --data-dir of a member that has run, or the backups with --from. " +
-            "A folder that etcd has left needs --force-new-cluster: see docs/tasks/recovery.md."
+            "A data directory of etcd needs --force-new-cluster: see docs/tasks/recovery.md."
         : `There is no copy of "${use}"${keep === true ? ` at this side. ${OTHER_SIDE}` : "."}`,
     );
   const unasked = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
