@@ -1,5 +1,11 @@
 import { hexId, messageOf, systemClock } from "@quorate/base";
-import { compareLogEnds, isSameCluster, type FoundData, type Survey } from "@quorate/lifecycle";
+import {
+  awaitedRecovery,
+  compareLogEnds,
+  isSameCluster,
+  type FoundData,
+  type Survey,
+} from "@quorate/lifecycle";
 import { hasVote, includesMajority } from "@quorate/quorum";
 import { openWitnessStore, WitnessStores, type ProgressNote } from "@quorate/witness";
 import { timeText } from "../restore/point-notes";
@@ -51,6 +57,8 @@ export function lossText(
     claimed[0] ??
     objects[0]!;
   const later = `every write after revision ${chosen.revision}`;
+  if (awaitedRecovery(chosen.lineage, chosen.last) !== undefined)
+    return `May be lost: ${later}. This copy has followed an earlier recovery, but got no entry since. It knows only the former cluster's object of the witness.`;
   if (typeof found === "string")
     return `May be lost: ${later}, if another voter has served alone. Another voter may even still run. The witness can't be read from here: ${found}.`;
   if (found.kind === "missing")
