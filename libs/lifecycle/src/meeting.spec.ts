@@ -102,15 +102,18 @@ describe("a member of a cancelled recovery, which a leader would admit", () => {
   });
 
   it.each([
-    ["the former cluster", OLD, false],
-    ["another recovery from the same entry", recoveredAt(FORK.index), false],
-    ["a recovery from an earlier entry", recoveredAt(FORK.index - 1), true],
-    ["a restored cluster", { ...OLD, mark: 6 }, true],
-  ])("to %s, reports quarantined writes only if that may lack some", (_, lineage, isReported) => {
+    ["the former cluster", OLD, false, [REPLACED]],
+    ["the former cluster, after a repeated failover", OLD, false, [{ ...REPLACED, clusterId: 7n }, REPLACED]],
+    ["another recovery from the same entry", recoveredAt(FORK.index), false, [REPLACED]],
+    ["a recovery from an earlier entry", recoveredAt(FORK.index - 1), true, [REPLACED]],
+    ["a restored cluster", { ...OLD, mark: 6 }, true, [REPLACED]],
+  ])("to %s, reports quarantined writes only if that may lack some", (_, lineage, isReported, ancestors) => {
     const notices = [{ sender: 2n, name: "m2", term: 3, leader: 2n, lineage }];
     const heard = { notices, trial: { kind: "granted", clusterId: 8n }, copy: copyUpTo(12) } as const;
     const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] };
-    expect(next({}, { record }, heard, { network })).toMatchObject(
+    expect(
+      next({}, { record: { ...record, lineage: { ...NEW, ancestors } } }, heard, { network }),
+    ).toMatchObject(
       isReported
         ? { record: { retirement: { kept: { toRevision: copyUpTo(12).revision } } } }
         : { kind: "set-aside" },

@@ -17,7 +17,7 @@
  * Only clocks can tell the writes after an order from those before it. If the predecessor's clock is behind, its writes of that many
  * seconds count as confirmed. They are quarantined and reported, like all writes that the successor lacks.
  */
-import { compareCopies, compareLogEnds } from "./compare-copies";
+import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
 import type { Claim, Facts, MeasuredCopy, Notice } from "./facts";
 import {
   ANCESTORS_MAX,
@@ -108,18 +108,22 @@ export function noteLackedWrites(
 ): Step | undefined {
   const leader = leaderAmong(heard.notices ?? [], undefined);
   const lineage = "why" in leader ? undefined : leader.lineage;
-  if (retirement.kept !== undefined || lineage === undefined) return undefined;
+  const own = lineageOf(record, retirement.clusterId);
+  if (retirement.kept !== undefined || lineage === undefined || isSameCluster(lineage, own)) return undefined;
+  const isHeld = (copy: Copy): boolean =>
+    compareCopies(copy, { lineage, last: { term: Infinity, index: Infinity } }) === "behind";
+  // A cancelled recovery has taken no write, so it has only what its source had.
+  const sources =
+    record.cancelled?.clusterId === own.clusterId ? own.ancestors.filter((one) => isSourceOf(own, one)) : [];
+  if (
+    sources.some(
+      ({ fork, ...source }) => fork && isHeld({ lineage: { ...source, ancestors: [] }, last: fork }),
+    )
+  )
+    return undefined;
   const { copy } = heard;
   if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
-  const own = lineageOf(record, retirement.clusterId);
-  const [source, ...ancestors] = own.ancestors;
-  // A cancelled recovery has taken no write, so it has only what its source had.
-  const held =
-    record.cancelled?.clusterId === own.clusterId && source?.fork !== undefined
-      ? { lineage: { ...source, ancestors }, last: source.fork }
-      : copy !== "unreadable" && { lineage: own, ...copy };
-  if (held && compareCopies(held, { lineage, last: { term: Infinity, index: Infinity } }) === "behind")
-    return undefined;
+  if (copy !== "unreadable" && isHeld({ lineage: own, ...copy })) return undefined;
   return {
     kind: "write",
     record: { ...record, retirement: { ...retirement, kept: keptOf(copy, undefined) } },
