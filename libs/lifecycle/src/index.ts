@@ -24,7 +24,6 @@ export type * from "./running-facts";
 export type { Refusal, Run, Step, Wait } from "./step";
 export {
   afterSuccession,
-  awaitedRecovery,
   lossIndexOf,
   obstacleTo,
   precedesRecovery,

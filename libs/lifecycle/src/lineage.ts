@@ -95,6 +95,16 @@ export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
   return isInPlace === true || isFailover === true;
 }
 
+/** Returns where a log that ends at `last` must get to before its member takes part, if it lacks the entry that has begun its cluster. */
+export function awaitedRecovery(
+  { ancestors: [source] }: Pick<Lineage, "ancestors">,
+  last: LogEnd,
+): LogEnd | undefined {
+  const fork = source !== undefined && continuesLog(source) ? source.fork : undefined;
+  // That entry is the first one with a later term than the fork.
+  return fork === undefined || last.term > fork.term ? undefined : { term: fork.term + 1, index: 0 };
+}
+
 /** Returns the time of the operator's last order for a cluster, in milliseconds since 1970. It ranks the successors of one cluster. */
 export function orderedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
   return ancestors.reduce((latest, { replacedAt = 0 }) => Math.max(latest, replacedAt), 0);

@@ -9,6 +9,7 @@ import { compareCopies, compareLogEnds, ancestorsHeld, type Copy } from "./compa
 import {
   ANCESTORS_MAX,
   ANY_MARK,
+  awaitedRecovery,
   isSameCluster,
   rankedBy,
   supersedes,
@@ -142,8 +143,12 @@ export function mayPrecedeRestore(one: FoundData, other: FoundData): boolean {
 
 /** Returns why the cluster must not be recovered, whatever copy is chosen. */
 export function livingReason(survey: Survey): string | undefined {
-  const { running, gaps, led } = survey;
+  const { copies, gaps, led } = survey;
   if (led !== undefined) return `${led} has a leader`;
+  // Members that wait for the first entry of an earlier recovery can't elect a leader, however many they are.
+  const running = survey.running.filter(
+    (id) => !copies.some(({ memberId, lineage, last }) => memberId === id && awaitedRecovery(lineage, last)),
+  );
   const alive = majorityAmong(
     [...running, ...gaps.map(({ mayRun, memberId }) => (mayRun ? memberId : undefined))],
     survey,

@@ -111,16 +111,6 @@ export function precedesRecovery(
   return source !== undefined && continuesLog(source) && applied.clusterId !== clusterId;
 }
 
-/** Returns where a log that ends at `last` must get to before its member takes part, if it lacks the entry that has begun its cluster. */
-export function awaitedRecovery(
-  { ancestors: [source] }: Pick<Lineage, "ancestors">,
-  last: LogEnd,
-): LogEnd | undefined {
-  const fork = source !== undefined && continuesLog(source) ? source.fork : undefined;
-  // That entry is the first one with a later term than the fork.
-  return fork === undefined || last.term > fork.term ? undefined : { term: fork.term + 1, index: 0 };
-}
-
 /**
  * Returns the log index after which writes may have been lost, or 0. An unlock may be among them, so a lease that was granted up to this
  * index can't be renewed. The leases of a cluster that an earlier build has recovered go on, because their holders have relied on them since.

@@ -219,7 +219,8 @@ function found(facts: Facts): Step {
     if (isKnown && decision.kind !== "has-run")
       decision = {
         kind: "has-run",
-        hasLost: false,
+        // No founder is asked about its own id. After a swap of volumes, the member with this id may be the only one that runs.
+        hasLost: heard.notices.some(({ sender }) => sender === self),
         copies: holders.map((name) => ({ name, copy: undefined })),
       };
   }

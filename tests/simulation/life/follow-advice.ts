@@ -178,9 +178,6 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   for (const other of world.hasSites ? left : [])
     if (other.node?.data.origin?.isSound === false && isLearner(other.node.membership, other.node.id))
       other.end();
-  // And one whose disk has gone back to before its own recovery, and that waits for the entry which only it could write.
-  for (const other of left)
-    if (other.node?.awaitsRecovery && other.node.data.origin?.isSound === false) other.end();
   const source = standbySite === undefined ? undefined : failOver(world, standbySite, machine.node);
   if (source !== undefined) return { member: source.name, commands: 1 };
   const first = randomPick(world.prng, left);

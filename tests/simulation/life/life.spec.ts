@@ -58,6 +58,8 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [5698, "a member has joined the serving side of a split brain, and the held side doesn't know it"],
     [7723, "a learner is recovered while the witness is open"],
     [627160815, "a copy has followed a recovery, and still lists the former cluster's object"],
+    [10933629, "a majority has followed a recovery whose source is lost before it has sent an entry"],
+    [10939638, "an empty founder hears a member with its own id"],
     [79714, "the clone of a member that was just recovered lacks the first write"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
