@@ -17,15 +17,7 @@
  */
 import { compareLogEnds } from "./compare-copies";
 import type { Answers, Facts, Folder, Notice } from "./facts";
-import {
-  ancestorIn,
-  ANCESTORS_MAX,
-  continuesLog,
-  supersedes,
-  type Fork,
-  type Lineage,
-  type LogEnd,
-} from "./lineage";
+import { ancestorIn, ANCESTORS_MAX, continuesLog, supersedes, type Fork, type Lineage } from "./lineage";
 import type { MemberRecord, Succession } from "./record";
 import { ancestorsOf } from "./recovery";
 
