@@ -167,8 +167,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "former-member-makes-room-too-early",
     breaks: "data are set aside only once their replacement would admit their member",
     file: "libs/lifecycle/src/with-data.ts",
-    find: 'if (verdict.kind !== "granted") return verdict;\n  const loss',
-    replace: "const loss",
+    find: 'if (verdict.kind !== "granted") return verdict;\n  const lacked',
+    replace: "const lacked",
     ...LIVES,
   },
   {
