@@ -112,7 +112,9 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     file: "libs/lifecycle/src/meeting.ts",
     find: "record.retirement?.kept ?? kept,",
     replace: "record.retirement?.kept,",
-    ...LIVES,
+    suites: ["unit:lifecycle/meeting"],
+    unsimulated:
+      "the data are judged again at the admission, which then reports them with less exact revisions",
   },
   {
     name: "diverged-member-hides-its-writes",

@@ -10,7 +10,7 @@ import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } fr
 import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
 import { keepSide, recover } from "./recover";
-import { checkReadiness } from "./rules";
+import { checkOneSideServes, checkReadiness } from "./rules";
 import { failOver } from "./sites";
 import { check } from "./violation";
 import type { World } from "./world";
@@ -51,6 +51,7 @@ export async function followAdvice(world: World): Promise<void> {
     }
     if (!world.machines.some(hasCopy)) return;
     checkReadiness(world.nodes);
+    checkOneSideServes(world.nodes);
     const advice = world.machines.flatMap(adviceAt);
     if (advice.length === 0 && world.machines.every(({ node }) => node?.leader)) return checkGateway(world);
     const first = randomPick(world.prng, [...advice.keys(), 0]);

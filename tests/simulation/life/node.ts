@@ -43,6 +43,7 @@ export interface Place extends Endpoint {
   readonly world: Chronicle & { readonly network: Network<Place>; readonly machines: readonly Place[] };
   disk: Disk;
   linkedNodes(): readonly Node[];
+  claims(): readonly Claim[];
   end(why?: "removed"): void;
   restart(): void;
 }

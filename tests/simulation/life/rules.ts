@@ -126,6 +126,21 @@ export function checkReadiness(nodes: readonly Node[]): void {
   }
 }
 
+/** Once the members have come to rest, no cluster serves on beside a successor that has told it of its own writes. */
+export function checkOneSideServes(nodes: readonly Node[]): void {
+  for (const { machine, data, leads } of nodes) {
+    const { claim } = machine;
+    if (!leads || claim?.kind !== "outlived") continue;
+    const told = [...machine.linkedNodes().flatMap(({ notice }) => notice.claim ?? []), ...machine.claims()];
+    check(
+      !told.some(
+        ({ kind, from, about }) => kind === "used" && from === claim.about && about === data.clusterId,
+      ),
+      () => `${machine.name} serves on, although it hears that its successor is in use`,
+    );
+  }
+}
+
 const REPORT_MS = 20_000;
 
 /** Two clusters that meet are reported on both sides. */

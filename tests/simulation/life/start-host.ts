@@ -37,7 +37,6 @@ export interface HostMachine extends Place {
   wait: Wait | undefined;
   greetings(urls: readonly string[]): Answers["greetings"];
   callers(): Answers["callers"];
-  claims(): Answers["claims"];
   askFounders(founders: Flags["founders"]): Answers["founders"];
 }
 
