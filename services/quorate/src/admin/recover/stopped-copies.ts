@@ -72,7 +72,7 @@ export async function readSetAside(folder: string): Promise<SurveyAnswer[]> {
         readRecord(directory),
       );
       const [name, setAside] = [`${copy.name}/${place}`, { directory, name: copy.name, cluster, memberId }];
-      answers.push({ ...found, copy: { ...copy, name, where: `quarantined in ${directory}`, setAside } });
+      answers.push({ ...found, copy: { ...copy, name, where: `set aside in ${directory}`, setAside } });
     } catch (error) {
       answers.push({
         gap: { name: `${basename(folder)}/${place}`, why: `it can't be used: ${messageOf(error)}` },

@@ -61,7 +61,7 @@ export async function survey(
   const clusters = new Set(found.flatMap(({ copy }) => (copy?.folder ? hexId(copy.lineage.clusterId) : [])));
   if (clusters.size > 1)
     throw new CommandError(
-      `These directories belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
+      `These folders belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
         "recovered already, start the other members: they join it.",
     );
   const setAside: SurveyAnswer[] = [];
@@ -145,7 +145,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
     (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
-    ...(copies.length > 0 ? ["Copies, the most up-to-date first:"] : []),
+    ...(copies.length > 0 ? ["Copies, the fullest first:"] : []),
     ...fullestFirst(copies).map((copy) => line(copy.name, `${reach(copy)} (${copy.where})`)),
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
     ...gaps.map(({ name, why }) => line(name, why)),
@@ -250,7 +250,7 @@ async function askRetired(
     );
     if (answer === undefined) continue;
     const { record, clusterId, ...copy } = decodeRetiredCopy(answer);
-    const where = "retired, on another machine or in another directory";
+    const where = "retired, on another machine or folder";
     return { copy: { ...copy, ...recordedFacts(record, clusterId), name, memberId: id, where } };
   }
   return undefined;
@@ -265,8 +265,7 @@ export function answerOfStatus(
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(named);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
-  const where =
-    folder === undefined ? "running on another machine or in another directory" : `running in ${folder}`;
+  const where = folder === undefined ? "running on another machine or folder" : `running in ${folder}`;
   const copy = {
     name,
     memberId,
