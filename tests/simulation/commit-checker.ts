@@ -14,7 +14,7 @@ export type IsQuorum = (agrees: (id: MemberId) => boolean) => boolean;
  * the right moment would show the mistake, and few seeds have both.
  */
 export class CommitChecker {
-  /** Each has the voter, the candidate and the term. */
+  /** The unsure votes, each as "voter candidate term". */
   readonly #unsure = new Set<string>();
   #newest = { term: 0, index: 0 } as EntryId;
   #appliedIndex = 0;

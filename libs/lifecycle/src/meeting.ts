@@ -99,8 +99,8 @@ export function goBack({ folder: { record }, heard: { copy } }: Facts, own: Line
 }
 
 /**
- * Judges retired data once more, against the cluster that would admit their member. With three clusters, that may be another one than the
- * member has given way to, and it may lack writes which that one has.
+ * Compares retired data with the cluster that would admit their member, and records the writes that this cluster may lack. With three
+ * clusters, the member may have given way to one of them and be admitted by another.
  */
 export function noteLackedWrites(
   { folder: { record }, heard }: Facts,
@@ -110,20 +110,20 @@ export function noteLackedWrites(
   const lineage = "why" in leader ? undefined : leader.lineage;
   const own = lineageOf(record, retirement.clusterId);
   if (retirement.kept !== undefined || lineage === undefined || isSameCluster(lineage, own)) return undefined;
-  const isHeld = (copy: Copy): boolean =>
+  const leaderHas = (copy: Copy): boolean =>
     compareCopies(copy, { lineage, last: { term: Infinity, index: Infinity } }) === "behind";
   // A cancelled recovery has taken no write, so it has only what its source had.
   const sources =
     record.cancelled?.clusterId === own.clusterId ? own.ancestors.filter((one) => isSourceOf(own, one)) : [];
   if (
     sources.some(
-      ({ fork, ...source }) => fork && isHeld({ lineage: { ...source, ancestors: [] }, last: fork }),
+      ({ fork, ...source }) => fork && leaderHas({ lineage: { ...source, ancestors: [] }, last: fork }),
     )
   )
     return undefined;
   const { copy } = heard;
   if (copy === undefined) return ask({ about: "copy", fromIndex: undefined });
-  if (copy !== "unreadable" && isHeld({ lineage: own, ...copy })) return undefined;
+  if (copy !== "unreadable" && leaderHas({ lineage: own, ...copy })) return undefined;
   return {
     kind: "write",
     record: { ...record, retirement: { ...retirement, kept: keptOf(copy, undefined) } },

@@ -56,7 +56,7 @@ export class Repair {
     return this.#until === undefined || isAtLeast(last, this.#until);
   }
 
-  /** True if a log that ends with `last` lacks lost entries, but none that this member has applied and so knows to be committed. */
+  /** True if a log that ends with `last` lacks some of the lost entries, but reaches the applied index. They may be uncommitted. */
   isInDoubt(last: EntryId): boolean {
     return !this.permits(last) && last.index >= this.#applied;
   }
