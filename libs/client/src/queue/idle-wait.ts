@@ -21,6 +21,7 @@ export class IdleWait {
 
   constructor(
     private readonly context: QueueContext,
+    private readonly random: () => number,
     private readonly onInterrupted: () => void,
   ) {}
 
@@ -70,10 +71,10 @@ export class IdleWait {
         if (id === undefined) {
           // The end of a lease looks like the end of a job.
           if (type === "delete")
-            forAbandoned ??= clock.setTimer((ABANDONED_MS * (1 + this.#random())) / 2, () => due.abort());
+            forAbandoned ??= clock.setTimer((ABANDONED_MS * (1 + this.random())) / 2, () => due.abort());
           continue;
         }
-        if (ready.size === 0) [readyAt, delayMs] = [clock.now(), this.#spreadMs * this.#random()];
+        if (ready.size === 0) [readyAt, delayMs] = [clock.now(), this.#spreadMs * this.random()];
         if (type === "put") ready.add(id);
         else ready.delete(id);
         forReady?.cancel();
@@ -91,9 +92,5 @@ export class IdleWait {
       forDelayed?.cancel();
     }
     return ready.size > 0;
-  }
-
-  #random(): number {
-    return Number(this.context.randomId() & 0xffffn) / 0x10000;
   }
 }

@@ -4,6 +4,9 @@
  * All workers read the same oldest jobs, and only one can get each. So a take names further candidates, and gets the first that is still ready.
  * But every member must store and decode all candidates, and they would be most of a job's cost. So many takes at once name only the oldest
  * jobs while no rival gets in their way. Among rivals, each names a few more, from a place in the queue that is chosen by chance.
+ *
+ * If others have taken the oldest job that a worker passed over in its last round, they would probably win the oldest jobs again. So the
+ * worker names only those at the random place. If that job is still ready, it names the oldest ones first. So no job is passed over for long.
  */
 import { maxOf } from "@quorate/base";
 
@@ -20,11 +23,10 @@ export interface TakeOutcome {
 
 /** The most candidates of one take. */
 const CANDIDATES_MAX = 8;
-/** The takes of a round divide so many candidates among them. Each gets at least one, or two among rivals. */
+/** The takes of a round divide so many candidates among them. Each gets at least one. */
 const ROUND_CANDIDATES = { alone: 8, amongRivals: 32 };
 /** The takes of a round spread over the jobs of so many rounds. */
 const SPREAD_ROUNDS = 16;
-const READ_JOBS_MAX = 1024;
 /** After so many rounds without a rival, a worker counts on being alone. */
 const RIVAL_ROUNDS = 8;
 /** The takes in one transaction, and the payloads that it should write again and return. */
@@ -32,6 +34,10 @@ const SHARED = { takesMax: 32, bytesMax: 1024 * 1024 };
 
 export class TakePlanner {
   #rivalRounds = 0;
+  /** The random place of this round: its jobs begin after so many times its number of takes. 0 if it doesn't spread. */
+  #place = 0;
+  /** The oldest job that the last round has read and not named. */
+  #passedOver: string | undefined;
   /** These two fall if the cluster has lower limits than the default. */
   #sharedMax = SHARED.takesMax;
   #candidatesMax = CANDIDATES_MAX;
@@ -39,25 +45,30 @@ export class TakePlanner {
   #payloadBytes = SHARED.bytesMax / 8;
   #largestShared = 0;
 
+  /** @param random Returns a number from 0 to below 1. */
+  constructor(private readonly random: () => number) {}
+
+  /** Begins a round. Returns how many of the oldest jobs it needs. */
   jobsToRead(takes: number): number {
     const candidates = this.#candidatesOf(takes);
     const spreads = this.#rivalRounds > 0 && candidates < this.#candidatesMax;
-    return Math.min(READ_JOBS_MAX, takes * (spreads ? SPREAD_ROUNDS : candidates));
+    this.#place = spreads ? 1 + Math.floor(this.random() * (SPREAD_ROUNDS - 1)) : 0;
+    return takes * (this.#place + candidates);
   }
 
-  /**
-   * Returns the takes of each transaction. No job is a candidate twice, and the oldest ones are each the first candidate of a take.
-   *
-   * @param random Returns a number from 0 to below 1.
-   */
-  plan(ids: readonly string[], takes: number, random: () => number): Candidates[][] {
-    const rounds = Array.from({ length: Math.ceil(ids.length / takes) - 1 }, (_, at) => at + 1);
-    const further = this.#candidatesOf(takes) - 1;
-    if (this.#rivalRounds === 0 || further === this.#candidatesMax - 1) rounds.splice(further);
-    while (rounds.length > further) rounds.splice(Math.floor(random() * rounds.length), 1);
+  /** Makes this round name its first jobs first, because they aren't the oldest ones but those whose turn it is. */
+  keepOrder(): void {
+    this.#passedOver = undefined;
+  }
+
+  /** Returns the takes of each transaction. No job is a candidate twice. `ids` has at least one job for each take. */
+  plan(ids: readonly string[], takes: number): Candidates[][] {
+    const [first, ...further] = this.#startsIn(ids, takes);
     const all = ids
-      .slice(0, takes)
-      .map((id, take): Candidates => [id, ...rounds.flatMap((round) => ids[round * takes + take] ?? [])]);
+      .slice(first, first + takes)
+      .map((id, take): Candidates => [id, ...further.flatMap((start) => ids[start + take] ?? [])]);
+    const named = new Set(all.flat());
+    this.#passedOver = ids.find((id) => !named.has(id));
     const shared = Math.max(1, Math.min(this.#sharedMax, Math.floor(SHARED.bytesMax / this.#payloadBytes)));
     this.#largestShared = Math.min(shared, all.length);
     return Array.from({ length: Math.ceil(all.length / shared) }, (_, at) =>
@@ -77,9 +88,22 @@ export class TakePlanner {
     if (sizes.length > 0) this.#payloadBytes = Math.max(1, this.#payloadBytes / 4, maxOf(sizes));
   }
 
+  /** Returns where in `ids` the first candidates of the takes begin, where the second ones, and so on. */
+  #startsIn(ids: readonly string[], takes: number): [number, ...number[]] {
+    const candidates = this.#candidatesOf(takes);
+    const after = (place: number, length: number): number[] =>
+      Array.from({ length }, (_, at) => (place + at + 1) * takes);
+    if (this.#place === 0) return [0, ...after(0, candidates - 1)];
+    // In a short queue the place wraps around.
+    const places = Math.floor(ids.length / takes) - 1;
+    const place = 1 + ((this.#place - 1) % Math.max(1, places));
+    if (places > 0 && this.#passedOver !== undefined && ids[0]! > this.#passedOver)
+      return [place * takes, ...after(place, candidates - 1)];
+    return [0, ...after(place - 1, Math.min(this.#candidatesMax, Math.max(2, candidates)) - 1)];
+  }
+
   #candidatesOf(takes: number): number {
-    const [least, all] =
-      this.#rivalRounds > 0 ? [2, ROUND_CANDIDATES.amongRivals] : [1, ROUND_CANDIDATES.alone];
-    return Math.min(this.#candidatesMax, Math.max(least, Math.floor(all / takes)));
+    const all = this.#rivalRounds > 0 ? ROUND_CANDIDATES.amongRivals : ROUND_CANDIDATES.alone;
+    return Math.min(this.#candidatesMax, Math.max(1, Math.floor(all / takes)));
   }
 }

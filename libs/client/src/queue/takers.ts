@@ -63,7 +63,7 @@ export class Takers {
   /** The suspects that the last read found. They stand before the other ready jobs. */
   #suspectsReady = 0;
   #waitsForSuspect = false;
-  readonly #planner = new TakePlanner();
+  readonly #planner: TakePlanner;
   readonly #turns = new ReleasedTurns();
   /** When the cluster was last out of reach. */
   #outageAt = -Infinity;
@@ -71,7 +71,9 @@ export class Takers {
   #excusesUntil: number | undefined;
 
   constructor(private readonly context: QueueContext) {
-    this.#idle = new IdleWait(context, this.#noteOutage);
+    const random = (): number => Number(context.randomId() & 0xffffn) / 0x10000;
+    this.#idle = new IdleWait(context, random, this.#noteOutage);
+    this.#planner = new TakePlanner(random);
   }
 
   /** @returns `undefined` if no job is ready and the caller may not wait. */
@@ -185,7 +187,9 @@ export class Takers {
       const behind = between(keys.of("ready", `${after}\0`), keys.all("ready").end!);
       const { keyValues } = await client.range(behind, { limit, signal });
       const ahead = new Set(keyValues.map(({ keyText }) => keyText));
-      if (ahead.size > 0) return [...keyValues, ...ready.filter(({ keyText }) => !ahead.has(keyText))];
+      if (ahead.size === 0) continue;
+      this.#planner.keepOrder();
+      return [...keyValues, ...ready.filter(({ keyText }) => !ahead.has(keyText))];
     }
     return ready;
   }
@@ -254,8 +258,7 @@ export class Takers {
   async #takeWith(lease: WorkerLease, ids: readonly string[]): Promise<void> {
     const takes = Math.min(TAKES_MAX, this.#takers.size, ids.length);
     if (takes === 0) return;
-    const random = (): number => Number(this.context.randomId() & 0xffffn) / 0x10000;
-    const plan = this.#planner.plan(ids, takes, random);
+    const plan = this.#planner.plan(ids, takes);
     const outcomes = await Promise.all(plan.map((shared) => takeJobs(shared, lease, this.context)));
     const jobs = outcomes.flatMap((outcome) => outcome.jobs);
     this.#planner.learn(outcomes);
