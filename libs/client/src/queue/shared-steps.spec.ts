@@ -54,6 +54,21 @@ class StepsBench extends RecipeBench {
 }
 
 describe("jobs that share transactions", () => {
+  it("are taken in order once the queue has been empty, although the worker had rivals before", async () => {
+    const bench = new StepsBench();
+    const rival = bench.client("rival").queue("q");
+    const tenOf = (queue = bench.queue): Promise<Job[]> => Promise.all(times(10, () => queue.take()));
+    await bench.add(200);
+    for (let round = 0; round < 2; round += 1) await bench.settled(Promise.all([tenOf(rival), tenOf()]));
+    await bench.settled(Promise.all(times(160, () => rival.take())));
+    expect(await bench.settled(bench.queue.tryTake())).toBeUndefined();
+
+    await bench.add(200);
+    const ready = bench.keysIn("q/ready/");
+    await bench.settled(tenOf());
+    expect(bench.keysIn("q/ready/")).toEqual(ready.slice(10));
+  });
+
   it("need few round trips, calls and writes: 1,000 jobs, 100 at a time", async () => {
     const bench = new StepsBench();
     const adds = bench.count();

@@ -64,7 +64,7 @@ describe("TakePlanner", () => {
     expect(take(planner, ready, read(planner, ready, 100))[0]).toBe(idAt(200));
   });
 
-  it("keeps the order of a lone worker although somebody cancels the oldest job in each round", () => {
+  it("keeps the order of a lone worker although somebody cancels a job that each round has named", () => {
     const [planner, ready] = [new TakePlanner(() => 0.99), queueOf(5000)];
     for (let round = 0; round < 10; round += 1) {
       const [oldest] = ready;

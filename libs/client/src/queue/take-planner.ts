@@ -34,7 +34,7 @@ const SHARED = { takesMax: 32, bytesMax: 1024 * 1024 };
 
 export class TakePlanner {
   #rivalRounds = 0;
-  /** The random place of this round: its jobs begin after so many times its number of takes. 0 if it doesn't spread. */
+  /** This round's random offset into the queue, in multiples of its number of takes. 0 if it doesn't spread. */
   #place = 0;
   /** The oldest job that the last round has read and not named. */
   #passedOver: string | undefined;
@@ -56,7 +56,10 @@ export class TakePlanner {
     return takes * (this.#place + candidates);
   }
 
-  /** Makes this round name its first jobs first, because they aren't the oldest ones but those whose turn it is. */
+  /**
+   * Makes the next plan begin with the first jobs that it is given. Call it when the job that was passed over no longer tells anything about
+   * rivals: the queue has been empty since, or `ReleasedTurns` has put other jobs in front.
+   */
   keepOrder(): void {
     this.#passedOver = undefined;
   }
@@ -99,6 +102,7 @@ export class TakePlanner {
     const place = 1 + ((this.#place - 1) % Math.max(1, places));
     if (places > 0 && this.#passedOver !== undefined && ids[0]! > this.#passedOver)
       return [place * takes, ...after(place, candidates - 1)];
+    // A rival may win the oldest jobs, so each take gets at least one more candidate.
     return [0, ...after(place - 1, Math.min(this.#candidatesMax, Math.max(2, candidates)) - 1)];
   }
 

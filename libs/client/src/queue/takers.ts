@@ -140,6 +140,7 @@ export class Takers {
     const suspectInMs = this.#suspectInMs();
     const ids = this.#allowed(await this.#inTurn(ready, limit, signal), suspectInMs > 0);
     if (ids.length > 0) return this.#takeAmong(ids, signal);
+    this.#planner.keepOrder();
     if (this.#expectsJob) this.#idle.lost();
     this.#expectsJob = false;
     for (const asker of askers) if (!asker.mayWait && this.#takers.delete(asker)) asker.resolve(undefined);
