@@ -192,4 +192,9 @@ describe("with TLS", () => {
   ])("handshake_first with %s fails with the reason", async (_, given, reason) => {
     await expect(start(config(true), given())).rejects.toThrow(reason);
   });
+
+  it("handshake_first is named also if the broker gives up on the handshake before the client does", async () => {
+    const impatient = config(true).replace("tls {", "tls { timeout: 0.001,");
+    await expect(start(impatient, {})).rejects.toThrow("handshake_first");
+  });
 });

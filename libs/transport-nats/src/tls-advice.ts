@@ -1,4 +1,5 @@
 import { messageOf } from "@quorate/base";
+import { ErrorCode, NatsError } from "nats";
 
 /** What Node reports about a certificate that no trusted CA has signed. */
 const UNTRUSTED =
@@ -22,9 +23,17 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
   const advice = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
     : "the broker hangs, or has handshake_first and needs a tls:// address";
-  return /no answer|TIMEOUT/.test(messageOf(cause))
-    ? new Error(`no answer in time; perhaps ${advice}`, { cause })
+  if (/no answer|TIMEOUT/.test(messageOf(cause)))
+    return new Error(`no answer in time; perhaps ${advice}`, { cause });
+  return wasClosedInSilence(cause)
+    ? new Error(`the connection was closed without an answer; perhaps ${advice}`, { cause })
     : cause;
+}
+
+/** A broker closes a connection on which no handshake arrives. The library reports that as a refusal, but without the system's error code. */
+function wasClosedInSilence(cause: unknown): boolean {
+  if (!(cause instanceof NatsError) || cause.code !== ErrorCode.ConnectionRefused) return false;
+  return cause.chainedError !== undefined && !("code" in cause.chainedError);
 }
 
 const CLIENT_CERTIFICATE_ADVICE =
