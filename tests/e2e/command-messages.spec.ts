@@ -40,6 +40,16 @@ describe("a command that fails", () => {
     });
   }, 120_000);
 
+  it("doesn't say that nothing listens at an address that closes the connection", async () => {
+    const [port] = await freePorts(1);
+    await using server = createServer((socket) => socket.end());
+    await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+    expect(await quorate("get", "a", "--nats-url", `nats://127.0.0.1:${port}`)).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining("handshake_first"),
+    });
+  }, 60_000);
+
   it("says what is wrong, why, and what to do", async () => {
     await using folder = await temporaryFolder("messages");
     const [port] = await freePorts(1);

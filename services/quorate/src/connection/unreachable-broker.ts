@@ -51,7 +51,8 @@ function developmentText({ flags }: ClusterAddress, where: string): string {
 function reasonOf({ cause }: Error): string {
   if (cause === undefined) return "";
   const text = messageOf(cause);
-  return text.includes("CONNECTION_REFUSED") ? ": nothing listens there" : `: ${text}`;
+  // The code also follows the advice for a broker that listens, but closes the connection.
+  return text.startsWith("CONNECTION_REFUSED") ? ": nothing listens there" : `: ${text}`;
 }
 
 /** Removes users and passwords from the addresses. */
