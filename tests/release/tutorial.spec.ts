@@ -93,12 +93,19 @@ async function site(stack: AsyncDisposableStack, count: number) {
       await run(`quorate certs revoke app --dir cluster/admin/certs && quorate init
         for machine in m1 m2 m3 m4; do scp -r cluster/machines/$machine $machine: && ssh $machine sh $machine/install.sh; done
         while node application.mts; do sleep 1; done`);
+      expect(await run("node application.mts 2>&1 || true")).toMatch(/Authorization Violation/);
       expect(await run("quorate get greeting")).toContain("hello");
       expect(await run("scp -r cluster/machines/m2 m1: && ssh m1 sh m2/install.sh || true")).toContain(
         "another member",
       );
       await run("quorate init --member m1=10.0.0.1 --out other && scp -r other/machines/m1 m1:");
       expect(await run("ssh m1 sh m1/install.sh || true")).toContain("other secrets");
+      // The key of the old backups is kept also if the user has removed only the drop-in.
+      await run("ssh m1 rm /etc/systemd/system/quorate.service.d/10-quorate-init.conf");
+      expect(await run("ssh m1 sh m1/install.sh || true")).toContain("other secrets");
+
+      await run("quorate init --backup-target /mnt/typo && scp -r cluster/machines/m2 m2:");
+      expect(await run("ssh m2 sh m2/install.sh")).toContain("can't write to /mnt/typo");
     },
     BUILD_MS,
   );

@@ -43,5 +43,6 @@ export { DeferredBlobStore } from "./blobs/deferred-blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";
 export * from "./blobs/errors";
 export { loadS3Bucket, locateBlobStore, openBlobStore } from "./blobs/open-blob-store";
+export { s3AddressProblem } from "./blobs/s3-address";
 export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";
 export { s3Expiries } from "./blobs/s3-expiries";

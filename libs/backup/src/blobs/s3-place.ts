@@ -6,6 +6,7 @@ import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { fromTokenFile } from "@aws-sdk/credential-provider-web-identity";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
+import { NO_ENDPOINT, parseEndpoint, s3AddressProblem } from "./s3-address";
 import { connectionsOf, proxiesIn, trustWith, type Connections } from "./s3-connections";
 
 /** Returns the current keys. It renews them only if they have an expiry. */
@@ -49,21 +50,16 @@ const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throw
 export async function s3Place(url: URL, warn: (text: string) => void = () => undefined): Promise<S3Place> {
   const { env } = process;
   const shown = `s3://${url.host}${url.pathname}`;
-  // Many tools show addresses, so these must not hold credentials.
-  if (url.username !== "" || url.password !== "")
-    throw new BlobStoreError(shown, "credentials belong into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
-  if (url.host === "") throw new BlobStoreError(shown, "it names no bucket");
-  const unknown = [...url.searchParams.keys()].find((name) => name !== "endpoint" && name !== "region");
-  if (unknown !== undefined) throw new BlobStoreError(shown, `it has no parameter "${unknown}"`);
+  const problem = s3AddressProblem(url);
+  if (problem !== undefined) throw new BlobStoreError(shown, problem);
   const profile = await readProfile(shown, warn);
   // The SDK would not read AWS_DEFAULT_REGION, and has no default.
   const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile["region"] || "us-east-1";
   const address =
     url.searchParams.get("endpoint") ??
     (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || profile["endpoint_url"]);
-  const endpoint = URL.parse(address ?? `https://${AMAZON[0]}`);
-  if (endpoint === null || !/^https?:$/.test(endpoint.protocol))
-    throw new BlobStoreError(shown, "its endpoint is no address such as https://host:port");
+  const endpoint = parseEndpoint(address ?? `https://${AMAZON[0]}`);
+  if (endpoint === undefined) throw new BlobStoreError(shown, NO_ENDPOINT);
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
   const escapedPrefix = path === "" ? "" : `${path}/`;
   const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);

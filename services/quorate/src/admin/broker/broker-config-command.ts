@@ -389,7 +389,7 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
   return planned;
 }
 
-function clusterNameOf(text: string): ClusterName {
+export function clusterNameOf(text: string): ClusterName {
   try {
     return parseClusterName(text);
   } catch (cause) {

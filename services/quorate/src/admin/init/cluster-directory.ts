@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { BackupKey } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
 import { secretPathOf } from "@quorate/broker";
 import { replaceFile } from "@quorate/files";
@@ -15,6 +16,7 @@ import { machineFiles, PORTS, SECRETS, urlOf } from "./machine-files";
 /** A certificate's name is that of its user. So this one also works once RBAC is turned on. */
 export const ADMINISTRATOR = "root";
 const PLAN_FILE = "cluster.json";
+const ENVIRONMENT_FILE = "env.sh";
 
 /**
  * The files of `quorate init`. `admin/` has the original of every secret, in the formats of `quorate certs` and `quorate broker-config`, so
@@ -54,9 +56,9 @@ export class ClusterDirectory {
     );
   }
 
-  /** False until a run has made all secrets. */
-  get hasMachines(): boolean {
-    return existsSync(join(this.path, "machines"));
+  /** True once machines may have got the secrets. The user may have kept only `admin/`, in which a run writes `env.sh` last. */
+  get hasHandedOutSecrets(): boolean {
+    return existsSync(join(this.path, "machines")) || existsSync(join(this.#admin, ENVIRONMENT_FILE));
   }
 
   get hasS3Credentials(): boolean {
@@ -96,7 +98,7 @@ export class ClusterDirectory {
         ...filesIn(this.#certificates.folderOf({ kind: "clients", name })),
         "nats.nkey": readFileSync(secretPathOf(credentials, `client-${name}`), "utf8"),
       });
-    writeFiles(this.#admin, { "env.sh": this.#environment(plan) });
+    writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environment(plan) });
   }
 
   /** A new CA would lock the cluster out, and new NATS secrets its applications. A new key couldn't read its backups. */
@@ -104,7 +106,7 @@ export class ClusterDirectory {
     const s3 = join(this.#admin, SECRETS.s3);
     if (s3Credentials !== undefined && this.hasS3Credentials && readFileSync(s3, "utf8") !== s3Credentials)
       throw new CommandError(`${s3} has other credentials. To replace them, delete that file first.`);
-    if (!this.hasMachines) return;
+    if (!this.hasHandedOutSecrets) return;
     const missing = [
       ...(this.#certificates.hasAuthorities ? [] : [join(this.#admin, "certs", "authorities")]),
       ...[join(this.#admin, SECRETS.backupKey), this.#natsSecrets].filter((path) => !existsSync(path)),
@@ -113,6 +115,14 @@ export class ClusterDirectory {
       throw new CommandError(
         `Put back ${missing.join(" and ")}. The machines can't work with a new secret in its place.`,
       );
+    const key = join(this.#admin, SECRETS.backupKey);
+    try {
+      BackupKey.fromContent(readFileSync(key), key);
+    } catch (cause) {
+      throw new CommandError(`${key} holds no key. Put back the original, or a machine's copy.`, 1, {
+        cause,
+      });
+    }
   }
 
   #makeSecrets({ cluster, members }: ClusterPlan, clients: readonly string[]): void {

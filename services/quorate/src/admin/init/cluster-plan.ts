@@ -1,11 +1,12 @@
-import { isIP } from "node:net";
+import { isIP, isIPv6 } from "node:net";
 import { isAbsolute } from "node:path";
 import { fileURLToPath } from "node:url";
+import { s3AddressProblem } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
-import { parseClusterName } from "@quorate/protocol";
 import { addressProblem } from "@quorate/witness";
 import * as z from "zod";
 import { usageError } from "../../terminal/command-error";
+import { clusterNameOf } from "../broker/broker-config-command";
 
 const MEMBER = z.object({
   name: z.string(),
@@ -20,6 +21,8 @@ export const CLUSTER_PLAN = z.object({
   cluster: z.string(),
   members: z.array(MEMBER).readonly(),
   witness: z.string().optional(),
+  /** The cluster uses one of these until `quorate witness set` moves it, so the members must still be able to write there. */
+  formerWitnesses: z.array(z.string()).readonly().default([]),
   backupTarget: z.string().optional(),
 });
 
@@ -47,18 +50,17 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
   const cluster = request.cluster ?? earlier?.cluster ?? CLUSTER_DEFAULT;
   if (earlier !== undefined && cluster !== earlier.cluster)
     throw usageError(`This directory belongs to the cluster ${earlier.cluster}. Give another --out.`);
-  checkClusterName(cluster);
+  clusterNameOf(cluster);
   const members = [...(earlier?.members ?? [])];
   for (const member of request.members)
     if (isNew(member, members)) members.push({ ...member, isInitial: earlier === undefined });
   if (members.length === 0) throw usageError("Name each machine with --member NAME=ADDRESS.");
   const { witness = earlier?.witness, backupTarget = earlier?.backupTarget } = request;
-  const problem = witness === undefined ? undefined : addressProblem(witness);
-  if (problem !== undefined) throw usageError(`--witness is invalid: ${problem}.`);
-  if (backupTarget !== undefined) checkBackupTarget(backupTarget);
-  // A bad address must be refused before any file is written.
-  for (const address of [witness, backupTarget]) directoryOf(address);
-  return { cluster, members, witness, backupTarget };
+  checkStores(witness, backupTarget);
+  const formerWitnesses = [...new Set([...(earlier?.formerWitnesses ?? []), earlier?.witness])].filter(
+    (former): former is string => former !== undefined && former !== witness,
+  );
+  return { cluster, members, witness, formerWitnesses, backupTarget };
 }
 
 /** Returns the directory of a witness or a backup target, unless that is a bucket. @throws {CommandError} It is no valid URL of a file. */
@@ -85,27 +87,39 @@ function isNew({ name, hosts }: PlanRequest["members"][number], members: readonl
     throw usageError(`The first address of ${name} must be one that the other machines can connect to.`);
   const mistyped = hosts.find((host) => /^[\d.]+$/.test(host) && isIP(host) === 0);
   if (mistyped !== undefined) throw usageError(`${mistyped} of ${name} is no IP address.`);
-  const neighbour = members.find((member) => member.hosts[0] === address);
+  const neighbour = members.find(({ hosts: [other = ""] }) => canonical(other) === canonical(address));
   if (neighbour !== undefined)
     throw usageError(`${name} has the address of ${neighbour.name}. Each member needs a machine of its own.`);
   return true;
 }
 
-function checkClusterName(cluster: string): void {
-  try {
-    parseClusterName(cluster);
-  } catch (error) {
-    throw usageError(messageOf(error));
-  }
+/** An IPv6 address has many spellings, and DNS ignores case. */
+function canonical(host: string): string {
+  return URL.parse(`https://${isIPv6(host) ? `[${host}]` : host}`)?.hostname ?? host;
 }
 
-function checkBackupTarget(target: string): void {
-  const url = URL.parse(target);
-  const isBucket = target.startsWith("s3://") && url !== null && url.host !== "";
-  if ((!isBucket && !target.startsWith("file:///") && !isAbsolute(target)) || /\p{Cc}/u.test(target))
-    throw usageError(
-      "--backup-target is s3://BUCKET/PREFIX, or the absolute path of a directory on the machines.",
-    );
-  if (url !== null && url.username + url.password !== "")
-    throw usageError("Credentials don't belong into --backup-target. Give --s3-credentials.");
+function checkStores(witness: string | undefined, backupTarget: string | undefined): void {
+  const problem = witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
+  if (problem !== undefined) throw usageError(`--witness is invalid: ${problem}.`);
+  const ofTarget = backupTarget === undefined ? undefined : targetProblem(backupTarget);
+  if (ofTarget !== undefined) throw usageError(`--backup-target is invalid: ${ofTarget}.`);
+  // A bad address must be refused before any file is written.
+  for (const address of [witness, backupTarget]) directoryOf(address);
+}
+
+function targetProblem(target: string): string | undefined {
+  const isKnownKind = /^(?:s3:\/\/|file:\/\/\/)/.test(target) ? URL.canParse(target) : isAbsolute(target);
+  return isKnownKind && !/\p{Cc}/u.test(target)
+    ? bucketProblem(target)
+    : "give s3://BUCKET/PREFIX, or the absolute path of a directory on the machines";
+}
+
+/** @param address A valid URL, or a path. */
+function bucketProblem(address: string): string | undefined {
+  if (!address.startsWith("s3://")) return undefined;
+  const url = new URL(address);
+  const endpoint = URL.parse(url.searchParams.get("endpoint") ?? "");
+  return [url, endpoint].some((one) => one !== null && one.username + one.password !== "")
+    ? "credentials don't belong into an address. Give --s3-credentials"
+    : s3AddressProblem(url);
 }

@@ -39,7 +39,7 @@ describe("quorate init", () => {
       encoding: "utf8",
     });
 
-  it("gives no machine the key of a CA, of a client or of another machine", () => {
+  it("gives no machine the TLS key of a CA, of a client or of another machine", () => {
     init({ member: THREE });
     const all = files();
     const keys = Object.keys(all).filter((name) => all[name]!.includes("PRIVATE KEY"));
@@ -97,9 +97,45 @@ describe("quorate init", () => {
     },
   );
 
+  it("takes a directory with only admin/ for a cluster that runs", () => {
+    init({ member: THREE, clients: "billing" });
+    const keepOnlyAdmin = () => {
+      for (const name of ["machines", "applications"]) rmSync(join(out, name), { recursive: true });
+    };
+    const before = files();
+    keepOnlyAdmin();
+    init();
+    expect(files()).toEqual(before);
+    keepOnlyAdmin();
+    rmSync(join(out, "admin/backup.key"));
+    expect(() => init()).toThrow("admin/backup.key");
+  });
+
+  it("hands out no empty backup key", () => {
+    init({ member: THREE });
+    writeFileSync(join(out, "admin/backup.key"), "");
+    expect(() => init()).toThrow("holds no key");
+    expect(files()["machines/m1/backup.key"]).toMatch(/^[0-9a-f]{64}\n$/);
+  });
+
+  it("lets the members write to each witness that the cluster may still use", () => {
+    for (const name of ["a", "b", "a", "c"]) init({ member: THREE, witness: `file:///mnt/${name}` });
+    expect(
+      files()
+        ["machines/m1/member.conf"]!.match(/(?<=ReadWritePaths="-).*(?=")/g)!
+        .sort(),
+    ).toEqual(["/mnt/a", "/mnt/b", "/mnt/c"]);
+  });
+
   it("finishes a first run that was interrupted", () => {
     init({ member: THREE });
-    for (const name of ["machines", "applications", "admin/certs/clients", "admin/backup.key"])
+    for (const name of [
+      "machines",
+      "applications",
+      "admin/env.sh",
+      "admin/certs/clients",
+      "admin/backup.key",
+    ])
       rmSync(join(out, name), { recursive: true });
     init({ member: THREE });
     expect(Object.keys(files())).toEqual(
@@ -121,15 +157,22 @@ describe("quorate init", () => {
     const s3Credentials = join(root, "credentials");
     init({ member: THREE, backupTarget: "s3://bucket/prod" });
     expect(warnings).toEqual([expect.stringContaining("no credentials for S3")]);
-    writeFileSync(s3Credentials, "[other]\r\nkey=private\r\n[default]\r\naws_access_key_id=one\r\n");
+    writeFileSync(
+      s3Credentials,
+      "[other]\r\nkey=private\r\n[default]\r\naws_access_key_id=one\r\naws_secret_access_key = s\r\n",
+    );
     init({ s3Credentials });
     expect(warnings).toEqual([]);
     expect(setting("m2/backup-agent.env", "AWS_SHARED_CREDENTIALS_FILE")).toBe(
       "/etc/quorate/prod/s3-credentials",
     );
-    writeFileSync(s3Credentials, "[default]\naws_access_key_id=two\n");
+    writeFileSync(s3Credentials, "[default]\naws_acess_key_id=two\naws_secret_access_key = s\n");
+    expect(() => init({ s3Credentials })).toThrow("followed by aws_access_key_id");
+    writeFileSync(s3Credentials, "[default]\naws_access_key_id=two\naws_secret_access_key = s\n");
     expect(() => init({ s3Credentials })).toThrow("has other credentials");
-    expect(files()["machines/m2/s3-credentials"]).toBe("[default]\naws_access_key_id=one\n");
+    expect(files()["machines/m2/s3-credentials"]).toBe(
+      "[default]\naws_access_key_id=one\naws_secret_access_key = s\n",
+    );
   });
 
   it("warns of two machines without a witness, and of backups on the members' disks", () => {
@@ -144,6 +187,7 @@ describe("quorate init", () => {
     [{ member: [] }, "Name each machine"],
     [{ member: ["m1"] }, "NAME=HOST"],
     [{ member: ["m1=10.0.0.1", "m2=10.0.0.1"] }, "has the address of m1"],
+    [{ member: ["m1=fd00::1", "m2=FD00:0::1"] }, "has the address of m1"],
     [{ member: ["m1=10.0.0,1"] }, "is no IP address"],
     [{ member: ["m1=0.0.0.0"] }, "can connect to"],
     [{ member: ["m@1=10.0.0.1"] }, "must begin with a letter"],
@@ -155,6 +199,11 @@ describe("quorate init", () => {
     [{ backupTarget: "file:///mnt/a%2Fb" }, "names no directory"],
     [{ backupTarget: "backups" }, "absolute path"],
     [{ backupTarget: "s3://id:secret@bucket" }, "--s3-credentials"],
+    [{ backupTarget: "s3://bucket?endpoint=https://id:secret@host" }, "--s3-credentials"],
+    [{ backupTarget: "s3://bucket?endpiont=https://host" }, 'no parameter "endpiont"'],
+    [{ backupTarget: "s3://bucket?endpoint=minio:9000" }, "its endpoint is no address"],
+    [{ backupTarget: "s3://" }, "names no bucket"],
+    [{ witness: "s3://bucket?endpoint=minio:9000" }, "its endpoint is no address"],
     [{ s3Credentials: "/nowhere" }, "Can't read"],
   ])("refuses %j, and writes nothing", (flags, why) => {
     expect(() => init({ member: THREE, ...flags })).toThrow(why);

@@ -22,6 +22,7 @@ export interface InitFlags {
 }
 
 const APPLICATION_DEFAULT = "app";
+const S3_KEYS = [/^\s*aws_access_key_id\s*=\s*\S/m, /^\s*aws_secret_access_key\s*=\s*\S/m];
 
 /** `quorate init`: writes the files of a production cluster. */
 export function initCommand(): Command {
@@ -59,7 +60,7 @@ export function initCommand(): Command {
 export function writeCluster(flags: InitFlags, warn: (line: string) => void): string {
   const directory = new ClusterDirectory(flags.out);
   const earlier = directory.readPlan();
-  const clients = flags.clients ?? (directory.hasMachines ? undefined : APPLICATION_DEFAULT);
+  const clients = flags.clients ?? (directory.hasHandedOutSecrets ? undefined : APPLICATION_DEFAULT);
   const applications = clients?.split(",") ?? [];
   if (applications.includes(ADMINISTRATOR))
     throw usageError(`${ADMINISTRATOR} is the administrator. Give the application another name.`);
@@ -105,7 +106,7 @@ function readCredentials(file: string): string {
     .replaceAll("\r\n", "\n")
     .split(/^\s*(?=\[)/m)
     .find((section) => section.startsWith("[default]"));
-  if (profile === undefined)
+  if (profile === undefined || !S3_KEYS.every((line) => line.test(profile)))
     throw usageError(
       `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
     );
@@ -136,6 +137,6 @@ function warningsOf(
       "the machines have no credentials for S3. Give --s3-credentials, or set them up on each machine.",
     earlier?.witness !== undefined &&
       earlier.witness !== witness &&
-      "a cluster that has run keeps its witness. Move it with quorate witness set.",
+      "a cluster that has run keeps its witness. Install the new files, restart the members one at a time, and then run quorate witness set.",
   ].filter((line) => typeof line === "string");
 }

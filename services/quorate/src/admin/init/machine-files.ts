@@ -1,4 +1,5 @@
 import { isIPv6 } from "node:net";
+import { shellWord } from "../../terminal/command-name";
 import { MEMBER_FILES } from "../certs/certs-command";
 import { directoryOf, type ClusterPlan, type PlannedMember } from "./cluster-plan";
 
@@ -31,16 +32,23 @@ export function machineFiles(
   // A directory of its own, so that the installation replaces nothing that somebody has written by hand.
   const home = `/etc/quorate/${plan.cluster}`;
   const s3 = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${home}/${SECRETS.s3}` : undefined };
-  const [witness, backups] = [plan.witness, plan.backupTarget].map(directoryOf);
   const ownOfMember = ["/etc/default/quorate", "/etc/quorate/member.env"];
   const ownOfAgent = [`/etc/quorate/backup-agent-${member.name}.env`];
   return {
     "member.env": settingsText({ ...memberSettings(plan, member, home), ...s3 }, ownOfMember),
-    "member.conf": dropIn(`${home}/member.env`, ownOfMember, witness),
+    "member.conf": dropIn(
+      `${home}/member.env`,
+      ownOfMember,
+      directoriesOf(plan.witness, ...plan.formerWitnesses),
+    ),
     "backup-agent.env": settingsText({ ...agentSettings(plan, home), ...s3 }, ownOfAgent),
-    "backup-agent.conf": dropIn(`${home}/backup-agent.env`, ownOfAgent, backups),
-    "install.sh": installScript(member.name, home),
+    "backup-agent.conf": dropIn(`${home}/backup-agent.env`, ownOfAgent, directoriesOf(plan.backupTarget)),
+    "install.sh": installScript(member.name, home, directoriesOf(plan.witness, plan.backupTarget)),
   };
+}
+
+function directoriesOf(...addresses: (string | undefined)[]): string[] {
+  return addresses.flatMap((address) => directoryOf(address) ?? []);
 }
 
 function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string): Settings {
@@ -94,19 +102,17 @@ function settingsText(settings: Settings, ownFiles: readonly string[]): string {
   return `# quorate init rewrites this file. Put your own settings into ${ownFiles.join(" or ")}, where they override these.\n${lines.join("")}`;
 }
 
-function dropIn(settings: string, ownFiles: readonly string[], writable: string | undefined): string {
+function dropIn(settings: string, ownFiles: readonly string[], writable: readonly string[]): string {
   return [
     "[Service]",
     "# The empty value clears the unit's list. Later files override earlier ones.",
     ...["", settings, ...ownFiles.map((file) => `-${file}`)].map((file) => `EnvironmentFile=${file}`),
-    ...(writable === undefined
-      ? []
-      : [`ReadWritePaths=${JSON.stringify(`-${writable.replaceAll("%", "%%")}`)}`]),
+    ...writable.map((path) => `ReadWritePaths=${JSON.stringify(`-${path.replaceAll("%", "%%")}`)}`),
     "",
   ].join("\n");
 }
 
-function installScript(name: string, home: string): string {
+function installScript(name: string, home: string, shares: readonly string[]): string {
   return String.raw`#!/bin/sh
 # Installs the files of the member ${name}. Run it as root on that machine, after installing Quorate. It starts and restarts nothing.
 set -eu
@@ -122,9 +128,9 @@ if grep -qs '^ETCD_NAME=' ${home}/member.env && ! grep -qxF 'ETCD_NAME="${name}"
 fi
 drop_in=/etc/systemd/system/$unit.service.d/10-quorate-init.conf
 # Each cluster has a key of its own, and the installed one may be its last copy.
-if [ -e "$drop_in" ] && ! cmp -s ${SECRETS.backupKey} ${home}/${SECRETS.backupKey}; then
+if { [ -e "$drop_in" ] || [ -e ${home}/${SECRETS.backupKey} ]; } && ! cmp -s ${SECRETS.backupKey} ${home}/${SECRETS.backupKey}; then
   echo "This machine belongs to a cluster with other secrets. Use the directory that quorate init wrote for that cluster." >&2
-  echo "To give the machine to a new cluster, move $drop_in, the files that it names, and /var/lib/quorate/member away." >&2
+  echo "To give the machine to a new cluster, move $drop_in, the old cluster's directory in /etc/quorate, and ${DATA_DIRECTORY} away." >&2
   exit 1
 fi
 
@@ -142,6 +148,11 @@ install -D -m 644 member.conf "$drop_in"
 install -D -m 644 backup-agent.conf /etc/systemd/system/backup-agent@${name}.service.d/10-quorate-init.conf
 systemctl daemon-reload
 
+# The units can't create these, because the rest of the file system is read-only for them.
+for directory in ${shares.map(shellWord).join(" ")}; do
+  runuser -u quorate -- test -w "$directory" ||
+    echo "Warning: the user quorate can't write to $directory. Mount or create that directory before you start the units." >&2
+done
 if grep -s '^[A-Z].*=' /etc/default/quorate /etc/quorate/member.env -l; then
   echo "The settings in the file above override the generated ones."
 fi
