@@ -32,7 +32,7 @@ function nextStep(facts: Facts): Step {
     return refuse(
       "member-identity",
       `Cannot start ${flags.name}: a takeover into ${path} did not finish, so it holds only a part of the data of etcd. Start ` +
-        "`quorate member` on the data folder of etcd again.",
+        "`quorate member` on the data directory of etcd again.",
     );
   const hasData = contents === "member" || contents === "log-lost" || folder.fence !== undefined;
   if (!hasData && record.identity?.hasRun !== true) return decideWithoutData(facts);

@@ -197,8 +197,8 @@ function found(facts: Facts): Step {
       ? { kind: "finish", work: "initial-backup" }
       : refuse(
           "member-identity",
-          `Cannot start ${flags.name}: its cluster begins with a backup, which this founder has not restored yet. Give it the same ` +
-            "--initial-backup as the other founders. For a cluster without data, stop all founders and empty their directories.",
+          `Cannot start ${flags.name}: its cluster begins with a backup, which this member has not restored yet. Give it the same ` +
+            "--initial-backup as the other initial members. For a cluster without data, stop all of them and empty their directories.",
         );
   if (agreement !== undefined)
     return begin(facts, { memberId: self, clusterId: agreement.clusterId, origin: "founder" });

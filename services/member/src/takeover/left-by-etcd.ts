@@ -44,7 +44,7 @@ function read({ folder, walDir }: LeftByEtcd): EtcdFolder {
     const remedy =
       code === "EACCES" || code === "EPERM"
         ? "Start this member as the user of etcd"
-        : "If the other members have their data, move this folder away, replace the member, and start it with an empty directory";
+        : "If the other members have their data, move this directory away, replace the member, and start it with an empty directory";
     throw new StoredMemberError(
       `Cannot take over the data of etcd in ${folder}: ${message}. Nothing was changed. ${remedy}.`,
     );

@@ -82,7 +82,7 @@ function renewCommand(): Command {
         print(`${folder.folderOf(owner)}: renewed`);
       }
       print(
-        `Copy the folders to their machines. Members use replaced files without a restart. ${AFTER_INIT}`,
+        `Copy the directories to their machines. Members use replaced files without a restart. ${AFTER_INIT}`,
       );
     });
 }
@@ -98,11 +98,11 @@ function renewAuthorityCommand(): Command {
       const folder = existing(flags);
       if (flags.finish === true) {
         folder.finishNewAuthorities();
-        return print("Only the new CAs are trusted. Copy the folders to their machines.");
+        return print("Only the new CAs are trusted. Copy the directories to their machines.");
       }
       folder.beginNewAuthorities(wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED));
       print(
-        "Old and new CAs are trusted. Copy the folders to their machines, then run quorate certs renew, copy them again, and end with " +
+        "Old and new CAs are trusted. Copy the directories to their machines, then run quorate certs renew, copy them again, and end with " +
           "quorate certs renew-ca --finish.",
       );
     });

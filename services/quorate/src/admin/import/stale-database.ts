@@ -20,6 +20,6 @@ export function warnOfDatabase({ path, size }: InputFile): void {
   printWarning(
     isLeftBehind || isSeenRestore(file)
       ? `${path} is out of date: it lacks every write since Quorate took these data over. ${ADVICE}`
-      : `${path} is a copy of etcd's member/snap/db. If Quorate has run in that folder, the file lacks every write since. ${ADVICE}`,
+      : `${path} is a copy of etcd's member/snap/db. If Quorate has run in that directory, the file lacks every write since. ${ADVICE}`,
   );
 }
