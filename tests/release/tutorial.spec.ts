@@ -93,7 +93,10 @@ async function site(stack: AsyncDisposableStack, count: number) {
       await run(`quorate certs revoke app --dir cluster/admin/certs && quorate init
         for machine in m1 m2 m3 m4; do scp -r cluster/machines/$machine $machine: && ssh $machine sh $machine/install.sh; done
         while node application.mts; do sleep 1; done`);
-      expect(await run("node application.mts 2>&1 || true")).toMatch(/Authorization Violation/);
+      // The member drops the certificate and the NATS secret, in either order.
+      expect(await run("node application.mts 2>&1 || true")).toMatch(
+        /demands a client certificate|Authorization Violation/,
+      );
       expect(await run("quorate get greeting")).toContain("hello");
       expect(await run("scp -r cluster/machines/m2 m1: && ssh m1 sh m2/install.sh || true")).toContain(
         "another member",
