@@ -87,13 +87,17 @@ export class CommitChecker {
 
   /**
    * A candidate must have a log at least as complete as that of each member that votes for it, including entries that
-   * the voter has lost. Only in a joint configuration may a voter in repair vote unsure, and `leads` then checks how that was counted.
+   * the voter has lost. Only a voter in repair may vote for another candidate, and only unsure. `leads` checks how that was counted.
+   *
+   * @returns True if the vote must be unsure.
    */
-  votes(voter: CheckedMember, candidate: MemberId, term: number): void {
+  votes(voter: CheckedMember, candidate: MemberId, term: number): boolean {
     const campaign = this.memberOf(candidate)?.campaign;
-    if (campaign?.term !== term || isAtLeast(campaign.end, voter.logEnd)) return;
-    if (voter.isRepairing && voter.state!.stateMachine.membership.configuration.outgoing.length > 0)
-      return void this.#unsure.add(`${voter.id} ${candidate} ${term}`);
+    if (campaign?.term !== term || isAtLeast(campaign.end, voter.logEnd)) return false;
+    if (voter.isRepairing) {
+      this.#unsure.add(`${voter.id} ${candidate} ${term}`);
+      return true;
+    }
     const ends = `its log ends at ${campaign.end.index}, and not at ${voter.logEnd.index}`;
     throw new HistoryViolation(
       `${voter.name} votes for ${this.memberOf(candidate)!.name} in term ${term}: ${ends}`,

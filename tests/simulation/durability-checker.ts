@@ -44,6 +44,8 @@ export class DurabilityChecker {
   #beganAt = 0;
   #configuredAt = 0;
   #isRepairing = false;
+  /** The term in which it has voted for a candidate that lacks entries which it has lost. */
+  #unsureIn: Term | undefined;
   #campaign: Campaign | undefined;
   /** The newest configuration entry that is committed but not applied. */
   #reconfiguresAt = Infinity;
@@ -62,8 +64,8 @@ export class DurabilityChecker {
     /** Returns the end of the log according to the anchor. `undefined` if the anchor may lag. */
     private readonly anchored: (() => EntryId) | undefined,
     private readonly heard: {
-      /** Called when the member votes for another one. */
-      readonly voted: (candidate: MemberId, term: Term) => void;
+      /** Called when the member votes for another one. @returns True if that vote must be unsure. */
+      readonly voted: (candidate: MemberId, term: Term) => boolean;
       /** Called when the member commits everything up to `entry`. */
       readonly committed: (entry: EntryId) => void;
       /** Called when the member writes a change of the voters to its log. */
@@ -177,6 +179,8 @@ export class DurabilityChecker {
         this.#violated(`answers for term ${message.term} in term ${this.#written.term}`);
       if (message.kind === "pre-vote" && this.#isRepairing)
         this.#violated(`asks for votes although its log has lost entry ${this.#end.index}`);
+      if (message.kind === "vote-response" && message.granted && message.term === this.#unsureIn)
+        this.#violated(`votes in full for a candidate without its lost entry ${this.#end.index}`);
       const what = this.#undurable(message);
       if (what !== undefined) this.#violated(`revealed ${what} before it was durable`);
     }
@@ -298,7 +302,7 @@ export class DurabilityChecker {
 
   /** Skipped during a write, because the disk doesn't show the end of the log then. */
   #votes(candidate: MemberId, term: Term): void {
-    if (this.#outstanding.length === 0) this.heard.voted(candidate, term);
+    if (this.#outstanding.length === 0 && this.heard.voted(candidate, term)) this.#unsureIn = term;
   }
 
   #campaigns(term: Term): void {

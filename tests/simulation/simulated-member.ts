@@ -55,8 +55,8 @@ export interface SimulatedMemberDependencies {
   ) => void;
   /** Called when NOSPACE becomes active, with the last applied index. */
   readonly spaceAlarm: (index: number) => void;
-  /** Called when the member votes for another one. */
-  readonly voted?: (member: SimulatedMember, candidate: MemberId, term: Term) => void;
+  /** Called when the member votes for another one. @returns True if that vote must be unsure. */
+  readonly voted?: (member: SimulatedMember, candidate: MemberId, term: Term) => boolean;
   /** Called when the member commits everything up to `entry`. */
   readonly committed?: (member: SimulatedMember, entry: EntryId) => void;
   /** Checks the messages that it sends and receives. */
@@ -353,7 +353,7 @@ export class SimulatedMember implements CheckedMember {
       this.disks.log,
       anchored,
       {
-        voted: (...vote) => voted?.(this, ...vote),
+        voted: (...vote) => voted?.(this, ...vote) ?? false,
         committed: (entry) => committed?.(this, entry),
         changeWritten: () => this.changeListeners.forEach((listener) => listener()),
       },

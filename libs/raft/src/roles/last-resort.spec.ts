@@ -128,10 +128,10 @@ describe("a voter that has lost entries which the candidate lacks", () => {
     return voter;
   }
 
-  it("just refuses outside of a joint configuration, where its vote could not count", () => {
+  it("votes unsure also outside of a joint configuration, because it may have lost the change", () => {
     const voter = lost(0, []);
     voter.tick(STUCK_TICKS);
-    expect(ask(voter)).not.toHaveProperty("unsure");
+    expect(ask(voter)).toMatchObject({ granted: false, unsure: true });
   });
 
   it("votes unsure once there has long been no leader, and is bound by that vote", () => {

@@ -11,8 +11,9 @@
  *   all committed entries. An unsure vote does only the first. It counts if the voters that vouch have a member in every possible quorum,
  *   because one of them then holds each committed entry.
  *
- * Unsure votes exist only in a joint configuration. A leader may be one change behind, and only a joint configuration names the voters
- * before it. After A, B and C have removed C, an entry that B has lost may still have been committed by B and C without A.
+ * A candidate counts unsure votes only in a joint configuration. A leader may be one change behind, and only a joint configuration names the
+ * voters before it. After A, B and C have removed C, an entry that B has lost may still have been committed by B and C without A. The voter
+ * can't tell whether its vote will count: the change may be among the entries that it has lost.
  */
 import { meetsEveryQuorum } from "@quorate/quorum";
 import { isJoint } from "../configuration/change";
@@ -54,8 +55,8 @@ export function takeTail(member: RaftMember, tail: AppendMessage): void {
 
 /** True if nothing speaks against a candidate whose log ends with `last`, except entries that this member has lost. */
 export function isUnsureAbout(member: RaftMember, last: EntryId): boolean {
-  const { log, repair, configuration } = member;
-  return isStuck(member) && isJoint(configuration) && log.isUpToDate(last) && repair.isInDoubt(last);
+  const { log, repair } = member;
+  return isStuck(member) && log.isUpToDate(last) && repair.isInDoubt(last);
 }
 
 /** True if a candidate may count unsure votes. @param vouches Whether a voter has granted its vote in full. */
