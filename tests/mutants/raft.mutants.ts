@@ -308,6 +308,15 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     unsimulated: "it needs a lost log and a long outage during a change of the voters",
   },
   {
+    name: "unsure-votes-count-after-a-change",
+    breaks: "an unsure vote counts only in a joint configuration",
+    file: "libs/raft/src/roles/last-resort.ts",
+    find: "return isJoint(configuration) && meetsEveryQuorum(configuration, vouches);",
+    replace: "return meetsEveryQuorum(configuration, vouches);",
+    suites: ["unit:raft/last-resort.spec"],
+    unsimulated: "it needs a lost log and a long outage just after a change of the voters",
+  },
+  {
     name: "campaigns-in-repair",
     breaks: "a member that lost entries does not lead",
     file: "libs/raft/src/member/member.ts",

@@ -87,14 +87,15 @@ export class CommitChecker {
 
   /**
    * A candidate must have a log at least as complete as that of each member that votes for it, including entries that
-   * the voter has lost. Only a voter in repair may vote for another candidate, and only unsure. `leads` checks how that was counted.
+   * the voter has lost. A voter in repair may overlook those, but then votes unsure. `leads` checks how that was counted.
    *
    * @returns True if the vote must be unsure.
    */
   votes(voter: CheckedMember, candidate: MemberId, term: number): boolean {
     const campaign = this.memberOf(candidate)?.campaign;
     if (campaign?.term !== term || isAtLeast(campaign.end, voter.logEnd)) return false;
-    if (voter.isRepairing) {
+    const { lastTerm, lastIndex } = voter.node!.status();
+    if (voter.isRepairing && isAtLeast(campaign.end, { term: lastTerm, index: lastIndex } as EntryId)) {
       this.#unsure.add(`${voter.id} ${candidate} ${term}`);
       return true;
     }

@@ -165,7 +165,7 @@ export class Participants {
     this.#foreignClusters += 1;
     const ids = founders.incoming.slice(0, (founders.incoming.length >> 1) + 1);
     const ignored = () => undefined;
-    const nothing = { applied: ignored, voted: ignored, committed: ignored, spaceAlarm: ignored };
+    const nothing = { applied: ignored, voted: () => false, committed: ignored, spaceAlarm: ignored };
     return foreignClusterOf(
       ids.map((memberId, at) =>
         this.#member(

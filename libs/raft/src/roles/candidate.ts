@@ -145,6 +145,11 @@ export class CandidateRole implements RoleBehaviour {
     return this.role === "pre-candidate" && this.#member.witness.isInUse;
   }
 
+  /** It also goes on after an unsure answer. That voter can't lead either, and a follower would drop the tail of one that answers later. */
+  get #mayNeedTail(): boolean {
+    return this.role === "pre-candidate" && [...this.#votes.values()].includes("unsure");
+  }
+
   #claimIfDue(): void {
     if (this.#mayNeedClaim && this.#member.mayClaim)
       this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
@@ -168,7 +173,7 @@ export class CandidateRole implements RoleBehaviour {
     if (result === "won") {
       if (this.role === "candidate") this.#transitions.lead();
       else this.#transitions.campaign(false);
-    } else if (result === "lost" && !this.#mayNeedClaim) {
+    } else if (result === "lost" && !this.#mayNeedClaim && !this.#mayNeedTail) {
       this.#transitions.follow(this.#member.term, undefined);
     }
   }

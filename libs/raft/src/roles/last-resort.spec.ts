@@ -96,6 +96,21 @@ describe("a candidate that gets a tail", () => {
     expect(candidate.status).toMatchObject({ role: "candidate", last: idAt(log, 4) });
   });
 
+  it.each([2, 5])("in term %i takes it also after unsure answers have lost the round", (ownTerm) => {
+    const candidate = new LoneMember({ voters: 4, log: log.slice(0, 2), term: ownTerm });
+    candidate.tickUntilCampaign();
+    for (const from of [3, 4])
+      candidate.receive(from, {
+        kind: "pre-vote-response",
+        term: term(2),
+        granted: false,
+        committed: undefined,
+        unsure: true,
+      });
+    refuseWith(candidate, append(log, 2, 4, { term: 2, commit: 0 }));
+    expect(candidate.status.last).toEqual(idAt(log, 4));
+  });
+
   describe("with a change of the voters", () => {
     const data = configurationData({ kind: "add-voter", member: member(4) });
     const bare = { term: term(2), index: at(4), type: "configuration" as const, data };
