@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { BackupKey } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
 import { secretPathOf } from "@quorate/broker";
 import { replaceFile } from "@quorate/files";
@@ -116,13 +115,11 @@ export class ClusterDirectory {
         `Put back ${missing.join(" and ")}. The machines can't work with a new secret in its place.`,
       );
     const key = join(this.#admin, SECRETS.backupKey);
-    try {
-      BackupKey.fromContent(readFileSync(key), key);
-    } catch (cause) {
-      throw new CommandError(`${key} holds no key. Put back the original, or a machine's copy.`, 1, {
-        cause,
-      });
-    }
+    // The agent also takes 32 raw bytes, but the copies are made as text.
+    if (!/^[\da-f]{64}$/i.test(readFileSync(key, "utf8").trim()))
+      throw new CommandError(
+        `${key} holds no key of 64 hexadecimal digits. Put back the original, or a machine's copy.`,
+      );
   }
 
   #makeSecrets({ cluster, members }: ClusterPlan, clients: readonly string[]): void {

@@ -111,9 +111,9 @@ describe("quorate init", () => {
     expect(() => init()).toThrow("admin/backup.key");
   });
 
-  it("hands out no empty backup key", () => {
+  it.each([0, 32])("hands out no backup key of %i raw bytes", (length) => {
     init({ member: THREE });
-    writeFileSync(join(out, "admin/backup.key"), "");
+    writeFileSync(join(out, "admin/backup.key"), Buffer.alloc(length, 0xff));
     expect(() => init()).toThrow("holds no key");
     expect(files()["machines/m1/backup.key"]).toMatch(/^[0-9a-f]{64}\n$/);
   });
@@ -166,8 +166,10 @@ describe("quorate init", () => {
     expect(setting("m2/backup-agent.env", "AWS_SHARED_CREDENTIALS_FILE")).toBe(
       "/etc/quorate/prod/s3-credentials",
     );
-    writeFileSync(s3Credentials, "[default]\naws_acess_key_id=two\naws_secret_access_key = s\n");
-    expect(() => init({ s3Credentials })).toThrow("followed by aws_access_key_id");
+    for (const line of ["aws_acess_key_id=two", "aws_access_key_id="]) {
+      writeFileSync(s3Credentials, `[default]\n${line}\naws_secret_access_key = s\n`);
+      expect(() => init({ s3Credentials })).toThrow("followed by aws_access_key_id");
+    }
     writeFileSync(s3Credentials, "[default]\naws_access_key_id=two\naws_secret_access_key = s\n");
     expect(() => init({ s3Credentials })).toThrow("has other credentials");
     expect(files()["machines/m2/s3-credentials"]).toBe(

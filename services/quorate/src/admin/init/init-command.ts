@@ -22,7 +22,7 @@ export interface InitFlags {
 }
 
 const APPLICATION_DEFAULT = "app";
-const S3_KEYS = [/^\s*aws_access_key_id\s*=\s*\S/m, /^\s*aws_secret_access_key\s*=\s*\S/m];
+const S3_KEYS = [/^\s*aws_access_key_id[ \t]*=[ \t]*\S/m, /^\s*aws_secret_access_key[ \t]*=[ \t]*\S/m];
 
 /** `quorate init`: writes the files of a production cluster. */
 export function initCommand(): Command {
