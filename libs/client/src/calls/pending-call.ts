@@ -76,6 +76,8 @@ export class PendingCall<T> {
   #attempts = 0;
   /** The failure after which the call waits for its next attempt. It tells more than the timeout. */
   #whyRepeated = "";
+  /** Why and when a read was last sent again. */
+  #retried: { readonly why: string; readonly at: number } | undefined;
   /** Why a write has found no connection. It stays when the write is tried again, because that attempt may meet the deadline. */
   #whyUnsent: string | undefined;
   #sent = false;
@@ -108,6 +110,10 @@ export class PendingCall<T> {
   /** Why the call, or the login that it waits for, must be repeated. It is empty, or the end of a message. */
   get whyRepeated(): string {
     if (this.#whyRepeated !== "") return `: ${this.#whyRepeated}`;
+    // An attempt that has only just begun says less than the failure before it.
+    const retried = this.#retried;
+    if (retried !== undefined && this.#dependencies.clock.now() - retried.at < BACK_OFF.maxMs)
+      return `: ${retried.why}`;
     return this.#sent ? "" : (this.#dependencies.login?.whyRepeated ?? "");
   }
 
@@ -245,6 +251,7 @@ export class PendingCall<T> {
     this.#whyRepeated = why;
     const delayMs = retryDelayMs(this.#attempts);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
+      if (!this.#options.writes) this.#retried = { why, at: this.#dependencies.clock.now() };
       // A write that leaves at its deadline could only end with an unknown outcome.
       if (!this.#options.writes || this.remainingMs > BACK_OFF.firstMs) this.#attempt();
     });
