@@ -166,7 +166,7 @@ describe("docs/tasks/production.md", () => {
     const [old] = (await run("quorate member list | grep m3")).split(",");
     await run(`kill -9 $(cat m3.pid) && { wait $(cat m3.pid) || true; }
       rm -r /var/lib/quorate/m3
-      member m3 --initial-cluster "$founders" &`);
+      member m3 --initial-cluster "$initial" &`);
     await follow("6. Lose a disk, add a member");
     await run(`until quorate member list > list && ! grep -q "^${old},\\|true$" list; do sleep 1; done`);
     const names = (await run("cat list")).match(/ m\d,/g);
