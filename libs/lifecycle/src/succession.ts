@@ -127,12 +127,14 @@ export function afterRecoveries(facts: Facts): Facts {
   const successor =
     lineages.find((lineage) => lineage && givenIds && ancestorIn(lineage, givenIds)) ??
     withForgottenIds(facts);
+  // Data that have left the cluster in the flags were forced before, if at all. A flag that stayed would hide each later step.
+  const forceNewCluster = flags.forceNewCluster && !folder.record.hasBegun;
   return {
     ...facts,
     flags:
       successor === undefined
         ? flags
-        : { ...flags, givenIds: { ...givenIds!, clusterId: successor.clusterId } },
+        : { ...flags, forceNewCluster, givenIds: { ...givenIds!, clusterId: successor.clusterId } },
     heard: notices === undefined ? heard : { ...heard, notices },
   };
 }

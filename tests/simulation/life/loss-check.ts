@@ -55,10 +55,15 @@ export function checkChoice(
   const lines = lossLines(chosen, survey);
   const otherChoices = lines.findIndex((line) => line.startsWith("With --use"));
   const told = otherChoices < 0 ? lines : lines.slice(0, otherChoices);
-  for (const [{ lineage }, { name, kind, disk }] of holders) {
+  // With a recovery, those that it had replaced are cancelled too.
+  const cancelled = [...holders].flatMap(([{ lineage }, { disk }]) =>
+    chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true
+      ? [disk.data!.origin!, ...disk.data!.origin!.replaces]
+      : [],
+  );
+  for (const { name, kind, disk } of holders.values()) {
     const origin = disk.data!.origin!;
-    const isCancelled = chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId);
-    const isSuccessor = origin.replaces[0] === data.origin && isCancelled !== true;
+    const isSuccessor = origin.replaces[0] === data.origin && !cancelled.includes(origin);
     check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
     const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
     if (lacking === 0n) continue;
