@@ -11,6 +11,8 @@ interface KeptBatch {
   /** The position before the batch. */
   readonly before: Pick<AppliedPosition, "revision" | "compactRevision">;
   readonly at: number;
+  /** The last read between this batch's start and that of the next one. */
+  readAt: number;
 }
 
 interface KeptCompaction {
@@ -33,7 +35,6 @@ export class KeptHistory {
   /** Both oldest first. */
   readonly #batches = new Deque<KeptBatch>();
   readonly #compactions = new Deque<KeptCompaction>();
-  #readAt = -Infinity;
 
   constructor(private readonly clock: Clock) {}
 
@@ -49,14 +50,14 @@ export class KeptHistory {
 
   keep(before: KeptBatch["before"]): void {
     this.#oldest();
-    this.#batches.push({ before, at: this.clock.now() });
+    this.#batches.push({ before, at: this.clock.now(), readAt: -Infinity });
   }
 
   /** Notes a read from `revision` on. @returns The compact revision that holds for it; `undefined` if that history isn't kept. */
   read(revision: Revision): Revision | undefined {
     const before = this.#oldest()?.before;
     const isInBatch = before !== undefined && revision > before.revision;
-    if (isInBatch) this.#readAt = this.clock.now();
+    this.#noteRead(revision);
     const kept = lowerOf(isInBatch ? before.compactRevision : undefined, this.#oldestCompaction()?.before);
     return kept !== undefined && revision >= kept ? kept : undefined;
   }
@@ -65,6 +66,16 @@ export class KeptHistory {
   clear(): void {
     this.#batches.drain();
     this.#compactions.drain();
+  }
+
+  /** A reader doesn't keep the batches that it has passed. Those ahead of it stay, because batches are dropped in order. */
+  #noteRead(revision: Revision): void {
+    let reached: KeptBatch | undefined;
+    for (const batch of this.#batches) {
+      if (revision <= batch.before.revision) break;
+      reached = batch;
+    }
+    if (reached !== undefined) reached.readAt = this.clock.now();
   }
 
   /** Drops the compactions that the fan-out has passed, or whose time is over. */
@@ -81,7 +92,7 @@ export class KeptHistory {
   #oldest(): KeptBatch | undefined {
     const now = this.clock.now();
     for (let batch = this.#batches.peek(); batch !== undefined; batch = this.#batches.peek()) {
-      if (now - batch.at < KEPT_MS_MAX && now - Math.max(batch.at, this.#readAt) < KEPT_IDLE_MS) return batch;
+      if (now - batch.at < KEPT_MS_MAX && now - Math.max(batch.at, batch.readAt) < KEPT_IDLE_MS) return batch;
       this.#batches.shift();
     }
     return undefined;
