@@ -1,7 +1,7 @@
 import { hexId } from "@quorate/base";
 import { hasVote, majorityOf } from "@quorate/quorum";
 import type { Application, Facts, ListedMember, MemberReport, Verdict, RequestedRole } from "./facts";
-import { continuesLog, type Lineage } from "./lineage";
+import type { Lineage } from "./lineage";
 import { isOfCluster, leaderAmong } from "./leaders";
 import { vacatedBy } from "./moves";
 import { lineageOf, type Identity, type MemberRecord } from "./record";
@@ -127,9 +127,9 @@ export function begin(
     record.lineage?.clusterId === clusterId &&
     record.directoryId !== undefined;
   if (isStored && record.admission?.isGranted === admission?.isGranted) {
-    // A member that has found its cluster through a call didn't know the ancestors then. Its broker must tell them to a returning site.
+    // A member that has found its cluster through a call didn't know the ancestors then. Its broker must tell them to returning members.
     const { ancestors } = lineageOf(record, clusterId);
-    if (flags.hasOwnBroker && network?.ancestors.length === 0 && ancestors.some(continuesLog))
+    if (flags.hasOwnBroker && network?.ancestors.length === 0 && ancestors.length > 0)
       return { kind: "connect", network: { ...network, ancestors } };
     const warnings = flags.forceNewCluster
       ? ["--force-new-cluster has no effect: this member joins a cluster"]
