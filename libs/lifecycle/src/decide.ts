@@ -11,9 +11,13 @@ import { decideTakeover, decideWithoutData } from "./without-data";
  * operator's order, the member's own data, the data of etcd, a running cluster. Only without any of them is a new cluster founded.
  */
 export function decide(facts: Facts): Step {
-  const step = nextStep(afterRecoveries(facts));
+  const current = afterRecoveries(facts);
+  const step = nextStep(current);
   checkStep(facts, step);
-  return step;
+  const isLeftOver = facts.flags.forceNewCluster && !current.flags.forceNewCluster;
+  if (step.kind !== "run" || !isLeftOver) return step;
+  const warning = "--force-new-cluster has no effect: a recovery has replaced that cluster. Remove it";
+  return { ...step, warnings: [...step.warnings, warning] };
 }
 
 function nextStep(facts: Facts): Step {

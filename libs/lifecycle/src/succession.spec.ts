@@ -150,6 +150,12 @@ describe("a member that hears of a failover", () => {
     });
   });
 
+  it("warns as a raft-node that has given way, and still has --force-new-cluster", () => {
+    expect(
+      next({ ...RAFT_NODE, forceNewCluster: true }, { record: afterSuccession(RUN, FOLLOWING) }),
+    ).toMatchObject({ data: "open", warnings: [expect.stringMatching(/no effect.*Remove it/)] });
+  });
+
   it("gives way as a raft-node that still has --force-new-cluster", () => {
     expect(
       next({ ...RAFT_NODE, forceNewCluster: true }, { record: { ...RUN, successor: SUCCESSOR } }),

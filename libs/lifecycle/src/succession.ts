@@ -127,7 +127,8 @@ export function afterRecoveries(facts: Facts): Facts {
   const successor =
     lineages.find((lineage) => lineage && givenIds && ancestorIn(lineage, givenIds)) ??
     withForgottenIds(facts);
-  // Data that have left the cluster in the flags were forced before, if at all. A flag that stayed would hide each later step.
+  // If a recovery has replaced the cluster that `--cluster-id` names, `--force-new-cluster` is left over. Obeying it would skip the checks
+  // of a normal start, and the member would restart for ever.
   const forceNewCluster = flags.forceNewCluster && !folder.record.hasBegun;
   return {
     ...facts,
