@@ -41,7 +41,11 @@ export async function followAdvice(world: World): Promise<void> {
   const all: Done[] = [];
   // An added machine that is lost for good takes one command, which removes it.
   const lost = world.lostNames.filter((name) => !world.founders.some((one) => one.name === name)).length;
-  const commandsMax = COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.founders.length) + lost;
+  // So does a lost founder. Its own three commands pay for that, unless an added machine has taken its place.
+  const left = world.founders.filter(({ name }) => world.machines.some((one) => one.name === name)).length;
+  const replaced = Math.min(world.founders.length, world.machines.length) - left;
+  const commandsMax =
+    COMMANDS_PER_MEMBER * Math.max(world.machines.length, world.founders.length) + lost + replaced;
   for (;;) {
     await settle(world);
     // A supervisor starts a process again that has ended, and its refusal may be out of date.

@@ -29,6 +29,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [41434, "a rollback loses the name of a raft-node"],
     [60529, "a first start that broke off returns after its member has run elsewhere"],
     [74600, "a member is forced on the volume of another"],
+    [446800000, "an old member can hear of a recovery only from a member that has joined by a call"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
     await expect(runLife(seed)).resolves.toBeUndefined();
   });
@@ -63,6 +64,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [10933629, "a majority has followed a recovery whose source is lost before it has sent an entry"],
     [10939638, "an empty founder hears a member with its own id"],
     [79714, "the clone of a member that was just recovered lacks the first write"],
+    [446801410, "a peer from before a rollback calls a member removed that has a leader"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
   });
@@ -70,6 +72,8 @@ describe("members whose operator has accidents, and then follows the advice", ()
   it.each([
     [94933463, "a cluster has outlived one failover, and meets a later one"],
     [94933487, "members join a forced cluster whose predecessor is held"],
+    [446782459, "two of three members are left, and one of them is no founder"],
+    [446784355, "a lost founder has the peer URL of a returning member"],
   ])("pass the rare seed %i with sites and a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "both")).resolves.toBeUndefined();
   });

@@ -55,16 +55,19 @@ export function checkChoice(
   const lines = lossLines(chosen, survey);
   const otherChoices = lines.findIndex((line) => line.startsWith("With --use"));
   const told = otherChoices < 0 ? lines : lines.slice(0, otherChoices);
-  // With a recovery, those that it had replaced are cancelled too.
-  const cancelled = [...holders].flatMap(([{ lineage }, { disk }]) =>
-    chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true
-      ? [disk.data!.origin!, ...disk.data!.origin!.replaces]
-      : [],
+  const isCancelled = ({ lineage }: FoundData): boolean =>
+    chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true;
+  // If the chosen cluster has outlived a failover that had replaced an earlier one, each of the three ranks before another.
+  const inCycle = [...holders].flatMap(([found, { disk }]) =>
+    isCancelled(found) ? disk.data!.origin!.replaces : [],
   );
-  for (const { name, kind, disk } of holders.values()) {
+  for (const [found, { name, kind, disk }] of holders) {
     const origin = disk.data!.origin!;
-    const isSuccessor = origin.replaces[0] === data.origin && !cancelled.includes(origin);
-    check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
+    const isSuccessor = origin.replaces[0] === data.origin && !isCancelled(found);
+    check(
+      !isDefault || !isSuccessor || inCycle.includes(origin),
+      () => `recover prefers ${chosen.name} to its successor in ${name}`,
+    );
     const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
     if (lacking === 0n) continue;
     const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;

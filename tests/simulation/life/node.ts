@@ -145,7 +145,10 @@ export class Node {
       check(!own || !other || own === other, () => `${own!.name} takes messages of ${other!.name}`);
       if ((peer.#starts.get(this.id) ?? 0) > this.data.starts) return this.#retire({ cause: "rolled-back" });
       peer.#starts.set(this.id, this.data.starts);
-      isRemoved ||= peer.membership.removed.includes(this.id);
+      // The real `RemovalHandshake` needs a majority of this member's voters. The model believes any one peer, except an unlisted one
+      // without a leader: it may be left from before the disks went back in time.
+      const isIgnored = this.leader && !peer.leader && this.#member(peer.id) === undefined;
+      isRemoved ||= isIgnored !== true && peer.membership.removed.includes(this.id);
     }
     if (isRemoved) this.#leave();
   }
