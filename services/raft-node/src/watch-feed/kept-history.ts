@@ -11,7 +11,7 @@ interface KeptBatch {
   /** The position before the batch. */
   readonly before: Pick<AppliedPosition, "revision" | "compactRevision">;
   readonly at: number;
-  /** The last read between this batch's start and that of the next one. */
+  /** When a watcher last read a revision from this batch up to the next kept one. */
   readAt: number;
 }
 
@@ -68,7 +68,7 @@ export class KeptHistory {
     this.#compactions.drain();
   }
 
-  /** A reader doesn't keep the batches that it has passed. Those ahead of it stay, because batches are dropped in order. */
+  /** A reader doesn't keep the batches that it has passed. Those ahead of it stay as long as its own, because they are dropped in order. */
   #noteRead(revision: Revision): void {
     let reached: KeptBatch | undefined;
     for (const batch of this.#batches) {
