@@ -15,7 +15,10 @@ import { refusalsOf } from "../takeover/left-by-etcd";
 import { folderToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from "../takeover/prepare";
 import { HALF_MADE, judgePrepared, type PreparedVerdict } from "../takeover/prepared-record";
 
-/** Stopping, starting, the ballot and the election. These three figures are rounded up from tests/performance/RESULTS.md. */
+/**
+ * Stopping, starting, the ballot and the election. With these three figures the estimate is 65 to 90 % of the downtimes in
+ * tests/performance/RESULTS.md, where three members share two cores and a disk.
+ */
 const SWITCH_SECONDS = 4;
 const BYTES_PER_SECOND = 60 * 1024 * 1024;
 const ROWS_PER_SECOND = 50_000;
