@@ -160,7 +160,8 @@ describe("machines that go back to images of different moments", () => {
     await cluster.kill("m1", "m3");
     swap(cluster.pathOf("m3"), image);
     members.start("m3");
-    await cluster.untilLogged("m3", "healing waits");
+    // Its broker has restarted, and the first "healing waits" may come before the route to m2.
+    await cluster.untilLogged("m3", "healing waits: this member sees no leader. Only m2 can be heard");
     expect((await cluster.recover("m2")).stdout).toMatch(/m3 +revision \d+, .*\(retired, on another/);
     await operator.write("m2");
     members.start("m1");
