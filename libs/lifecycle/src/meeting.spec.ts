@@ -209,6 +209,14 @@ describe("a running member of a successor", () => {
     });
   });
 
+  it("tells only its fellows that it stays, if it is unused and the other side is held", () => {
+    const heard = hearing("held");
+    expect(reviewed(NEW, { ...unused, heard })).toMatchObject({ claim: claim("used"), claimTo: [] });
+    // On shared brokers the other side would read the notice too.
+    const flags = { ...FLAGS, hasOwnBroker: false };
+    expect(reviewed(NEW, { ...unused, heard, flags })).not.toHaveProperty("claim");
+  });
+
   it("serves on and says so if it or a fellow has a write", () => {
     const notices: Notice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW }];
     for (const facts of [

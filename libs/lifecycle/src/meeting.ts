@@ -230,12 +230,15 @@ export function meetAsSuccessor(facts: RunningFacts, fellows: readonly Notice[])
   const isKnown = splitOf(record, own.clusterId)?.rival.clusterId === from;
   // Only this side serves, so it stays ready.
   const otherCluster: OtherCluster = { url, isSuccessor: false, mayBeIdle: true, split: "serving" };
+  // Members that have joined later don't get the other side's claim. They stay ready because they read "used" in this member's notice.
+  // An unused cluster may say that only behind its own brokers, where the other side can't read it.
+  const tellsFellows = flags.hasOwnBroker && claim.kind !== "outlived";
   return {
     step: isKnown ? undefined : { kind: "change", changes: { split } },
     otherCluster,
-    ...(!isUnused && {
+    ...((!isUnused || tellsFellows) && {
       claim: { kind: "used", from: own.clusterId, about: from, orderedAt: 0 },
-      claimTo: urls,
+      claimTo: isUnused ? [] : urls,
     }),
   };
 }
