@@ -4,7 +4,15 @@ import type { BrokerName, Notice } from "./facts";
 import { ancestorIn, continuesLog, isSameCluster, supersedes, type Lineage } from "./lineage";
 import { mayReplace, meetAsPredecessor, meetAsSuccessor } from "./meeting";
 import { isOfCluster } from "./leaders";
-import { isCautious, originalAmong, safeUrls, stillVacated, vacatedUrls, withoutOriginals } from "./moves";
+import {
+  isCautious,
+  originalAmong,
+  possibleSuccessors,
+  safeUrls,
+  stillVacated,
+  vacatedUrls,
+  withoutOriginals,
+} from "./moves";
 import type { OtherCluster } from "./remedy";
 import { splitOf, type Agreement, type MemberRecord } from "./record";
 import type { Review, RunningFacts } from "./running-facts";
@@ -25,7 +33,7 @@ export function review(facts: RunningFacts): Review {
   const { greetings = [], notices = [] } = heard;
   const calls = isCautious(record) && { calls: safeUrls(listedUrls(facts), greetings, record, brokers) };
   const others = facts.flags.hasOwnBroker
-    ? metAt(withoutOriginals(greetings, record))
+    ? metAt(possibleSuccessors(greetings, record))
     : notices.flatMap((notice) => (notice.lineage ? { url: notice.name, lineage: notice.lineage } : []));
   const successors = successorsAmong(others, lineage);
   const replacing = successors.filter((one) => mayReplace(one, record.rivalId === lineage.clusterId));
