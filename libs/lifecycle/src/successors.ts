@@ -1,6 +1,14 @@
 import { parseHexId } from "@quorate/base";
 import type { Answers, Greeting, BrokerName } from "./facts";
-import { hasOutlived, rankedBy, replacementOf, supersedes, type Ancestor, type Lineage } from "./lineage";
+import {
+  hasOutlived,
+  orderedAt,
+  rankedBy,
+  replacementOf,
+  supersedes,
+  type Ancestor,
+  type Lineage,
+} from "./lineage";
 
 /** A member of another cluster. */
 export interface Met {
@@ -37,9 +45,10 @@ export function successorsAmong(met: readonly Met[], own: Lineage): MetSuccessor
       return replaced === undefined ? [] : [{ ...one, replaced }];
     })
     .sort(
-      ({ replaced: a }, { replaced: b }) =>
-        Number(a.fork === undefined) - Number(b.fork === undefined) ||
-        (b.replacedAt ?? 0) - (a.replacedAt ?? 0),
+      (a, b) =>
+        Number(a.replaced.fork === undefined) - Number(b.replaced.fork === undefined) ||
+        (b.replaced.replacedAt ?? 0) - (a.replaced.replacedAt ?? 0) ||
+        orderedAt(b.lineage) - orderedAt(a.lineage),
     );
   return rankedBy(successors, (one, other) => supersedes(one.lineage, other.lineage)).sort(
     (a, b) => Number(hasOutlived(own, a.lineage)) - Number(hasOutlived(own, b.lineage)),
