@@ -278,7 +278,7 @@ export class Accidents {
   #unsound(disk: Disk): Disk {
     for (const origin of this.world.origins) origin.isSound = false;
     this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
-    return copyOf({ ...disk, order: undefined, succession: undefined });
+    return copyOf({ ...disk, order: undefined });
   }
 
   #join(contact: Machine, address?: string): void {

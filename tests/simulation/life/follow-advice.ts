@@ -5,7 +5,7 @@ import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
 import { doctor } from "./commands";
 import { hasCopy } from "./copies";
-import { emptyDisk } from "./data";
+import { emptyDisk, lastOf } from "./data";
 import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
 import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
@@ -187,7 +187,14 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   if (source !== undefined) return { member: source.name, commands: 1 };
   const first = randomPick(world.prng, left);
   if (recover(first) === "split brain") return undefined;
-  const chosen = [first, ...left].find((other) => recover(other) === undefined);
+  const tryEach = (): Machine | undefined => [first, ...left].find((other) => recover(other) === undefined);
+  let chosen = tryEach();
+  // And so do voters whose disks have gone back to before a change of the voters: `recover` counts them by the newest list.
+  const lists = new Set(left.map(({ disk }) => lastOf(disk.data!).membership.configuration.incoming.join()));
+  if (chosen === undefined && origin?.isSound === false && lists.size > 1) {
+    for (const other of left) other.end();
+    chosen = tryEach();
+  }
   check(chosen !== undefined, () => `recover is advised, and refuses: ${recover(first)}`);
   for (const other of world.machines) other.start();
   return { member: chosen.name, commands: 1 };

@@ -9,6 +9,7 @@ import { LeaderView } from "../../../services/kv-gateway/src/routing/leader-view
 import type { Origin } from "./data";
 import { CLUSTER } from "./flags";
 import { GatewayMemory } from "./gateway-memory";
+import { hasGivenUp } from "./loss-check";
 import type { Node, Place } from "./node";
 import { check } from "./violation";
 
@@ -92,13 +93,16 @@ class GatewayApart {
       );
   }
 
-  /** It follows a recovery, goes back from a cancelled one, and follows what an operator has made in place of a cluster that is gone. */
+  /**
+   * It follows a recovery or a cluster forced from one, goes back from a cancelled recovery, and follows what an operator has made in place
+   * of a cluster that is gone.
+   */
   #mayLeaveFor(taker: Origin, served: Origin, wasGone = false): boolean {
     const isRival =
       served.inPlace !== undefined &&
       served.replaces.some((one) => one === taker || taker.replaces.includes(one));
     const isMeant = !taker.name.startsWith("founded") && (wasGone || this.#isGone(served));
-    return taker.replaces.includes(served) || isRival || isMeant;
+    return hasGivenUp(taker, served) || isRival || isMeant;
   }
 
   #isGone(origin: Origin | undefined): boolean {

@@ -29,6 +29,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [41434, "a rollback loses the name of a raft-node"],
     [60529, "a first start that broke off returns after its member has run elsewhere"],
     [74600, "a member is forced on the volume of another"],
+    [773562072, "the copy of a forced member finds a recovery among the former voters"],
     [446800000, "an old member can hear of a recovery only from a member that has joined by a call"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
     await expect(runLife(seed)).resolves.toBeUndefined();
@@ -48,6 +49,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [718224681, "a cancelled failover had replaced an earlier one, whose data were set aside"],
     [16076233, "a held rival doesn't know one member of the serving side"],
     [16086137, "a member gives way to one cluster, and is admitted by another"],
+    [518752981, "a disk goes back to the middle of a recovery"],
     [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "sites")).resolves.toBeUndefined();
@@ -64,6 +66,8 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [10933629, "a majority has followed a recovery whose source is lost before it has sent an entry"],
     [10939638, "an empty founder hears a member with its own id"],
     [79714, "the clone of a member that was just recovered lacks the first write"],
+    [109130458, "the voters go back to before a removal, and a learner doesn't"],
+    [770399902, "a copy for staging finds the next recovery of its original"],
     [446801410, "a peer from before a rollback calls a member removed that has a leader"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
@@ -72,6 +76,9 @@ describe("members whose operator has accidents, and then follows the advice", ()
   it.each([
     [94933463, "a cluster has outlived one failover, and meets a later one"],
     [94933487, "members join a forced cluster whose predecessor is held"],
+    [212699051, "a member joins an unused failover whose rival is held"],
+    [212696791, "a gateway follows a cluster that was forced from a failover"],
+    [773573019, "a held rival hears members that know different orders of the serving side"],
     [446782459, "two of three members are left, and one of them is no founder"],
     [446784355, "a lost founder has the peer URL of a returning member"],
   ])("pass the rare seed %i with sites and a witness, in which %s", async (seed) => {

@@ -106,6 +106,6 @@ export function checkWitnessLines(
   check(/lost/i.test(text), () => `recover from ${chosen.name} loses writes, and says: ${text}`);
 }
 
-function hasGivenUp({ replaces, forcedFrom }: Origin, earlier: Origin): boolean {
+export function hasGivenUp({ replaces, forcedFrom }: Origin, earlier: Origin): boolean {
   return replaces.includes(earlier) || (forcedFrom !== undefined && hasGivenUp(forcedFrom, earlier));
 }
