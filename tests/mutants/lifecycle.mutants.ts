@@ -94,8 +94,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "founder-ignores-later-members",
     breaks: "no empty cluster begins beside a known one",
     file: "libs/lifecycle/src/without-data.ts",
-    find: 'if (isKnown && decision.kind !== "has-run")',
-    replace: 'if (isKnown && decision.kind === "wait")',
+    find: "else if (isKnown)",
+    replace: 'else if (isKnown && decision.kind === "wait")',
     ...LIVES,
   },
   {

@@ -143,7 +143,12 @@ export function begin(
   if (record.agreement === undefined || admission !== undefined) {
     if (heard.notices === undefined) return ask({ about: "notices" });
     const leader = leaderAmong(heard.notices, { clusterId });
-    const candidates = "why" in leader || leader.lineage === undefined ? heard.notices : [leader];
+    let candidates = heard.notices;
+    if (!("why" in leader) && leader.lineage !== undefined) {
+      // Another leader may have confirmed the list of members, and be silent by now. Its followers still tell of it.
+      const ledByOther = candidates.filter((one) => (one.leader ?? leader.sender) !== leader.sender);
+      candidates = admission === undefined ? [leader, ...ledByOther] : [leader];
+    }
     const [told, ...others] = candidates.filter((notice) => notice.lineage?.clusterId === clusterId);
     // The list of members may have come from either of two clusters with this id.
     if (others.some((other) => !isOfCluster(other, told!.lineage)))

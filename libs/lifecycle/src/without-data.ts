@@ -216,13 +216,11 @@ function found(facts: Facts): Step {
     const holders = facts.met.filter((name) => !hasLostData(facts, name));
     const isKnown =
       heard.notices.length > 0 || holders.length > 0 || network?.brokerCluster !== flags.cluster;
-    if (isKnown && decision.kind !== "has-run")
-      decision = {
-        kind: "has-run",
-        // No founder is asked about its own id. After a swap of volumes, the member with this id may be the only one that runs.
-        hasLost: heard.notices.some(({ sender }) => sender === self),
-        copies: holders.map((name) => ({ name, copy: undefined })),
-      };
+    // No founder is asked about its own id. After a swap of volumes, the member with this id may run on another machine.
+    const hasLost = heard.notices.some(({ sender }) => sender === self);
+    if (decision.kind === "has-run") decision = { ...decision, hasLost: decision.hasLost || hasLost };
+    else if (isKnown)
+      decision = { kind: "has-run", hasLost, copies: holders.map((name) => ({ name, copy: undefined })) };
   }
   if (decision.kind === "begin") return agree(facts, decision.agreement);
   if (decision.kind === "has-run") return joinAsFounder(facts, self, decision);
