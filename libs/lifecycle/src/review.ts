@@ -39,6 +39,10 @@ export function review(facts: RunningFacts): Review {
   const replacing = successors.filter((one) => mayReplace(one, record.rivalId === lineage.clusterId));
   const fellows = fellowNotices(facts);
   const meeting = meetAsPredecessor(facts, replacing, fellows) ?? meetAsSuccessor(facts, fellows);
+  const rivalOfFellow = fellows.find((notice) => notice.rival)?.rival;
+  // The serving side of a split brain is ready, unless one of its members has met a third cluster.
+  if (meeting?.otherCluster?.split === "serving" && rivalOfFellow !== undefined)
+    return { ...meeting, otherCluster: rivalOfFellow, ...calls };
   if (meeting !== undefined) return { ...meeting, ...calls };
   // A leader that doesn't list this member never calls it, so the next start must ask for a place.
   if (
@@ -63,7 +67,7 @@ export function review(facts: RunningFacts): Review {
   return {
     step: superseded(facts) ?? (Object.keys(changes).length > 0 ? { kind: "change", changes } : undefined),
     // The other cluster calls only the addresses that it knows, so a member that has joined later doesn't meet it.
-    otherCluster: rival ?? fellows.find((notice) => notice.rival)?.rival ?? met,
+    otherCluster: rival ?? rivalOfFellow ?? met,
     meetsOtherBrokers: separated !== undefined,
     rival,
     ...calls,

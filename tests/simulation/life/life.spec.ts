@@ -30,6 +30,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [60529, "a first start that broke off returns after its member has run elsewhere"],
     [74600, "a member is forced on the volume of another"],
     [773562072, "the copy of a forced member finds a recovery among the former voters"],
+    [607650356, "a wiped founder's id runs on another machine, and hasn't published itself"],
     [446800000, "an old member can hear of a recovery only from a member that has joined by a call"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
     await expect(runLife(seed)).resolves.toBeUndefined();
@@ -49,6 +50,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [718224681, "a cancelled failover had replaced an earlier one, whose data were set aside"],
     [16076233, "a held rival doesn't know one member of the serving side"],
     [16086137, "a member gives way to one cluster, and is admitted by another"],
+    [607649329, "a member of the serving side of a split brain meets a third cluster"],
     [518752981, "a disk goes back to the middle of a recovery"],
     [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
@@ -79,6 +81,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [212699051, "a member joins an unused failover whose rival is held"],
     [212696791, "a gateway follows a cluster that was forced from a failover"],
     [773573019, "a held rival hears members that know different orders of the serving side"],
+    [169812571, "an empty member hears the list of a restored cluster, and the leader of the former one"],
     [446782459, "two of three members are left, and one of them is no founder"],
     [446784355, "a lost founder has the peer URL of a returning member"],
   ])("pass the rare seed %i with sites and a witness, in which %s", async (seed) => {
