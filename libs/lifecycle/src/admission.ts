@@ -145,7 +145,8 @@ export function begin(
     const leader = leaderAmong(heard.notices, { clusterId });
     let candidates = heard.notices;
     if (!("why" in leader) && leader.lineage !== undefined) {
-      // Another leader may have confirmed the list of members, and be silent by now. Its followers still tell of it.
+      // Without an admission, the id comes from a list of members. Another cluster's leader may have confirmed that list and be silent
+      // by now, while its followers still name it.
       const ledByOther = candidates.filter((one) => (one.leader ?? leader.sender) !== leader.sender);
       candidates = admission === undefined ? [leader, ...ledByOther] : [leader];
     }

@@ -145,12 +145,6 @@ describe("a member with data", () => {
       expect(next({}, { record: moved }, { greetings })).toMatchObject({ kind: "run" });
     });
 
-    it("doesn't give way to a recovery that it finds at a former peer of its original", () => {
-      const record = { ...moved, formerPeers: ["http://former"] };
-      const greetings = [{ ...successor(5), url: "http://former" }];
-      expect(next({}, { record }, { greetings })).toMatchObject({ kind: "run" });
-    });
-
     it("connects anew if a peer answers while it waits for a healing", () => {
       const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], avoided: ["http://m2"] };
       const folder = { record: moved, fence: FENCE };

@@ -244,7 +244,7 @@ export interface Surroundings {
  * What a member tells the other cluster when a predecessor and its successor meet. See `meeting.ts`.
  * - "outlived": the predecessor has served on, has all that the successor began with, and has a leader.
  * - "leaderless": the same without a leader, so that nobody could go back to it.
- * - "used": the successor has taken writes. Among its own members, it also says that the other side doesn't serve.
+ * - "used": the successor has taken writes. An unused one says it too, but only to its own members, once the other side doesn't serve.
  * - "held": the predecessor has writes of its own, and has stopped serving.
  */
 export interface Claim {

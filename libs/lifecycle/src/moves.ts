@@ -85,20 +85,6 @@ export function withoutOriginals(
 }
 
 /**
- * Returns the greetings among which a member looks for a cluster that has replaced its own. A copy also knows the members that its original
- * has left behind by a recovery or by force. A successor among them has replaced the original, so a cautious member only reports it.
- */
-export function possibleSuccessors(
-  greetings: Answers["greetings"],
-  record: Pick<MemberRecord, "vacated" | "formerPeers" | "forcedFrom">,
-): Answers["greetings"] {
-  if (!isCautious(record)) return greetings;
-  const { formerPeers = [], forcedFrom } = record;
-  const leftBehind = [...formerPeers, ...(forcedFrom?.voters.flatMap(({ peerUrls }) => peerUrls) ?? [])];
-  return withoutOriginals(greetings, record).filter(({ url }) => !leftBehind.includes(url));
-}
-
-/**
  * Returns the addresses of a member that is recovered, and those at which it calls the former members. The list of members in a copy
  * names the original, which must not be told that it has been replaced.
  *

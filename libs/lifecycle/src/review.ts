@@ -4,15 +4,7 @@ import type { BrokerName, Notice } from "./facts";
 import { ancestorIn, continuesLog, isSameCluster, supersedes, type Lineage } from "./lineage";
 import { mayReplace, meetAsPredecessor, meetAsSuccessor } from "./meeting";
 import { isOfCluster } from "./leaders";
-import {
-  isCautious,
-  originalAmong,
-  possibleSuccessors,
-  safeUrls,
-  stillVacated,
-  vacatedUrls,
-  withoutOriginals,
-} from "./moves";
+import { isCautious, originalAmong, safeUrls, stillVacated, vacatedUrls, withoutOriginals } from "./moves";
 import type { OtherCluster } from "./remedy";
 import { splitOf, type Agreement, type MemberRecord } from "./record";
 import type { Review, RunningFacts } from "./running-facts";
@@ -33,16 +25,12 @@ export function review(facts: RunningFacts): Review {
   const { greetings = [], notices = [] } = heard;
   const calls = isCautious(record) && { calls: safeUrls(listedUrls(facts), greetings, record, brokers) };
   const others = facts.flags.hasOwnBroker
-    ? metAt(possibleSuccessors(greetings, record))
+    ? metAt(withoutOriginals(greetings, record))
     : notices.flatMap((notice) => (notice.lineage ? { url: notice.name, lineage: notice.lineage } : []));
   const successors = successorsAmong(others, lineage);
   const replacing = successors.filter((one) => mayReplace(one, record.rivalId === lineage.clusterId));
   const fellows = fellowNotices(facts);
   const meeting = meetAsPredecessor(facts, replacing, fellows) ?? meetAsSuccessor(facts, fellows);
-  const rivalOfFellow = fellows.find((notice) => notice.rival)?.rival;
-  // The serving side of a split brain is ready, unless one of its members has met a third cluster.
-  if (meeting?.otherCluster?.split === "serving" && rivalOfFellow !== undefined)
-    return { ...meeting, otherCluster: rivalOfFellow, ...calls };
   if (meeting !== undefined) return { ...meeting, ...calls };
   // A leader that doesn't list this member never calls it, so the next start must ask for a place.
   if (
@@ -67,7 +55,7 @@ export function review(facts: RunningFacts): Review {
   return {
     step: superseded(facts) ?? (Object.keys(changes).length > 0 ? { kind: "change", changes } : undefined),
     // The other cluster calls only the addresses that it knows, so a member that has joined later doesn't meet it.
-    otherCluster: rival ?? rivalOfFellow ?? met,
+    otherCluster: rival ?? fellows.find((notice) => notice.rival)?.rival ?? met,
     meetsOtherBrokers: separated !== undefined,
     rival,
     ...calls,

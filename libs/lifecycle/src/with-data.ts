@@ -27,7 +27,7 @@ import { findNetwork } from "./find-network";
 import { leaderAmong } from "./leaders";
 import { ancestorIn, continuesLog } from "./lineage";
 import { goBack, keptOf, mayReplace, meetAtStart, noteLackedWrites } from "./meeting";
-import { isCautious, leftUrls, possibleSuccessors, safeUrls, vacatedUrls, withMove } from "./moves";
+import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
 import { refuseOtherCluster } from "./raft-node-ids";
 import {
   lineageOf,
@@ -293,7 +293,7 @@ function giveWay(facts: Facts, identity: Identity): Step | undefined {
     return successor && meetAtStart(facts, own, successorsAmong([{ url: "", lineage: successor }], own));
   if (heard.greetings === undefined)
     return ask({ about: "greetings", urls: knownUrls(facts, identity), purpose: "check" });
-  const successors = successorsAmong(metAt(possibleSuccessors(heard.greetings, folder.record)), own);
+  const successors = successorsAmong(metAt(withoutOriginals(heard.greetings, folder.record)), own);
   return meetAtStart(
     facts,
     own,

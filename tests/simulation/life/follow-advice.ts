@@ -1,11 +1,11 @@
 import { hexId, parseHexId, randomPick } from "@quorate/base";
-import { remedyFor, type Remedy } from "@quorate/lifecycle";
+import { compareLogEnds, remedyFor, type Remedy } from "@quorate/lifecycle";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
 import { doctor } from "./commands";
 import { hasCopy } from "./copies";
-import { emptyDisk, lastOf } from "./data";
+import { emptyDisk, endOf, lastOf } from "./data";
 import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
 import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
 import type { Node, Place } from "./node";
@@ -41,7 +41,7 @@ export async function followAdvice(world: World): Promise<void> {
   const all: Done[] = [];
   // An added machine that is lost for good takes one command, which removes it.
   const lost = world.lostNames.filter((name) => !world.founders.some((one) => one.name === name)).length;
-  // So does a lost founder. Its own three commands pay for that, unless an added machine has taken its place.
+  // So does a lost founder. The bound allows three for each founder already, but an added machine in its place may need all of those.
   const left = world.founders.filter(({ name }) => world.machines.some((one) => one.name === name)).length;
   const replaced = Math.min(world.founders.length, world.machines.length) - left;
   const commandsMax =
@@ -189,15 +189,21 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   if (recover(first) === "split brain") return undefined;
   const tryEach = (): Machine | undefined => [first, ...left].find((other) => recover(other) === undefined);
   let chosen = tryEach();
-  // And so do voters whose disks have gone back to before a change of the voters: `recover` counts them by the newest list.
-  const lists = new Set(left.map(({ disk }) => lastOf(disk.data!).membership.configuration.incoming.join()));
-  if (chosen === undefined && origin?.isSound === false && lists.size > 1) {
-    for (const other of left) other.end();
+  // Voters whose disks have gone back to before a change of the voters hang too, because `recover` counts them by the newest list.
+  if (chosen === undefined && origin?.isSound === false) {
+    for (const other of withOlderVoters(left)) other.end();
     chosen = tryEach();
   }
   check(chosen !== undefined, () => `recover is advised, and refuses: ${recover(first)}`);
   for (const other of world.machines) other.start();
   return { member: chosen.name, commands: 1 };
+}
+
+/** Returns the machines whose logs end with other voters than the newest log among them. */
+function withOlderVoters(machines: readonly Machine[]): Machine[] {
+  const votersAt = ({ disk }: Machine): string => lastOf(disk.data!).membership.configuration.incoming.join();
+  const [newest] = machines.toSorted((a, b) => compareLogEnds(endOf(b.disk.data!), endOf(a.disk.data!)));
+  return machines.filter((machine) => votersAt(machine) !== votersAt(newest!));
 }
 
 function followText(machine: Machine, text: string, world: World): Done | undefined {

@@ -29,7 +29,6 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [41434, "a rollback loses the name of a raft-node"],
     [60529, "a first start that broke off returns after its member has run elsewhere"],
     [74600, "a member is forced on the volume of another"],
-    [773562072, "the copy of a forced member finds a recovery among the former voters"],
     [607650356, "a wiped founder's id runs on another machine, and hasn't published itself"],
     [446800000, "an old member can hear of a recovery only from a member that has joined by a call"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
@@ -50,7 +49,6 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [718224681, "a cancelled failover had replaced an earlier one, whose data were set aside"],
     [16076233, "a held rival doesn't know one member of the serving side"],
     [16086137, "a member gives way to one cluster, and is admitted by another"],
-    [607649329, "a member of the serving side of a split brain meets a third cluster"],
     [518752981, "a disk goes back to the middle of a recovery"],
     [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
@@ -69,8 +67,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [10939638, "an empty founder hears a member with its own id"],
     [79714, "the clone of a member that was just recovered lacks the first write"],
     [109130458, "the voters go back to before a removal, and a learner doesn't"],
-    [770399902, "a copy for staging finds the next recovery of its original"],
-    [446801410, "a peer from before a rollback calls a member removed that has a leader"],
+    [446801410, "a member has a leader, and a peer from before a rollback lists it as removed"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
   });

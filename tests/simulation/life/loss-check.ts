@@ -57,7 +57,7 @@ export function checkChoice(
   const told = otherChoices < 0 ? lines : lines.slice(0, otherChoices);
   const isCancelled = ({ lineage }: FoundData): boolean =>
     chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true;
-  // If the chosen cluster has outlived a failover that had replaced an earlier one, each of the three ranks before another.
+  // If the chosen cluster has outlived a failover that had replaced an earlier one, the three rank in a cycle.
   const inCycle = [...holders].flatMap(([found, { disk }]) =>
     isCancelled(found) ? disk.data!.origin!.replaces : [],
   );
