@@ -217,6 +217,19 @@ describe("a running member of a successor", () => {
     expect(reviewed(NEW, { ...unused, heard, flags })).not.toHaveProperty("claim");
   });
 
+  it.each([
+    ["a third cluster", { url: "http://m9", isUnrelated: true }, { url: "http://m9" }],
+    ["the held side", { url: "http://m3", isUnrelated: true }, { split: "serving", mayBeIdle: true }],
+    ["an earlier predecessor", { url: "http://m9" }, { split: "serving", mayBeIdle: true }],
+  ])("reports only an unrelated cluster before the split brain, if a fellow meets %s", (_, met, reported) => {
+    const rival = { ...met, isSuccessor: false };
+    const notices: Notice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW, rival }];
+    expect(reviewed(NEW, { heard: { ...hearing("held"), notices } })).toMatchObject({
+      otherCluster: reported,
+      claim: claim("used"),
+    });
+  });
+
   it("serves on and says so if it or a fellow has a write", () => {
     const notices: Notice[] = [{ sender: 2n, name: "m2", term: 1, leader: 1n, lineage: NEW }];
     for (const facts of [

@@ -228,8 +228,9 @@ export function meetAsSuccessor(facts: RunningFacts, fellows: readonly Notice[])
   const url = urls[0] ?? heard.notices?.find((one) => one.claim?.from === from)?.name ?? "an unknown address";
   const split = { clusterId: own.clusterId, rival: { clusterId: from, orderedAt: 0 }, isHeld: false };
   const isKnown = splitOf(record, own.clusterId)?.rival.clusterId === from;
-  // Only this side serves, so it stays ready.
-  const otherCluster: OtherCluster = { url, isSuccessor: false, mayBeIdle: true, split: "serving" };
+  // Only this side serves, so it stays ready, unless a fellow meets a third cluster. The held side still reports the split brain then.
+  const serving = { url, isSuccessor: false, mayBeIdle: true, split: "serving" } as const;
+  const otherCluster: OtherCluster = thirdCluster(facts, fellows) ?? serving;
   // Members that have joined later don't get the other side's claim. They stay ready because they read "used" in this member's notice.
   // An unused cluster may say that only behind its own brokers, where the other side can't read it.
   const tellsFellows = flags.hasOwnBroker && claim.kind !== "outlived";
@@ -241,6 +242,17 @@ export function meetAsSuccessor(facts: RunningFacts, fellows: readonly Notice[])
       claimTo: isUnused ? [] : urls,
     }),
   };
+}
+
+/** Returns an unrelated cluster that a fellow meets. A fellow that has missed the claim of a held cluster takes that one for unrelated too. */
+function thirdCluster(facts: RunningFacts, fellows: readonly Notice[]): OtherCluster | undefined {
+  const { flags, cluster, heard } = facts;
+  const claiming = claimsAbout(facts).map(({ from }) => flags.brokersOf(cluster, from));
+  const isClaiming = ({ url }: OtherCluster): boolean =>
+    greeted(heard.greetings ?? []).some((one) => one.url === url && claiming.includes(one.brokerCluster));
+  return fellows
+    .flatMap(({ rival }) => rival ?? [])
+    .find((one) => one.isUnrelated === true && !isClaiming(one));
 }
 
 /** Returns the lineage after `quorate recover --keep`: the operator has given up all writes of the cluster `rival`. */

@@ -49,6 +49,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [718224681, "a cancelled failover had replaced an earlier one, whose data were set aside"],
     [16076233, "a held rival doesn't know one member of the serving side"],
     [16086137, "a member gives way to one cluster, and is admitted by another"],
+    [607649329, "a member of the serving side of a split brain meets a third cluster"],
     [518752981, "a disk goes back to the middle of a recovery"],
     [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
