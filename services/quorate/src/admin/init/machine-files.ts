@@ -117,6 +117,8 @@ function installScript(name: string, home: string, shares: readonly string[]): s
 # Installs the files of the member ${name}. Run it as root on that machine, after installing Quorate. It starts and restarts nothing.
 set -eu
 cd "$(dirname "$0")"
+# "systemctl cat" fails if a drop-in was removed since the last reload.
+systemctl daemon-reload
 unit=
 for candidate in quorate-member quorate; do
   if systemctl cat "$candidate.service" >/dev/null 2>&1; then unit=$candidate; fi
