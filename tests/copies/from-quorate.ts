@@ -21,6 +21,8 @@ export interface Step extends Pick<Copy, "after" | "source"> {
 
 /** A learner misses every change, and the log is too short to bring it up to date. */
 const SHORT_LOG = ["--snapshot-catchup-entries", "1", "--max-learners", "2"];
+/** The leader keeps its log for a member that has answered within the last election timeout. This is two of them. */
+const LOG_HOLD_MS = 2000;
 const WITHIN = { withinMs: 60_000, everyMs: 200 };
 
 /** Changes one kind after the other in Quorate, and copies it in every way after each. */
@@ -28,6 +30,8 @@ export class QuorateSource implements AsyncDisposable {
   readonly steps: Step[] = [];
   /** The contents of restored members, by the revision and the backups that made them. */
   readonly #restored = new Map<string, Contents>();
+  /** Until then the leader may keep its log for the learner. */
+  #heldUntil = 0;
 
   private constructor(
     private readonly stage: Stage,
@@ -56,6 +60,7 @@ export class QuorateSource implements AsyncDisposable {
       await this.backUp("chain");
       const before = await rowsOf(leader, this.#broker);
       await members.kill("m2");
+      this.#heldUntil = performance.now() + LOG_HOLD_MS;
       const facts = { after: kind, source: await stage.change(kind, server) };
       const printed = await this.backUp("chain");
       const rows = { before, after: await rowsOf(leader, this.#broker) };
@@ -139,6 +144,7 @@ export class QuorateSource implements AsyncDisposable {
   async #sentByLeader(server: Server, leader: bigint, learner: bigint): Promise<Contents> {
     const { members } = this;
     // These entries change nothing, and push the change out of the log.
+    while (performance.now() < this.#heldUntil) await server.delete("none");
     for (let count = 0; count < 20; count += 1) await server.delete("none");
     members.start("m2");
     await eventually("a snapshot to be installed", WITHIN, () =>
