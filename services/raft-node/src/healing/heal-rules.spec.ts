@@ -139,6 +139,15 @@ describe("a member that comes back without data", () => {
     );
   });
 
+  it("takes its namesake's place if a recovery has listed another member at the same address", () => {
+    const members = three.members.map((one) => (one.id === 1n ? { ...one, peerUrls: ["http://m3"] } : one));
+    const situation = seen({ ...three, members }, { 3: GONE });
+    expect(asks(situation)).toMatchObject({ change: { former: 3n, member: { replaces: 3n } } });
+    expect(asks(situation, { name: "m4", peerUrls: ["http://m3"], wish: "voter" })).toEqual(
+      verdict("refused", "has the same peer URL"),
+    );
+  });
+
   it("gets no vote while the others are no healthy majority, or its former self is back", () => {
     expect(nextStep(seen(withHeir, { 2: ILL, 3: GONE }))).toEqual(verdict("wait", "no majority"));
     expect(nextStep(seen(withHeir, { 3: silent(2999) }))).toEqual(verdict("wait", "is gone"));

@@ -267,8 +267,15 @@ function formerSelves(applicant: Applicant, situation: Situation): ClusterMember
   const { members } = membership;
   // A raft-node without peer URLs shows those of its brokers, which all members share.
   const own = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
-  const holders = members.filter((member) => member.peerUrls.some((url) => own.includes(url)));
   const namesakes = members.filter((member) => member.name === name);
+  const listed = members.filter((member) => overlap(member.peerUrls, own));
+  // A recovery lists its source at the address where it runs. After a swap of volumes, another member is listed there too.
+  const named = listed.find((member) => member.name === name);
+  const isBystander = (member: ClusterMember): boolean =>
+    named !== undefined &&
+    isStranger(member, name) &&
+    (member.replaces ?? member.id) !== (named.replaces ?? named.id);
+  const holders = listed.filter((member) => !isBystander(member));
   const stranger = holders.find((holder) => isStranger(holder, name));
   const mayTakeOver =
     mayReplace(applicant) &&
@@ -277,7 +284,10 @@ function formerSelves(applicant: Applicant, situation: Situation): ClusterMember
   if (stranger !== undefined && !mayTakeOver) return sameUrl(stranger, situation);
   const selves = holders.length > 0 ? holders : namesakes;
   const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
-  return places.length > 1 ? `several members have the name ${name}. Give each member its own` : selves;
+  if (places.length <= 1) return selves;
+  return stranger === undefined
+    ? `several members have the name ${name}. Give each member its own`
+    : sameUrl(stranger, situation);
 }
 
 function mayReplace({ wish, onlyAdds }: Applicant): boolean {
