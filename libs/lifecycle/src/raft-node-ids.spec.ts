@@ -16,7 +16,7 @@ describe("a raft-node with data, and no ids in its flags", () => {
     expect(next(NODE, folder, { log })).toMatchObject({ record: { identity: log } });
   });
 
-  it("does not open damaged data for that", () => {
+  it("does not open a damaged log for that", () => {
     expect(next(NODE, { anchor, fence: FENCE })).toMatchObject({ record: { identity: anchor } });
   });
 
@@ -33,11 +33,14 @@ describe("a raft-node with data, and no ids in its flags", () => {
     });
   });
 
-  it("refuses the data of another cluster", () => {
-    expect(next({ ...NODE, cluster: "d" }, { anchor: IDENTITY }, { log: IDENTITY })).toMatchObject(
-      says(/cluster c, not of d/),
-    );
-  });
+  it.each([undefined, { ...FENCE, part: "state" as const }])(
+    "refuses the sound log of another cluster",
+    (fence) => {
+      const step = (heard: object) => next({ ...NODE, cluster: "d" }, { anchor: IDENTITY, fence }, heard);
+      expect(step({})).toMatchObject(asks("log"));
+      expect(step({ log: IDENTITY })).toMatchObject(says(/cluster c, not of d/));
+    },
+  );
 });
 
 describe("a raft-node without data and ids", () => {

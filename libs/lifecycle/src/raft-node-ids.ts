@@ -12,7 +12,7 @@ export function adoptIdsOfData(facts: Facts): Step | undefined {
   const { anchor, record, contents, fence } = folder;
   const supposed = anchor && { ...anchor, cluster: flags.cluster };
   if (!flags.isApart || flags.givenIds !== undefined || isInRecord(supposed, facts)) return undefined;
-  if (log === undefined && contents === "member" && fence === undefined) return ask({ about: "log" });
+  if (log === undefined && contents === "member" && fence?.part !== "log") return ask({ about: "log" });
   const owner = typeof log === "object" ? log : supposed;
   if (owner === undefined || isInRecord(owner, facts)) return undefined;
   const { memberId, clusterId, cluster } = owner;
