@@ -221,4 +221,15 @@ describe("a member that begins", () => {
     const notices = [LEADER, follower(5, { vacated: own }), follower(6, { vacated: other })];
     expect(step({ notices })).toHaveProperty("record.vacated", own);
   });
+
+  it("stops calling such an address if its flags have it", () => {
+    const notices = [LEADER, follower(5, { vacated: [{ memberId: 3n, url: "http://a" }] })];
+    const { record } = step({ notices }) as { record: MemberRecord };
+    const after = (givenPeers: string[], network: Facts["network"]) =>
+      begin(factsOf({ givenPeers }, noting(record), { notices }, { network }), ids);
+    const avoiding = { ...NETWORK, avoided: ["http://a"] };
+    expect(after(["http://a", "http://b"], NETWORK)).toEqual({ kind: "connect", network: avoiding });
+    expect(after(["http://a", "http://b"], avoiding).kind).toBe("run");
+    expect(after(["http://b"], NETWORK).kind).toBe("run");
+  });
 });

@@ -3,7 +3,7 @@ import { hasVote, majorityOf } from "@quorate/quorum";
 import type { Application, Facts, ListedMember, MemberReport, Verdict, RequestedRole } from "./facts";
 import type { Lineage } from "./lineage";
 import { isOfCluster, leaderAmong } from "./leaders";
-import { vacatedBy } from "./moves";
+import { vacatedBy, vacatedUrls } from "./moves";
 import { lineageOf, type Identity, type MemberRecord } from "./record";
 import { ask, refuse, type Step } from "./step";
 
@@ -131,6 +131,12 @@ export function begin(
     const { ancestors } = lineageOf(record, clusterId);
     if (flags.hasOwnBroker && network?.ancestors.length === 0 && ancestors.length > 0)
       return { kind: "connect", network: { ...network, ancestors } };
+    // In a copy of a cluster, `member add` prints the addresses of the originals. The broker must stop calling them.
+    const { peers = [], avoided = [] } = network ?? {};
+    const called = [...flags.givenPeers, ...peers].filter((url) => !avoided.includes(url));
+    const originals = vacatedUrls(record).filter((url) => called.includes(url));
+    if (flags.hasOwnBroker && network !== undefined && originals.length > 0)
+      return { kind: "connect", network: { ...network, avoided: [...avoided, ...originals] } };
     const warnings = flags.forceNewCluster
       ? ["--force-new-cluster has no effect: this member joins a cluster"]
       : [];

@@ -30,6 +30,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [60529, "a first start that broke off returns after its member has run elsewhere"],
     [74600, "a member is forced on the volume of another"],
     [607650356, "a wiped founder's id runs on another machine, and hasn't published itself"],
+    [212680900, "a raft-node with a damaged state has another cluster's name in its flags"],
     [446800000, "an old member can hear of a recovery only from a member that has joined by a call"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
     await expect(runLife(seed)).resolves.toBeUndefined();
@@ -50,6 +51,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [16076233, "a held rival doesn't know one member of the serving side"],
     [16086137, "a member gives way to one cluster, and is admitted by another"],
     [607649329, "a member of the serving side of a split brain meets a third cluster"],
+    [795564989, "a recovery on a swapped volume lists two members at one address"],
     [518752981, "a disk goes back to the middle of a recovery"],
     [106637, "a raft-node without ids in its flags loses its disk under a later id than a founder's"],
   ])("pass the rare seed %i with sites, in which %s", async (seed) => {
@@ -66,6 +68,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [718228314, "a raft-node follows a recovery, and still has --force-new-cluster"],
     [10933629, "a majority has followed a recovery whose source is lost before it has sent an entry"],
     [10939638, "an empty founder hears a member with its own id"],
+    [607631654, "a member is added to a clone, with the address of the original in its flags"],
     [79714, "the clone of a member that was just recovered lacks the first write"],
     [109130458, "the voters go back to before a removal, and a learner doesn't"],
     [446801410, "a member has a leader, and a peer from before a rollback lists it as removed"],
