@@ -213,7 +213,7 @@ export const ETCD_FLAGS = {
     "enable-lease-checkpoint": ignored("switch", LEASES),
     "enable-lease-checkpoint-persist": ignored("switch", LEASES),
     "txn-mode-write-with-shared-buffer": ignored("switch", STORE),
-    "downgrade-check-time": ignored("duration", "there are no downgrades"),
+    "downgrade-check-time": ignored("duration", "Quorate refuses `etcdctl downgrade`"),
   },
   Unsafe: {
     "force-new-cluster": works(
