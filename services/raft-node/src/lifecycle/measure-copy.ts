@@ -69,21 +69,25 @@ async function anchoredAt(path: string): Promise<number> {
   return (await stat(join(path, ANCHOR_FILE)).catch(() => undefined))?.mtimeMs ?? 0;
 }
 
+/** Opens only the log, because the state may be damaged and must stay as it is. */
 export async function readLogEnd(path: string): Promise<Answers["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
-    return await logEndOf(path, log.start);
+    return ownerAndEndOf(log.start);
   } catch {
     return "unreadable";
   }
 }
 
 export async function logEndOf(path: string, start: LogStart): Promise<Answers["log"]> {
-  const { term, index } = endOf(start).at;
   const isRemoved = await isRemovedByLog(path, start).catch(() => undefined);
-  if (isRemoved === undefined) return "unreadable";
+  return isRemoved === undefined ? "unreadable" : { ...ownerAndEndOf(start), isRemoved };
+}
+
+function ownerAndEndOf(start: LogStart): Exclude<Answers["log"], "unreadable"> {
+  const { term, index } = endOf(start).at;
   const { memberId, clusterId, clusterName: cluster } = start.identity;
-  return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now(), isRemoved };
+  return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
 }
 
 async function isRemovedByLog(

@@ -1,11 +1,11 @@
-import { mkdtempDisposable } from "node:fs/promises";
+import { mkdtempDisposable, readdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LOG_DIRECTORY } from "@quorate/member-folder";
 import { crcChainHash, type Entry, type HardState, type MemberId } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { encodeMembershipEntry } from "@quorate/wire";
-import { readLogEnd } from "./measure-copy";
+import { logEndOf, readLogEnd } from "./measure-copy";
 
 describe("the log of member 1", () => {
   it.each([
@@ -51,6 +51,12 @@ describe("the log of member 1", () => {
         { truncateFrom: undefined, entries, hardState: { term: 1, vote: undefined, commit: 1 } as HardState },
       ]);
     }
-    expect(await readLogEnd(folder.path)).toMatchObject({ last: { index: 2 }, isRemoved });
+    // The state may be damaged, so a look at the owner must not open or create it.
+    const files = await readdir(folder.path);
+    expect(await readLogEnd(folder.path)).toMatchObject({ cluster: "c", last: { index: 2 } });
+    expect(await readdir(folder.path)).toEqual(files);
+
+    await using log = await RocksLogStorage.open({ directory: join(folder.path, LOG_DIRECTORY) });
+    expect(await logEndOf(folder.path, log.start)).toMatchObject({ last: { index: 2 }, isRemoved });
   });
 });
