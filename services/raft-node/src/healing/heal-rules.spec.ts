@@ -148,6 +148,12 @@ describe("a member that comes back without data", () => {
     );
   });
 
+  it("is refused if it has another member's peer URL besides its own", () => {
+    expect(asks(seen(three, { 3: GONE }), { peerUrls: ["http://m3", "http://m1"] })).toEqual(
+      verdict("refused", "m1 (1) has the same peer URL"),
+    );
+  });
+
   it("gets no vote while the others are no healthy majority, or its former self is back", () => {
     expect(nextStep(seen(withHeir, { 2: ILL, 3: GONE }))).toEqual(verdict("wait", "no majority"));
     expect(nextStep(seen(withHeir, { 3: silent(2999) }))).toEqual(verdict("wait", "is gone"));

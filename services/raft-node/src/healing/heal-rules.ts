@@ -274,6 +274,7 @@ function formerSelves(applicant: Applicant, situation: Situation): ClusterMember
   const isBystander = (member: ClusterMember): boolean =>
     named !== undefined &&
     isStranger(member, name) &&
+    member.peerUrls.every((url) => !own.includes(url) || named.peerUrls.includes(url)) &&
     (member.replaces ?? member.id) !== (named.replaces ?? named.id);
   const holders = listed.filter((member) => !isBystander(member));
   const stranger = holders.find((holder) => isStranger(holder, name));
