@@ -2,6 +2,7 @@ import { factsOf, greeting, IDENTITY, LEADER, RUN } from "../testing/starting-me
 import {
   isRelistedByForce,
   leftUrls,
+  membersToCall,
   safeUrls,
   stillVacated,
   urlsAfterRecovery,
@@ -87,6 +88,18 @@ describe("a recovered member", () => {
       formerPeers: ["c"],
     });
   });
+});
+
+it.each([
+  ["a", "b", "b"],
+  ["b", "b", "ab"],
+  ["c", "b", "b"],
+  ["c", "abc", "ab"],
+  ["a", "ab", "b"],
+])("the member of address a runs at %s and has called %s, so it calls %s", (url, called, calls) => {
+  const members = ["a", "b"].map((listed, at) => ({ id: BigInt(at + 1), peerUrls: [listed] }));
+  const chosen = membersToCall({ id: 1n, peerUrls: [url] }, members, Array.from(called));
+  expect(chosen.flatMap(({ peerUrls }) => peerUrls).join("")).toBe(calls);
 });
 
 it.each([

@@ -104,15 +104,20 @@ export function urlsAfterRecovery(
 /**
  * Returns the members at whose listed addresses this one looks for the others. If it runs at the address of another member, the two may
  * have swapped their volumes. It must then try its own listed address too, or each of them would call only itself.
+ *
+ * @param called The addresses that it has called so far. It keeps to its own one also if that other member is removed.
  */
 export function membersToCall<Member extends Places["members"][number]>(
   self: Places["members"][number],
   members: readonly Member[],
+  called: readonly string[],
 ): readonly Member[] {
-  const others = members.filter(({ id }) => id !== self.id);
-  return others.some(({ peerUrls }) => peerUrls.some((url) => self.peerUrls.includes(url)))
-    ? members
-    : others;
+  const isSwapped = members.some(({ id, peerUrls }) =>
+    peerUrls.some((url) =>
+      id === self.id ? called.includes(url) && !self.peerUrls.includes(url) : self.peerUrls.includes(url),
+    ),
+  );
+  return isSwapped ? members : members.filter(({ id }) => id !== self.id);
 }
 
 /** What a member advertises if the operator forces it without its usual flags. */

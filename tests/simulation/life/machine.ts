@@ -118,9 +118,11 @@ export class Machine {
     const node = this.node!;
     const { members } = node.membership;
     const { identity } = disk.record;
-    const peers = membersToCall({ id: node.id, peerUrls: this.flags.peerUrls }, members).flatMap(
-      ({ peerUrls }) => peerUrls,
-    );
+    const peers = membersToCall(
+      { id: node.id, peerUrls: this.flags.peerUrls },
+      members,
+      identity?.peers ?? [],
+    ).flatMap(({ peerUrls }) => peerUrls);
     if (!world.isApart && members.length > 0 && peers.join() !== identity!.peers.join()) {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
       world.network.changed();

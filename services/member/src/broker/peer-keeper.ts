@@ -45,7 +45,7 @@ export class PeerKeeper implements Disposable {
     const { members, connect, peerUrls } = this.dependencies;
     const all = members();
     if (all.length === 0) return; // a member that joins has not applied anything yet
-    const others = membersToCall({ id: this.#stored.memberId, peerUrls }, all);
+    const others = membersToCall({ id: this.#stored.memberId, peerUrls }, all, this.#stored.peers);
     // A new member connects by itself at its first start.
     connect(usableUrls(others.filter(({ name }) => name !== "")));
     const peers = usableUrls(others);
