@@ -86,6 +86,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [773573019, "a held rival hears members that know different orders of the serving side"],
     [169812571, "an empty member hears the list of a restored cluster, and the leader of the former one"],
     [446782459, "two of three members are left, and one of them is no founder"],
+    [116030891, "two copies of one member start at the same moment"],
     [446784355, "a lost founder has the peer URL of a returning member"],
   ])("pass the rare seed %i with sites and a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "both")).resolves.toBeUndefined();

@@ -67,8 +67,8 @@ export class Node {
   readonly isHeld: boolean;
   readonly witness: MemberWitness | undefined;
   readonly #health = new HealthRecord(2000);
-  /** The latest start of each peer. */
-  readonly #starts = new Map<MemberId, number>();
+  /** The latest start of each peer. Its node stands for the boot nonce, which tells two starts with one number apart. */
+  readonly #starts = new Map<MemberId, { readonly starts: number; readonly node: Node }>();
   /** As a candidate, it has heard of a committed entry that it lacks. So it uses no claim. */
   #lacksCommitted = false;
   #lonelyTicks = 0;
@@ -143,8 +143,11 @@ export class Node {
     for (const peer of peers) {
       const [own, other] = [this.data.origin, peer.data.origin];
       check(!own || !other || own === other, () => `${own!.name} takes messages of ${other!.name}`);
-      if ((peer.#starts.get(this.id) ?? 0) > this.data.starts) return this.#retire({ cause: "rolled-back" });
-      peer.#starts.set(this.id, this.data.starts);
+      const { starts } = this.data;
+      const known = peer.#starts.get(this.id);
+      if (known !== undefined && known.starts >= starts && known.node !== this)
+        return this.#retire({ cause: "rolled-back" });
+      if (known?.node !== this) peer.#starts.set(this.id, { starts, node: this });
       // The real `RemovalHandshake` needs a majority of this member's voters. The model believes any one peer, except an unlisted one
       // without a leader: it may be left from before the disks went back in time.
       const isIgnored = this.leader && !peer.leader && this.#member(peer.id) === undefined;
