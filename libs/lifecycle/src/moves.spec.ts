@@ -102,6 +102,10 @@ it.each([
   expect(chosen.flatMap(({ peerUrls }) => peerUrls).join("")).toBe(calls);
 });
 
+it("the only member calls nobody, also after a swap", () => {
+  expect(membersToCall({ id: 1n, peerUrls: ["b"] }, [{ id: 1n, peerUrls: ["a"] }], ["a", "b"])).toEqual([]);
+});
+
 it.each([
   ["a", true, false],
   ["b", false, true],

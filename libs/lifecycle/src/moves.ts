@@ -117,7 +117,8 @@ export function membersToCall<Member extends Places["members"][number]>(
       id === self.id ? called.includes(url) && !self.peerUrls.includes(url) : self.peerUrls.includes(url),
     ),
   );
-  return isSwapped ? members : members.filter(({ id }) => id !== self.id);
+  const others = members.filter(({ id }) => id !== self.id);
+  return isSwapped && others.length > 0 ? members : others;
 }
 
 /** What a member advertises if the operator forces it without its usual flags. */

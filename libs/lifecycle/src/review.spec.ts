@@ -107,20 +107,6 @@ describe("a member that has moved", () => {
     });
   });
 
-  it.each([{ formerPeers: ["http://m9"] }, { forcedFrom: { clusterId: 8n, voters: [] } }])(
-    "forgets the former members only if it meets its original",
-    (former) => {
-      const record = { hasBegun: true, vacated: [own], ...former };
-      const stepAt = (greeting: Greeting) => moved({ greetings: [greeting] }, { record }).step;
-      expect(stepAt(at("m1"))).toStrictEqual({
-        kind: "change",
-        changes: { formerPeers: [], forcedFrom: undefined },
-      });
-      expect(stepAt(at("m2"))).toBeUndefined();
-      expect(stepAt(at("m1", { isSelf: true }))).toStrictEqual(changed());
-    },
-  );
-
   it("remembers what another member has vacated, until that one says otherwise", () => {
     const record = { hasBegun: true, vacated: [own, other] };
     expect(moved({ notices: [notice("http://new2", other)] }).step).toEqual(changed(own, other));

@@ -50,7 +50,6 @@ export function review(facts: RunningFacts): Review {
   const changes = {
     ...returnedPeers(facts),
     ...endedMoves(facts),
-    ...leftToOriginal(facts, brokers),
     ...(isPast && { proposals: undefined, mayBeUnlisted: undefined }),
   };
   return {
@@ -118,21 +117,6 @@ function endedMoves(facts: RunningFacts): Partial<MemberRecord> | undefined {
   const places = { ...facts, notices: fellowNotices(facts), greetings: heard.greetings ?? [] };
   const vacated = stillVacated(record.vacated!, places);
   return vacatedUrls({ vacated }).join() === vacatedUrls(record).join() ? undefined : { vacated };
-}
-
-/**
- * A copy that meets its original forgets the members that the original has left behind by a recovery or by force. If the original were
- * recovered again at one of them, the copy would give way to that cluster too.
- */
-function leftToOriginal(facts: RunningFacts, brokers: string): Partial<MemberRecord> | undefined {
-  const { formerPeers = [], forcedFrom } = facts.record;
-  if (formerPeers.length === 0 && forcedFrom === undefined) return undefined;
-  const original = originalAmong(
-    facts.heard.greetings ?? [],
-    { ...facts.record, ...endedMoves(facts) },
-    brokers,
-  );
-  return original && { formerPeers: [], forcedFrom: undefined };
 }
 
 /** A cluster and its copy have other addresses and share no broker, so neither disturbs the other's clients. */

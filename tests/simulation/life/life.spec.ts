@@ -31,7 +31,6 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [74600, "a member is forced on the volume of another"],
     [607650356, "a wiped founder's id runs on another machine, and hasn't published itself"],
     [212680900, "a raft-node with a damaged state has another cluster's name in its flags"],
-    [812844468, "a forced cluster is copied for staging, and then recovered at a former voter"],
     [812852128, "two members run on swapped volumes, and the entry with the address of one is removed"],
     [446800000, "an old member can hear of a recovery only from a member that has joined by a call"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
