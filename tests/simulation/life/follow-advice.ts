@@ -240,6 +240,11 @@ function followText(machine: Machine, text: string, world: World): Done | undefi
   if (text.includes("Leave the flag out")) return startWith(machine, { forceNewCluster: false });
   if (text.includes("Choose another --name")) return startWith(machine, { name: `${flags.name}-b` });
   if (!text.includes("has the same peer URL. Give each member its own")) return undefined;
+  const [, silent] = /gone for good, run `quorate member remove (\w+)`/.exec(text) ?? [];
+  const holder = silent === undefined ? undefined : (parseHexId(silent) as MemberId);
+  const isGone = holder !== undefined && !world.machines.some(({ disk }) => disk.data?.memberId === holder);
+  if (isGone && leader?.command({ kind: "remove", id: holder }))
+    return { member: `member ${holder}`, commands: 1 };
   const isDisplaced = ({ id, machine: { url } }: Node): boolean =>
     url !== machine.url &&
     leader!.membership.members.some((one) => one.id === id && one.peerUrls[0] === machine.url);

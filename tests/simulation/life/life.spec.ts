@@ -86,6 +86,8 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [169812571, "an empty member hears the list of a restored cluster, and the leader of the former one"],
     [446782459, "two of three members are left, and one of them is no founder"],
     [116030891, "two copies of one member start at the same moment"],
+    [319104027, "a recovery on a swapped volume lists two members with one name and address"],
+    [682969515, "a lost member is listed at the address of an empty one"],
     [446784355, "a lost founder has the peer URL of a returning member"],
   ])("pass the rare seed %i with sites and a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "both")).resolves.toBeUndefined();

@@ -148,6 +148,27 @@ describe("a member that comes back without data", () => {
     );
   });
 
+  it("inherits from one of two silent members that have its name and its address", () => {
+    const members = three.members.map((one) => (one.id === 1n ? memberOf(1, "m3") : one));
+    const five = applied(founded(1, 2, 3, 4, 5), RAISE);
+    const twice = { ...five, members: [...members, ...five.members.slice(3)] };
+    expect(asks(seen(twice, { 1: GONE, 3: GONE }))).toMatchObject({ change: { former: 1n } });
+    expect(asks(seen(twice, { 1: GONE }))).toEqual(verdict("wait", "still answers"));
+    expect(asks(seen(twice, { 1: GONE, 3: GONE }), { peerUrls: ["http://new"] })).toEqual(
+      verdict("refused", "several members have the name m3"),
+    );
+  });
+
+  it("learns how to remove a silent member that has its address", () => {
+    const at = (health: Partial<MemberHealth>) =>
+      asks(seen(three, { 2: health }), { peerUrls: ["http://m2"] });
+    expect(at(GONE)).toEqual(verdict("refused", "run `quorate member remove 2`"));
+    expect(at(WELL)).toEqual({
+      kind: "refused",
+      why: "m2 (2) has the same peer URL. Give each member its own",
+    });
+  });
+
   it("is refused if it has another member's peer URL besides its own", () => {
     expect(asks(seen(three, { 3: GONE }), { peerUrls: ["http://m3", "http://m1"] })).toEqual(
       verdict("refused", "m1 (1) has the same peer URL"),

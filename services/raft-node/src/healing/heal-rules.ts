@@ -286,9 +286,9 @@ function formerSelves(applicant: Applicant, situation: Situation): ClusterMember
   const selves = holders.length > 0 ? holders : namesakes;
   const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
   if (places.length <= 1) return selves;
-  return stranger === undefined
-    ? `several members have the name ${name}. Give each member its own`
-    : sameUrl(stranger, situation);
+  if (stranger !== undefined) return sameUrl(stranger, situation);
+  // Entries with both its name and its address can only be its own. It inherits from one, and the operator removes the other.
+  return holders.length > 0 ? selves : `several members have the name ${name}. Give each member its own`;
 }
 
 function mayReplace({ wish, onlyAdds }: Applicant): boolean {
@@ -301,8 +301,11 @@ function isStranger(member: ClusterMember, name: string): boolean {
 
 function sameUrl(holder: ClusterMember, situation: Situation): string {
   const last = lastDisplaced(holder.peerUrls, situation);
+  const ifGone = answers(holder.id, situation)
+    ? ""
+    : `. If that one is gone for good, run \`quorate member remove ${hexId(holder.id)}\` instead`;
   return last === undefined
-    ? `${label(holder)} has the same peer URL. Give each member its own`
+    ? `${label(holder)} has the same peer URL. Give each member its own${ifGone}`
     : `the list of members has this peer URL for ${label(holder)}, which runs elsewhere. Correct the list, beginning with ` +
         `\`etcdctl member update ${hexId(last.member.id)} --peer-urls=${last.runsAt.join()}\``;
 }
