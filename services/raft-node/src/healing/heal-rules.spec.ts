@@ -159,6 +159,16 @@ describe("a member that comes back without data", () => {
     );
   });
 
+  it("inherits from the voter if a stale learner has its name and its address too", () => {
+    const stale = applied(three, { kind: "add", member: memberOf(9), role: "learner", learnersMax: 8 });
+    const seenAs = (listed: Membership["members"][number]) =>
+      seen({ ...stale, members: [listed, ...three.members] }, { 3: GONE, 9: GONE });
+    expect(asks(seenAs(memberOf(9, "m3")))).toMatchObject({ change: { member: { replaces: 3n } } });
+    expect(asks(seenAs({ ...memberOf(9), name: "" }), { peerUrls: ["http://m3", "http://m9"] })).toEqual(
+      verdict("refused", "member 9 has the same peer URL"),
+    );
+  });
+
   it("learns how to remove a silent member that has its address", () => {
     const at = (health: Partial<MemberHealth>) =>
       asks(seen(three, { 2: health }), { peerUrls: ["http://m2"] });

@@ -207,7 +207,10 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   const selves = formerSelves(applicant, situation);
   if (typeof selves === "string") return refused(selves);
   // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old one.
-  const former = selves.find((self) => isLearner(membership, self.id)) ?? selves[0];
+  const former =
+    selves.find(({ replaces }) => selves.some((self) => self.id === replaces)) ??
+    selves.find((self) => !isLearner(membership, self.id)) ??
+    selves[0];
   const place =
     former === undefined ? newPlace(applicant, situation) : placeOf(former, applicant, membership);
   if (typeof place === "string") return refused(place);
@@ -286,7 +289,8 @@ function formerSelves(applicant: Applicant, situation: Situation): ClusterMember
   const selves = holders.length > 0 ? holders : namesakes;
   const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
   if (places.length <= 1) return selves;
-  if (stranger !== undefined) return sameUrl(stranger, situation);
+  const other = places.find((member) => member.name !== name);
+  if (other !== undefined) return sameUrl(other, situation);
   // Entries with both its name and its address can only be its own. It inherits from one, and the operator removes the other.
   return holders.length > 0 ? selves : `several members have the name ${name}. Give each member its own`;
 }
