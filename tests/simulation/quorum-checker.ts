@@ -50,7 +50,7 @@ export class QuorumChecker {
    * The last entry that a member could commit when another member restarted. The restarted one's acknowledgements are
    * forgotten then, but the member may not have handled them, or applied these entries, yet.
    */
-  readonly #settled = new Map<MemberId, LogIndex>();
+  readonly #settled = new Map<MemberId, EntryId>();
 
   constructor(
     private readonly dependencies: {
@@ -114,7 +114,7 @@ export class QuorumChecker {
     const { id, name, node } = member;
     const { term, index } = entry;
     const { leader, term: own } = node!.status();
-    if (leader !== id || own !== term || index <= (this.#settled.get(id) ?? 0)) return;
+    if (leader !== id || own !== term || index <= this.#settledIn(id, term)) return;
     if (!this.#hasQuorum(member, entry))
       throw new HistoryViolation(`${name} commits entry ${index} without the acknowledgements of a quorum`);
   }
@@ -136,9 +136,15 @@ export class QuorumChecker {
 
   #settle(member: Leader): void {
     const { commitIndex, term } = member.node!.status();
-    let index = commitIndex;
+    // A member that was paused may hear of several restarts before it handles any of their acknowledgements.
+    let index = Math.max(commitIndex, this.#settledIn(member.id, term)) as LogIndex;
     while (this.#hasQuorum(member, { term, index: (index + 1) as LogIndex })) index = (index + 1) as LogIndex;
-    this.#settled.set(member.id, index);
+    this.#settled.set(member.id, { term, index });
+  }
+
+  #settledIn(id: MemberId, term: number): number {
+    const settled = this.#settled.get(id);
+    return settled?.term === term ? settled.index : 0;
   }
 
   #hasQuorum(member: Leader, entry: EntryId): boolean {
