@@ -110,10 +110,10 @@ export class MembershipChanges {
       if (!this.#membership.founded) return requester.answer(refusal("configuration-pending", view));
       // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
       if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.answer(DONE);
-      const started = this.#membership.members
-        .filter(({ clientUrls }) => clientUrls.length > 0)
-        .map(({ id }) => id);
-      const judgement = skipHealthCheck ? undefined : judgeReconfiguration(change, status, started);
+      const { members } = this.#membership;
+      const started = members.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id }) => id);
+      const unnamed = members.filter(({ name }) => name === "").map(({ id }) => id);
+      const judgement = skipHealthCheck ? undefined : judgeReconfiguration(change, status, started, unnamed);
       if (judgement !== undefined) return requester.answer(failure(judgement));
     }
     this.#propose(order.request, status.term, requester);

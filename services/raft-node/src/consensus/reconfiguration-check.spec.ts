@@ -40,6 +40,7 @@ function leader(
     memberId: id(1),
     role: "leader",
     last: { term: 1 as Term, index: 100 as LogIndex },
+    commit: 100 as LogIndex,
     configuration: { incoming, outgoing: [], learners: learners.map(id) },
     peers,
   } as Partial<RaftStatus> as RaftStatus;
@@ -121,6 +122,18 @@ describe("the strict reconfiguration check", () => {
   ])("%s", (_, change, status, expected) => {
     expect(judgeReconfiguration(change, status)).toBe(expected);
   });
+
+  it.each([
+    [1, 99, [3], "not-enough-started"],
+    [1, 100, [3], undefined],
+    [1, 99, [], undefined],
+    [2, 99, [3], undefined],
+  ])(
+    "keeps the leader until a needed new member has the log: n%i leaves, match %i, new %j",
+    (leaving, match, unnamed, expected) => {
+      expect(judgeReconfiguration(remove(leaving), leader(3, { match }), [], unnamed.map(id))).toBe(expected);
+    },
+  );
 
   it("counts a member as started that was down already when the leader was elected", () => {
     expect(judgeReconfiguration(addVoter, leader(3, { silent: [3] }), [id(3)])).toBe("unhealthy-cluster");

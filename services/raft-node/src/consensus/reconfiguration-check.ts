@@ -21,12 +21,14 @@ const LEARNER_READY_SHARE = 0.9;
  * @param status The status of the leader.
  * @param started The members that have published their client URLs, which proves that they have run. A new leader can't tell that from its
  *   own contacts if such a member is down.
+ * @param unnamed The added members that haven't published their names. They may not know yet that they are members.
  * @returns The reason to refuse the change, or `undefined`.
  */
 export function judgeReconfiguration(
   change: MembershipChange,
   status: RaftStatus,
   started: readonly MemberId[] = [],
+  unnamed: readonly MemberId[] = [],
 ): LeaderRefusal | undefined {
   if (change.kind === "promote" && isLaggingLearner(change.id, status)) return "learner-not-ready";
   const step = stepOf(change);
@@ -40,8 +42,11 @@ export function judgeReconfiguration(
 
   const { memberId, peers, witness } = status;
   const peerOf = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
+  // A leader that leaves sends no more entries. A member without the entry that adds it never campaigns, and the others may be unable to.
+  const leaves = !result.configuration.incoming.includes(memberId);
+  const matchNeeded = (id: MemberId): number => (leaves && unnamed.includes(id) ? status.commit : 1);
   const isStarted = (id: MemberId): boolean =>
-    id === memberId || started.includes(id) || (peerOf(id)?.match ?? 0) > 0;
+    id === memberId || started.includes(id) || (peerOf(id)?.match ?? 0) >= matchNeeded(id);
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(peerOf(id));
   if (!isQuorum(result.configuration, isStarted, witness?.claims)) return "not-enough-started";
   // The removal of a member that does not answer can only help, unless the others lose their witness by it.
