@@ -21,7 +21,8 @@ const ADVICE: Partial<Record<Failure | AccessErrorReason, string>> = {
   "learner-not-ready": "The learner is still catching up. Start it if it doesn't run, and try again.",
   "member-not-learner": "This member votes already.",
   "too-many-learners": "Promote or remove the other learner first.",
-  "not-enough-started": "The others would lose quorum. Start the members that are down, or add one first.",
+  "not-enough-started":
+    "The others would lose quorum. Start the members that are down, or add one first. If a new member is catching up, try again.",
   "unhealthy-cluster": "Start the members that are down, then try again.",
   "no-space":
     "Delete keys, then free the history with `quorate compact REVISION`. `quorate status` shows the newest revision.",
