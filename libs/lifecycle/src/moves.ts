@@ -105,7 +105,8 @@ export function urlsAfterRecovery(
  * Returns the members at whose listed addresses this one looks for the others. If it runs at the address of another member, the two may
  * have swapped their volumes. It must then try its own listed address too, or each of them would call only itself.
  *
- * @param called The addresses that it has called so far. It keeps to its own one also if that other member is removed.
+ * @param called The addresses that it has called so far. If its own listed address is among them, it goes on calling that one. The list no
+ *   longer shows the swap once the other member is removed.
  */
 export function membersToCall<Member extends Places["members"][number]>(
   self: Places["members"][number],

@@ -207,6 +207,7 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   const selves = formerSelves(applicant, situation);
   if (typeof selves === "string") return refused(selves);
   // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old one.
+  // Otherwise a voter comes before a learner, so that the voter gets a successor.
   const former =
     selves.find(({ replaces }) => selves.some((self) => self.id === replaces)) ??
     selves.find((self) => !isLearner(membership, self.id)) ??
