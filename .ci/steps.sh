@@ -2,30 +2,24 @@
 #
 # All checks together take long, and something may interrupt them. So each step has a folder in the record, which lies in `.git` and is
 # named for the content of the work tree. The folder gets the file `passed` when the step has passed. The step finds the folder in
-# QUORATE_STEP, and notes there which of its parts have passed. `--all` and `--since` leave out what has passed. The gate alone
-# always runs whole.
+# QUORATE_STEP, and notes there which of its parts have passed. `--all` leaves out what has passed. The gate alone always runs whole.
 
-# Reads the arguments into `stage`, `parts`, `commit` and `only_list`. PARTS has the names of all parts.
+# Reads the arguments into `stage` and `parts`. PARTS has the names of all parts.
 read_arguments() {
-  stage=gate parts=(gate) commit="" only_list=no
-  case "$#:${1:-}:${3:-}" in
-    0::) ;;
-    1:--all:) stage=all parts=("${PARTS[@]}") ;;
-    *:--all:*)
+  stage=gate parts=(gate)
+  case "$#:${1:-}" in
+    0:) ;;
+    1:--all) stage=all parts=("${PARTS[@]}") ;;
+    *:--all)
       stage=all parts=("${@:2}")
       for part in "${parts[@]}"; do [[ $part != *" "* && " ${PARTS[*]} " == *" $part "* ]] || refuse "There is no part \"$part\"."; done
-      ;;
-    2:--since: | 3:--since:--list)
-      stage=since
-      commit="$(git rev-parse --quiet --verify --end-of-options "$2^{commit}")" || refuse "This clone has no commit \"$2\"."
-      (($# == 2)) || only_list=yes
       ;;
     *) refuse ;;
   esac
 }
 
 refuse() {
-  printf '%s\n' "$@" "Usage: .ci/run [--since COMMIT [--list] | --all [PART...]]" "Parts: ${PARTS[*]}" >&2
+  printf '%s\n' "$@" "Usage: .ci/run [--all [PART...]]" "Parts: ${PARTS[*]}" >&2
   exit 2
 }
 
@@ -62,7 +56,7 @@ end_run() {
   is_complete=yes
 }
 
-# `check`, `require`, `prepare` and `resume` take the name of a step and its command.
+# `check`, `require` and `prepare` take the name of a step and its command.
 
 # Runs a step. The next ones run also if it fails, so that one run shows all failures.
 check() { run_step "$@" || true; }
@@ -72,12 +66,6 @@ require() { run_step "$@"; }
 
 # Like `check`, for a step that every call needs, since the record can't tell what is still installed.
 prepare() { stage=gate check "$@"; }
-
-# Like `check`, for a step that may pass without having done all its work. Each call runs it, and it goes on from its own notes.
-resume() {
-  rm -f "$record/$1/passed"
-  check "$@"
-}
 
 # Runs `check`, `require` or `prepare` in the background, and shows its output when it has ended.
 beside() {
@@ -138,7 +126,6 @@ finish() {
   end_processes 2>/dev/null
   show "Seconds of the steps that passed in this call" "$(cat "$scratch/times" 2>/dev/null)"
   show "Seconds of the twenty slowest specs" "$(slowest_specs)"
-  show "Near the change, but not finished in time, and left to .ci/run --all" "$(cat "$scratch/left" 2>/dev/null)"
   show "Failed in an earlier call on these files" "$(cat "$record"/*/earlier-failures 2>/dev/null)"
   local status=0 not_passed
   not_passed="$(steps_not_passed)"
@@ -152,13 +139,9 @@ finish() {
     show "The run counts for nothing, because these files have changed meanwhile" "$changed"
     status=1
   elif [[ -z $failures && $is_complete == no ]]; then
-    printf '\nThe run was interrupted. `--all` and `--since` leave out what has passed.\n'
+    printf '\nThe run was interrupted. `--all` leaves out what has passed.\n'
   fi
-  if ((status == 0)) && [[ -s $scratch/left ]]; then
-    printf '\nAll that ran is well, after %d s. %d of the nearest checks did not fit.\n' "$SECONDS" "$(wc -l <"$scratch/left")"
-  elif ((status == 0)); then
-    printf '\nAll is well, after %d s.\n' "$SECONDS"
-  fi
+  ((status != 0)) || printf '\nAll is well, after %d s.\n' "$SECONDS"
   rm -rf "$scratch" "$records/process" "$record/began"
   exit "$status"
 }

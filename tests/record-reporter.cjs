@@ -14,7 +14,7 @@ module.exports = class RecordReporter {
     this.#beganAt.set(path, performance.now());
   }
 
-  /** `.ci/run --since` may stop a spec before its end. A test that has failed until then must still count. */
+  /** A run may be interrupted in the middle of a spec. The next call must still name a test that has failed until then. */
   onTestCaseResult({ path }, { status, fullName, failureMessages }) {
     if (status === "failed") this.#note(path, fullName, failureMessages[0] ?? "");
   }

@@ -23,7 +23,6 @@ const TIERS = {
     "tests/structure/",
     "tests/docs/links.spec.ts",
     "tests/mutants/all-mutants.spec.ts",
-    "tests/nearest/",
     "tests/drill/verdict.spec.ts",
     "tests/simulation/cluster.spec.ts",
     "tests/e2e/essentials.spec.ts",
@@ -87,7 +86,6 @@ const NOT_QUICK = [
   "services/kv-gateway/src/api/watch/large-revision.spec.ts",
   "services/kv-gateway/src/fair-shares.spec.ts",
   "services/quorate/src/admin/export/key-pages.spec.ts",
-  "tests/nearest/run-nearest.spec.ts",
   "tests/structure/ci-parts.spec.ts",
   "tests/structure/ci-steps.spec.ts",
 ];

@@ -14,7 +14,6 @@ const STUBBED = [
 const STUB = `#!/bin/sh
 echo "$(basename "$0") $QUORATE_TIER $*" >>calls.log
 case "$*" in
-  *run-nearest*left) echo far.spec.ts >"$4" ;;
   *simulate-lives*) [ ! -e fail.log ] || { echo "failed: seed 7"; exit 1; } ;;
 esac`;
 const PREPARATION = ["install", "npm"];
@@ -111,28 +110,7 @@ const PREPARATION = ["install", "npm"];
     expect((await call("--all", "gate", "drill-1", "memory")).programs).toEqual(PREPARATION);
   });
 
-  it("run the gate once with --since, and the nearest checks in each call, and say what didn't fit", async () => {
-    const first = await call("--since", "HEAD");
-    const second = await call("--since", "HEAD");
-    expect(first.programs).toEqual([...(await call()).programs, "node"].sort());
-    expect(second).toMatchObject({ exitCode: 0, programs: [...PREPARATION, "node"].sort() });
-    expect(second.stdout).toMatch(
-      /left to .ci\/run --all\nfar.spec.ts\n.* 1 of the nearest checks did not fit/s,
-    );
+  it.each(["--all specs", "gate", "--help --all"])("refuse %s", async (flags) => {
+    expect(await call(...flags.split(" "))).toMatchObject({ exitCode: 2, calls: [] });
   });
-
-  it("only build and print with --list", async () => {
-    const { calls } = await call("--since", "HEAD", "--list");
-    expect(calls.map((words) => words.join(" "))).toEqual([
-      "npm  run -s build",
-      expect.stringMatching(/run-nearest.js \w{40}$/),
-    ]);
-  });
-
-  it.each(["--all specs", "--since", "--since no-commit", "--since HEAD --all"])(
-    "refuse %s",
-    async (flags) => {
-      expect(await call(...flags.split(" "))).toMatchObject({ exitCode: 2, calls: [] });
-    },
-  );
 });

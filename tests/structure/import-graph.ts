@@ -82,7 +82,7 @@ function pathTo(previous: ReadonlyMap<string, string>, start: string, end: strin
 }
 
 /** Returns the files that `start` imports, also through other files. */
-export function reachable(graph: ImportGraph, start: string): Set<string> {
+function reachable(graph: ImportGraph, start: string): Set<string> {
   return new Set(reachableInOrder(graph, start, new Map()));
 }
 
