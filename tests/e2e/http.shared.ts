@@ -113,11 +113,11 @@ describe("the HTTP API of a cluster", () => {
     });
   });
 
-  it("works with curl as in etcd's manual, also with a new connection for each call", async () => {
-    const curl = findProgram("curl");
-    if (curl === undefined) return void process.stderr.write("Skipped: curl is not installed.\n");
+  const itWithCurl = findProgram("curl") ? it : it.skip;
+
+  itWithCurl("works with curl as in etcd's manual, also with a new connection for each call", async () => {
     const run = (...args: string[]): string =>
-      execFileSync(curl, ["-sS", "-m", "10", ...args], { encoding: "utf8" });
+      execFileSync("curl", ["-sS", "-m", "10", ...args], { encoding: "utf8" });
     const url = `http://${cluster.address()}`;
     const put = '{"key":"Zm9v","value":"YmFy"}';
     const twice = ["-d", put, `${url}/v3/kv/put`, `${url}/v3/kv/put`];

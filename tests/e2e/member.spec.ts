@@ -226,7 +226,9 @@ const TLS_FLAGS = [
   ...["--peer-trusted-ca-file", testCertificate("authority"), "--peer-client-cert-auth=true"],
 ];
 
-(findProgram("etcdctl") === undefined ? describe.skip : describe)("members that encrypt everything", () => {
+const describeWithClients = findProgram("etcdctl") && findProgram("curl") ? describe : describe.skip;
+
+describeWithClients("members that encrypt everything", () => {
   it("serve only clients with a certificate", async () => {
     await using members = await MemberCluster.plan({ members: 3, isEncrypted: true, flags: TLS_FLAGS });
     members.startFounders();
@@ -247,8 +249,6 @@ const TLS_FLAGS = [
     expect((await etcdctl(...trust, ...stranger, "--command-timeout=2s", "get", "secret")).exitCode).not.toBe(
       0,
     );
-    if (findProgram("curl") === undefined)
-      return void process.stderr.write("Skipped: curl is not installed.\n");
     const url = `https://${members.plans[0]!.address}`;
     for (const version of ["--http1.1", "--http2"]) {
       const curl = async (...args: readonly string[]): Promise<string> =>

@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { succeed } from "./child-process";
@@ -14,13 +15,15 @@ export const firstCommit = "c5cd31758bea726a93605ce09a5e7ba24ba80d13";
 
 const services = ["quorate", "raft-node", "kv-gateway", "watch-fanout"];
 
-/** False if the local history doesn't contain the commit, as in a shallow clone. */
-export async function hasCommit(commit: string): Promise<boolean> {
-  try {
-    return (await git(["cat-file", "-e", `${commit}^{commit}`])) === "";
-  } catch {
-    return false;
-  }
+/**
+ * False if the local history doesn't contain the commit, as in a shallow clone. Ask while the tests are declared, and declare them
+ * as skipped then. A test that only returns early would count as passed.
+ */
+export function hasCommit(commit: string): boolean {
+  if (spawnSync("git", ["-C", repositoryRoot, "cat-file", "-e", `${commit}^{commit}`]).status === 0)
+    return true;
+  process.stderr.write(`Skipped: this clone lacks commit ${commit}. Run "git fetch --unshallow".\n`);
+  return false;
 }
 
 /**

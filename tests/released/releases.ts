@@ -1,8 +1,9 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { hasCommit } from "../harness/earlier-build";
 import { repositoryRoot } from "../harness/repository";
 import { EXCUSES } from "./excuses";
 
@@ -17,14 +18,9 @@ export interface Release {
 
 /** Declares the same tests for each release. Its files are there at once, because they decide which tests exist. */
 export function describeReleases(declare: (release: Release) => void): void {
-  for (const name of RELEASES) {
-    if (spawnSync("git", ["-C", repositoryRoot, "cat-file", "-e", name]).status !== 0) {
-      it(`release ${name}`, () =>
-        void process.stderr.write(`skipped: the history here does not go back to ${name}\n`));
-      continue;
-    }
-    describe(`release ${name}`, () => declare({ name, root: unpack(name) }));
-  }
+  for (const name of RELEASES)
+    if (hasCommit(name)) describe(`release ${name}`, () => declare({ name, root: unpack(name) }));
+    else it.skip(`release ${name}`, () => undefined);
 }
 
 export function isIntended({ name }: Release, finding: string): boolean {

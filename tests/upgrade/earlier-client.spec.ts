@@ -12,14 +12,10 @@ const TITLES = "through the client library|tell observers";
 const commit = process.env.QUORATE_EARLIER_COMMIT ?? firstCommit;
 
 // Applications keep their library when a cluster is upgraded.
-describe("the client library of an earlier release", () => {
+(hasCommit(commit) ? describe : describe.skip)("the client library of an earlier release", () => {
   it(
     "passes its own tests against a cluster of this build",
     async () => {
-      if (!(await hasCommit(commit))) {
-        process.stderr.write(`skipped: the history here does not go back to ${commit}\n`);
-        return;
-      }
       await using folder = await temporaryFolder("earlier-client");
       const workspace = join(folder.path, "workspace");
       await earlierTests(commit, workspace);

@@ -18,16 +18,10 @@ import { addUsers, auth, enableUsers, rootToken } from "./data-scene";
 import { DIRECT_MODES, DirectConnections } from "./direct-connections";
 
 const recoveryMaxMs = 30_000;
-let isPossible: boolean;
 let folder: TemporaryFolder;
 let build: string;
 
 beforeAll(async () => {
-  isPossible = await hasCommit(earlierCommit);
-  if (!isPossible) {
-    process.stderr.write(`skipped: the history here does not go back to ${earlierCommit}\n`);
-    return;
-  }
   folder = await temporaryFolder("mixed");
   build = await buildEarlier(earlierCommit, join(folder.path, "build"));
 }, 180_000);
@@ -39,7 +33,7 @@ const leaseId = 4711;
 // Members of an earlier release and of this build must work as one cluster with any leader, and each member must be able to go back
 // until all have the new build. The test replaces one process at a time in a cluster of the earlier build. Meanwhile clients write
 // and keep a list of acknowledged writes, and a watcher reads all keys. After each step all members must have the same state.
-describe.each(DIRECT_MODES)(
+(hasCommit(earlierCommit) ? describe : describe.skip).each(DIRECT_MODES)(
   "a cluster whose members are upgraded one by one, with direct connections %s",
   (mode) => {
     let direct: DirectConnections;
@@ -51,7 +45,6 @@ describe.each(DIRECT_MODES)(
     const loads: WriteLoad[] = [];
 
     beforeAll(async () => {
-      if (!isPossible) return;
       cluster = await QuorateCluster.start({ members: 3, build });
       direct = await DirectConnections.open(mode, cluster.members);
       present = new OtherBuild(repositoryRoot, cluster, (name) => direct.flagsOf(name));
@@ -74,7 +67,7 @@ describe.each(DIRECT_MODES)(
     }, 60_000);
 
     function step(what: string, test: () => Promise<void>): void {
-      it(what, async () => (isPossible ? test() : undefined), 120_000);
+      it(what, test, 120_000);
     }
 
     /** Runs a step under load. Then checks that no write is lost and that all members are equal. */

@@ -9,14 +9,13 @@ const SCENARIO_MS = 600_000;
 
 /** The build of a released commit. It is made once, before the tests of the spec that creates this object. */
 export class ReleasedBuild {
+  readonly #hasCommit: boolean;
   #folder: TemporaryFolder | undefined;
 
   constructor(commit: string) {
+    this.#hasCommit = hasCommit(commit);
+    if (!this.#hasCommit) return;
     beforeAll(async () => {
-      if (!(await hasCommit(commit))) {
-        process.stderr.write(`skipped: the history here does not go back to ${commit}\n`);
-        return;
-      }
       this.#folder = await temporaryFolder("released-build");
       await buildEarlier(commit, this.workspace);
     }, 180_000);
@@ -34,7 +33,7 @@ export class ReleasedBuild {
 
   /** Declares a test that needs the build. */
   scenario(title: string, test: () => Promise<void>): void {
-    it(title, async () => this.#folder && (await test()), SCENARIO_MS);
+    (this.#hasCommit ? it : it.skip)(title, test, SCENARIO_MS);
   }
 }
 
