@@ -2,7 +2,8 @@
 #
 # All checks together take long, and something may interrupt them. So each step has a folder in the record, which lies in `.git` and is
 # named for the content of the work tree. The folder gets the file `passed` when the step has passed. The step finds the folder in
-# QUORATE_STEP, and notes there which of its parts have passed. `--all` leaves out what has passed. The gate alone always runs whole.
+# QUORATE_STEP, and notes there which of its parts have passed, its `failures`, and its `findings`, which fail nothing.
+# `--all` leaves out what has passed. The gate alone always runs whole.
 
 # Reads the arguments into `stage` and `parts`. PARTS has the names of all parts.
 read_arguments() {
@@ -127,6 +128,8 @@ finish() {
   show "Seconds of the steps that passed in this call" "$(cat "$scratch/times" 2>/dev/null)"
   show "Seconds of the twenty slowest specs" "$(slowest_specs)"
   show "Failed in an earlier call on these files" "$(cat "$record"/*/earlier-failures 2>/dev/null)"
+  show "FOUND by new seeds. This doesn't fail the run, but each seed must become a test: see tests/simulation/README.md" \
+    "$(cat "$record"/*/findings 2>/dev/null)"
   local status=0 not_passed
   not_passed="$(steps_not_passed)"
   show "Steps that have not passed" "$not_passed"

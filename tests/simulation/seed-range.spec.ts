@@ -1,5 +1,5 @@
 import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
-import { SeedRange, type SeedFlags } from "./seed-range";
+import { failsRun, SeedRange, type SeedFlags } from "./seed-range";
 
 /** Each seed takes twenty seconds. */
 function seedsOf(flags: SeedFlags, offset = 0): number[] {
@@ -21,4 +21,23 @@ describe("the seeds of a run", () => {
     expect(seedsOf({ minutes: 1, seeds: 4 }, 100)).toEqual([101, 102, 103, 104]);
     expect(seedsOf({ minutes: 1, seeds: 1, first: 7 })).toEqual([7]);
   });
+});
+
+describe("failed seeds", () => {
+  it("fail a run", () => {
+    expect(failsRun({ minutes: 1 }, { passed: 99, failed: 0 })).toBe(false);
+    expect(failsRun({ minutes: 1 }, { passed: 99, failed: 1 })).toBe(true);
+  });
+
+  it.each([
+    [99, 1, false],
+    [2, 2, true],
+    [0, 1, true],
+    [0, 0, true],
+  ])(
+    "fail a run with --report-only unless most seeds pass: %i passed, %i failed",
+    (passed, failed, fails) => {
+      expect(failsRun({ minutes: 1, reportOnly: true }, { passed, failed })).toBe(fails);
+    },
+  );
 });

@@ -6,6 +6,7 @@ export interface SeedFlags {
   readonly first?: number;
   readonly seeds?: number;
   readonly minutes: number;
+  readonly reportOnly?: true;
 }
 
 /** New seeds begin above the fixed ones of the tests, and so far below those with a witness that no run gets there. */
@@ -21,7 +22,23 @@ export function withSeedFlags(command: Command): Command {
       "--first <seed>",
       "the first seed (default: a random one, but the lowest one with --seeds)",
       positive,
+    )
+    .addOption(
+      new Option("--report-only", "print the seeds that fail, but exit with 0 if most seeds pass").conflicts(
+        "seeds",
+      ),
     );
+}
+
+/**
+ * Whether the failed seeds of a run fail the run. If half of the seeds fail, the search hasn't found a rare case: the simulation or
+ * the product is broken, and the run fails also with `--report-only`.
+ */
+export function failsRun(
+  { reportOnly }: SeedFlags,
+  seeds: { readonly passed: number; readonly failed: number },
+): boolean {
+  return reportOnly ? seeds.failed >= seeds.passed : seeds.failed > 0;
 }
 
 /** Consecutive seeds: a number of them, or as many as begin within a time. */

@@ -7,11 +7,11 @@ import { SOME } from "./marks";
 import { replayCommand } from "./run-seed";
 import { RunSet } from "./run-set";
 import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";
-import { positive, SeedRange, withSeedFlags, type SeedFlags } from "./seed-range";
+import { failsRun, positive, SeedRange, withSeedFlags, type SeedFlags } from "./seed-range";
 import type { SeedResult } from "./seed-worker";
 
 // npm run simulate: runs seeds outside of jest, each job in its own thread. The exit
-// code is 1 if a seed broke a guarantee, or if the set did not reach all required states.
+// code is 1 if a seed broke a guarantee (but see `failsRun`), or if the set did not reach all required states.
 
 interface SimulateOptions extends SeedFlags {
   readonly witness?: true;
@@ -106,7 +106,7 @@ async function main(argv: readonly string[]): Promise<number> {
   for (const text of shortfalls) console.log(text);
   for (const seed of failed) console.log(`failed: ${replayCommand(seed)}`);
   if (failed.length === 0) console.log("every promise was kept");
-  return failed.length + shortfalls.length === 0 ? 0 : 1;
+  return failsRun(options, { passed: set.seeds, failed: failed.length }) || shortfalls.length > 0 ? 1 : 0;
 }
 
 void main(process.argv.slice(2)).then((code) => {

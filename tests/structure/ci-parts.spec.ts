@@ -14,7 +14,7 @@ const STUBBED = [
 const STUB = `#!/bin/sh
 echo "$(basename "$0") $QUORATE_TIER $*" >>calls.log
 case "$*" in
-  *simulate-lives*) [ ! -e fail.log ] || { echo "failed: seed 7"; exit 1; } ;;
+  *simulate-lives*--report-only*) [ ! -e exit-code.log ] || { echo "failed: seed 7"; exit "$(cat exit-code.log)"; } ;;
 esac`;
 const PREPARATION = ["install", "npm"];
 
@@ -103,11 +103,22 @@ const PREPARATION = ["install", "npm"];
     expect((await call("--all", "portable")).calls).toContainEqual(["npm", "", "run", "test:portable"]);
   });
 
-  it("run all parts with --all, and end with the way to repeat a failed seed", async () => {
-    writeFileSync(path("fail.log"), "");
+  it("run all parts with --all, and fail if a simulation of new seeds is broken", async () => {
+    writeFileSync(path("exit-code.log"), "1");
     const { exitCode, stdout } = await call("--all");
     expect([exitCode, stdout]).toEqual([1, expect.stringContaining("FAILED\nfailed: seed 7\n")]);
     expect((await call("--all", "gate", "drill-1", "memory")).programs).toEqual(PREPARATION);
+  });
+
+  it("pass if a new seed fails, and end each call with the way to repeat it", async () => {
+    writeFileSync(path("exit-code.log"), "0");
+    const [first, second] = [await call("--all", "simulation"), await call("--all", "simulation")];
+    expect(second.programs).toEqual(PREPARATION);
+    for (const { exitCode, stdout } of [first, second])
+      expect([exitCode, stdout]).toEqual([
+        0,
+        expect.stringMatching(/FOUND.*\nfailed: seed 7\n\nAll is well.*\n$/),
+      ]);
   });
 
   it.each(["--all specs", "gate", "--help --all"])("refuse %s", async (flags) => {

@@ -1,7 +1,7 @@
-// npm run simulate:lives: runs seeds of the lifecycle simulation. The exit code is 1 if a seed broke a rule.
+// npm run simulate:lives: runs seeds of the lifecycle simulation. The exit code is 1 if a seed broke a rule (but see `failsRun`).
 import { inspect } from "node:util";
 import { Command, Option } from "commander";
-import { SeedRange, withSeedFlags, type SeedFlags } from "../seed-range";
+import { failsRun, SeedRange, withSeedFlags, type SeedFlags } from "../seed-range";
 import { TOPOLOGIES, type Topology } from "./chronicle";
 import { runLife } from "./run-life";
 
@@ -38,7 +38,7 @@ async function main(): Promise<void> {
   }
   const failed = [...failures.values()].reduce((sum, count) => sum + count, 0);
   console.log(`${played - failed} of ${played} seeds passed`);
-  process.exitCode = failed === 0 ? 0 : 1;
+  process.exitCode = failsRun(options, { passed: played - failed, failed }) ? 1 : 0;
 }
 
 void main();

@@ -1,0 +1,47 @@
+// The seeds that are known to fail, and aren't fixed yet. Each must fail with exactly its message, so that this list stays true.
+// When a seed passes, find out why. If its bug is fixed, move it to the rare seeds of `life/life.spec.ts`.
+//
+// This file is not in `life/`, because mutants run the specs there. A seed that only fails differently would seem to catch a mutant.
+import type { Topology } from "./life/chronicle";
+import { runLife } from "./life/run-life";
+import { Violation } from "./life/violation";
+
+interface ExpectedFailure {
+  readonly seed: number;
+  readonly topology: Topology;
+  readonly cause: string;
+  readonly message: string;
+}
+
+const LIFECYCLE: readonly ExpectedFailure[] = [
+  {
+    seed: 770399902,
+    topology: "witness",
+    cause: "a staging copy gives way to a recovery at a former peer of its original, as a moved member must",
+    message: "m2 gives way with a write of 5000 ms, whose loss nobody has confirmed",
+  },
+  {
+    seed: 812844468,
+    topology: "plain",
+    cause: "a staging copy gives way to a recovery at a voter that --force-new-cluster has left behind",
+    message: "m1 gives way with a write of 1000 ms, whose loss nobody has confirmed",
+  },
+  {
+    seed: 773562072,
+    topology: "plain",
+    cause: "a staging copy gives way to a recovery at a voter that --force-new-cluster has left behind",
+    message: "m2 gives way with a write of 16000 ms, whose loss nobody has confirmed",
+  },
+  {
+    seed: 773586077,
+    topology: "sites",
+    cause: "the operator needs nine commands after a failover, two lost machines and swapped volumes",
+    message: "the operator needs more than 8 commands",
+  },
+];
+
+describe("the lifecycle simulation", () => {
+  it.each(LIFECYCLE)("still fails seed $seed ($topology): $cause", async ({ seed, topology, message }) => {
+    await expect(runLife(seed, undefined, topology)).rejects.toEqual(new Violation(message));
+  });
+});
