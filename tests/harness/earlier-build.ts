@@ -5,7 +5,7 @@ import { succeed } from "./child-process";
 import { nodeExecutable, repositoryRoot } from "./repository";
 
 /** The last release. It has the cluster version of this build, so its members can also replace those of this build. */
-export const lastCommit = "c79b34b00037cfad152a514c3abce7eb18466e60";
+export const lastCommit = "909b5673cdcfbd0bab1ea0d7dccc8be2090771c6";
 
 /** The oldest release whose members must work together with members of this version. */
 export const earlierCommit = "4edbb2b15db59e0be28b505f8730221639ae5ca3";

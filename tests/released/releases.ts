@@ -8,7 +8,7 @@ import { repositoryRoot } from "../harness/repository";
 import { EXCUSES } from "./excuses";
 
 /** The released commits. Add a row for each release. */
-export const RELEASES = ["c5cd3175", "4edbb2b1", "10c51d1d", "71829f28", "c79b34b0"];
+export const RELEASES = ["c5cd3175", "4edbb2b1", "10c51d1d", "71829f28", "c79b34b0", "909b5673"];
 
 export interface Release {
   readonly name: string;

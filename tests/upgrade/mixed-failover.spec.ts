@@ -4,8 +4,8 @@ import { SecuredMembers } from "../harness/secured-members";
 import { succeed, twoSites, untilLeaderMissed, untilSwitchable } from "../harness/two-sites";
 import { ReleasedBuild, start } from "./released-build";
 
-describe("a cluster of the last release", () => {
-  const release = new ReleasedBuild(lastCommit);
+describe.each(["c79b34b00037cfad152a514c3abce7eb18466e60", lastCommit])("a cluster of %s", (commit) => {
+  const release = new ReleasedBuild(commit);
 
   for (const [sourceBuild, followerBuild] of [
     ["that release", "this build"],
