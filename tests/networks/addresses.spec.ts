@@ -45,6 +45,37 @@ describeWithNetwork("members that listen at 0.0.0.0", () => {
   );
 });
 
+describeWithNetwork("a member whose default route is on another network than its clients", () => {
+  it(
+    "announces the address of its client URL to NATS clients",
+    async () => {
+      await using network = await TestNetwork.create();
+      const [m1, m2] = [
+        await network.addHost("m1", "10.9.0.1/24"),
+        await network.addHost("m2", "10.9.0.2/24"),
+      ];
+      // Both ends of this link are in the namespace of m1, so the route leads nowhere.
+      await m1.shell(
+        "ip link add public type veth peer name end && ip address add 10.8.0.1/24 dev public && " +
+          "ip link set public up && ip link set end up && ip route replace default dev public",
+      );
+      // `quorate init` writes this kind of listen URL.
+      const flags = [
+        ...["--initial-cluster", "m1=http://10.9.0.1:2380,m2=http://10.9.0.2:2380"],
+        ...["--listen-nats-url", "tls://0.0.0.0:4222", "--auto-tls"],
+      ];
+      m1.startMember("10.9.0.1", ...flags);
+      m2.startMember("10.9.0.2", ...flags);
+      await m2.serves();
+
+      const { stdout: greeting } = await m2.run("bash", "-c", "head -n 1 </dev/tcp/127.0.0.1/4222");
+      expect(greeting).toContain("10.9.0.1:4222");
+      expect(greeting).not.toContain("10.8.0.1");
+    },
+    TEST_MS,
+  );
+});
+
 describeWithNetwork("two members whose flags don't name each other", () => {
   it(
     "find each other after they have swapped their addresses",

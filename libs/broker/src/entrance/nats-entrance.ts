@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { networkInterfaces } from "node:os";
 import { systemClock, systemScheduler } from "@quorate/base";
 import { ANONYMOUS_USER, parseJson, type ClusterName } from "@quorate/protocol";
 import {
@@ -17,6 +18,7 @@ import {
 import { TlsTermination, withoutMapping, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
 import { CHOOSES_BROKER } from "@quorate/transport-nats";
+import { announcedUrl, type AdvertisedUrls } from "./announced-url";
 import { ApplicationConnection, type ApplicationConnectionDependencies } from "./application-connection";
 import type { ApplicationInboxes } from "./application-inboxes";
 import { reachableUrls } from "./default-host";
@@ -94,8 +96,10 @@ export class NatsEntrance {
   }
 
   /** The address for applications that learn it from another member's broker. */
-  get advertisedUrl(): string {
-    return reachableUrls([this.options.url])[0]!;
+  announcedUrl(advertised: AdvertisedUrls): string {
+    const { url } = this.options;
+    const reachable = reachableUrls([url])[0]!;
+    return reachable === url ? url : announcedUrl(reachable, advertised, networkInterfaces());
   }
 
   /** @throws {ListenError} The address can't be used. */

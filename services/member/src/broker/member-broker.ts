@@ -97,7 +97,10 @@ export async function startMemberBroker(
       name: serverNameOf({ ...dependencies.title, member: options.name }),
       cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
-      advertisedUrl: entrance?.advertisedUrl,
+      advertisedUrl: entrance?.announcedUrl({
+        clients: options.advertiseClientUrls ?? [],
+        peers: advertisedPeerUrls(options),
+      }),
       entranceUrl: options.natsEntranceUrl,
       pendingBytesMax: memoryBudget(options.memoryLimit).brokerPendingBytes,
       filesMax: openFilesMax(),
