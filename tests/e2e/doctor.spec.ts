@@ -61,6 +61,11 @@ describe("the health of a cluster", () => {
 
   const step = (what: string, test: () => Promise<void>): void => it(what, test, STEP_MS);
 
+  step("counts the gateway, the fan-out and the broker of each member", async () => {
+    const text = "the cluster survives 1 more failure. The limit is set by the voters";
+    await until("the fault tolerance", () => doctor("m1"), `"fault tolerance","state":"ok","text":"${text}"`);
+  });
+
   step("doesn't count a member that is cut off, and that member doesn't advise a recovery", async () => {
     await cluster.stop("m3");
     // With these files it encrypts, so the others don't understand it.

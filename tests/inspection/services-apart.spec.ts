@@ -29,4 +29,21 @@ describe("a cluster whose services run apart", () => {
     expect(stdout).toContain('{"subject":"majority","state":"warning","text":"2 of 3 voters answer');
     expect(stdout).toMatch(/"subject":"n2","state":"ok","text":"(leads|follows)/);
   }, 180_000);
+
+  it("stops counting a frozen gateway and a frozen fan-out", async () => {
+    await using cluster = await QuorateCluster.start({ members: 1, gateways: 2, fanouts: 2 });
+    const untilCounted = (each: number): Promise<unknown> =>
+      eventually(`${each} of each`, { withinMs, everyMs: 200 }, async () => {
+        const words = [serviceMain("quorate"), "top", "--endpoints", cluster.address(), "-w", "json"];
+        const { stdout } = await run(nodeExecutable, words, { timeoutMs: withinMs });
+        expect(JSON.parse(stdout)).toMatchObject({
+          serviceCounts: { gateways: each, fanouts: each, brokers: 1, isDevelopment: true },
+        });
+        return true;
+      });
+    await untilCounted(2);
+    await cluster.tell("pause", "gateway2");
+    await cluster.tell("pause", "fanout2");
+    await untilCounted(1);
+  }, 180_000);
 });

@@ -3,6 +3,7 @@ export * from "./activity-rows";
 export * from "./advice";
 export * from "./amounts";
 export * from "./event-records";
+export * from "./fault-tolerance";
 export * from "./key-text";
 export * from "./latencies";
 export * from "./overview";

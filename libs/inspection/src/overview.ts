@@ -1,6 +1,12 @@
 import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
 import type { Activity } from "./activity";
-import type { CredentialFacts, OwnedCredential, ProcessFacts, ServiceOverview } from "./processes";
+import type {
+  CredentialFacts,
+  OwnedCredential,
+  ProcessFacts,
+  ServiceCounts,
+  ServiceOverview,
+} from "./processes";
 import type { QueueFacts } from "./queues";
 import type { QuotaGauge } from "./quotas";
 import type { ShownRole } from "./shown-role";
@@ -18,6 +24,8 @@ export interface Overview {
   readonly healing?: string | undefined;
   /** Why watches get no events through this gateway. Missing while they work. */
   readonly watchFault?: string | undefined;
+  /** Missing from earlier builds. */
+  readonly serviceCounts?: ServiceCounts | undefined;
   /** Missing for users without the role root, because it names keys, users and clients. */
   readonly details?: OverviewDetails;
 }
@@ -209,6 +217,8 @@ export interface GatewayFacts {
   }[];
   /** Missing for gateways of earlier builds. */
   readonly security?: GatewaySecurity | undefined;
+  /** The addresses at which applications reach the broker that this gateway's member runs. Missing from earlier builds. */
+  readonly ownBrokerUrls?: readonly string[] | undefined;
 }
 
 /** How the process of a gateway is protected. */
@@ -268,8 +278,6 @@ export interface NoteContents {
     Described & {
       readonly activity: Activity;
       readonly clientUrls?: readonly string[];
-      /** The addresses at which applications reach the broker that this gateway's member runs. Missing from earlier builds. */
-      readonly ownBrokerUrls?: readonly string[] | undefined;
     };
   readonly fanout: Described & {
     readonly name: string;

@@ -36,7 +36,7 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
       state: "du".includes(letter) ? undefined : state,
     };
   });
-  return { time: 0, members, alarms: [] };
+  return { time: 0, members, alarms: [], serviceCounts: { gateways: 5, fanouts: 5, brokers: 5 } };
 }
 
 describe("verdictOf", () => {

@@ -19,6 +19,7 @@ import {
   OLD_LEADER_REMEDY,
 } from "./advice";
 import { durationText, numberText, sizeText, minuteText } from "./amounts";
+import { faultToleranceOf, singleServiceProblem } from "./fault-tolerance";
 import {
   hasOldLeader,
   HEALING_SETTING,
@@ -52,9 +53,10 @@ export interface Verdict {
   readonly text: string;
 }
 
-/** Says whether the cluster works, and how many more members may fail. */
-export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
-  const { voters, up, spare, state } = reserveOf(members);
+/** Says whether the cluster works, and how many more failures it survives. */
+export function verdictOf(overview: Overview): Verdict {
+  const { members, alarms, watchFault } = overview;
+  const { voters, up, spare } = reserveOf(members);
   const count = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
   if (voters === 0) return { state: "error", text: "No member answers." };
   if (spare < 0 && isMajority(up, voters))
@@ -71,11 +73,8 @@ export function verdictOf({ members, alarms, watchFault }: Overview): Verdict {
   if (alarms.some(({ type }) => type === "NOSPACE"))
     return { state: "error", text: `${count} The quota is used up, so puts are refused.` };
   if (watchFault !== undefined) return { state: "error", text: `${count} Watches get no events.` };
-  if (spare === 0) return { state, text: `${count} One more failure stops the cluster.` };
-  return {
-    state,
-    text: `${count} The cluster survives ${spare} more ${spare === 1 ? "failure" : "failures"}.`,
-  };
+  const { state, text } = faultToleranceOf(overview);
+  return { state, text: `${count} ${text.charAt(0).toUpperCase()}${text.slice(1)}.` };
 }
 
 /**
@@ -103,6 +102,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     // Without a leader, this gateway may be the one that is cut off.
     ...(situation.hasLeader ? standbySiteProblems(members) : []),
     ...serviceProblems(details?.services ?? [], overview.time),
+    situation.hasLeader ? singleServiceProblem(overview) : undefined,
     linkProblem(members),
     claim ? undefined : witness,
     ...machineProblems(overview),

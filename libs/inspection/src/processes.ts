@@ -33,6 +33,19 @@ export interface ServiceOverview {
   readonly isSeparate?: boolean | undefined;
 }
 
+/** How many services of each kind are known to run, in members and as separate processes. One whose report is overdue doesn't count. */
+export interface ServiceCounts {
+  readonly gateways: number;
+  readonly fanouts: number;
+  /** Only a broker that a running service uses can be seen, so there may be more. */
+  readonly brokers: number;
+  /** Set for the cluster of `quorate dev`. */
+  readonly isDevelopment?: boolean | undefined;
+}
+
+/** The name of the only broker of `quorate dev`. */
+export const DEVELOPMENT_BROKER = "broker1";
+
 /** A separate service tells the members this often that it runs. */
 export const PRESENCE_MS = 2000;
 

@@ -36,7 +36,7 @@ export function canTalk(one: Participant, other: Participant): boolean {
 }
 
 /**
- * Counts the voters that are up and can talk to each other. Every "survives the loss of" comes from here.
+ * Counts the voters that are up and can talk to each other. `faultToleranceOf` adds the other services that clients need.
  *
  * @param witness Needed if `members` leaves out what some of them have answered.
  */

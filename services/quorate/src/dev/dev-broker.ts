@@ -1,6 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
+import { DEVELOPMENT_BROKER } from "@quorate/inspection";
 import { openFilesMax, SILENT_LOGGER } from "@quorate/service";
 import { brokerConfig, developmentUsersText, keepOrWriteCredentials, NatsEntrance } from "@quorate/broker";
 import type { PortReservations } from "@quorate/programs";
@@ -58,7 +59,11 @@ function writeConfig(dataDir: string, listenUrl: string, users?: string): void {
   const path = brokerConfigPath(dataDir);
   mkdirSync(dirname(path), { recursive: true });
   rmSync(path, { force: true }); // an existing file would keep its mode
-  writeFileSync(path, brokerConfig({ name: "broker1", listenUrl, users, filesMax: openFilesMax() }), {
-    mode: 0o600,
-  });
+  writeFileSync(
+    path,
+    brokerConfig({ name: DEVELOPMENT_BROKER, listenUrl, users, filesMax: openFilesMax() }),
+    {
+      mode: 0o600,
+    },
+  );
 }

@@ -4,6 +4,7 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import { hasVote } from "@quorate/quorum";
 import type { AgedNote, NodeMember, StatusWithNotes } from "@quorate/wire";
 import { SeparateServices } from "./separate-services";
+import { serviceCountsOf } from "./service-counts";
 import { contentsOf, natsWatchersIn } from "./note-contents";
 
 /** Returns the status of the member that knows most. */
@@ -57,6 +58,7 @@ export function overviewOf(
     members: listed.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
     healing: leader?.healing,
+    serviceCounts: serviceCountsOf(separate),
     details: {
       ...detailsOf(separate.currentNotes),
       credentials: [...ofMembers, ...separate.credentials(time)],

@@ -50,8 +50,45 @@ function withOverview(
     ...change,
   }));
   const members = listed.map((seen, at) => ({ ...member(at + 1, {}, seen.role === "learner"), seen }));
-  return { ...sound, members, overview: { time: 600_000, members: listed, alarms: [], ...more } };
+  const serviceCounts = { gateways: 5, fanouts: 5, brokers: 5 };
+  return {
+    ...sound,
+    members,
+    overview: { time: 600_000, members: listed, alarms: [], serviceCounts, ...more },
+  };
 }
+
+describe("quorate doctor on fault tolerance", () => {
+  it.each<[string, Partial<Overview>, string, string]>([
+    ["names the weakest part", {}, "ok", "survives 1 more failure. The limit is set by the voters"],
+    [
+      "warns of a single gateway",
+      { serviceCounts: { gateways: 1, fanouts: 2, brokers: 3 } },
+      "warning",
+      "only 1 gateway is known to run",
+    ],
+    ["warns if the services aren't counted", { serviceCounts: undefined }, "warning", "an earlier release"],
+  ])("%s", (_what, more, state, text) => {
+    const findings = diagnose(withOverview([{}, {}, {}], more));
+    expect(findings.filter(({ subject }) => subject === "fault tolerance")).toMatchObject([
+      { state, text: expect.stringContaining(text) },
+    ]);
+    expect(findings.find(({ subject }) => subject === "majority")).toMatchObject({
+      state: "ok",
+      text: "3 of 3 voters answer, and the cluster survives the loss of 1 more voter",
+    });
+  });
+
+  it("names the weakest part also while a voter is down", () => {
+    const seven = [{}, {}, {}, {}, {}, {}, { state: undefined }];
+    const findings = diagnose(
+      withOverview(seven, { serviceCounts: { gateways: 2, fanouts: 3, brokers: 3 } }),
+    );
+    expect(findings.find(({ subject }) => subject === "fault tolerance")?.text).toBe(
+      "the cluster survives 1 more failure. The limit is set by the 2 gateways",
+    );
+  });
+});
 
 describe("quorate doctor with a standby site", () => {
   const voters = [{ site: "west" }, { site: "west" }, { site: "west" }];
@@ -89,7 +126,7 @@ describe("quorate doctor", () => {
     });
     expect(troubles({})).toEqual([]);
     expect(troubles({ members: [member(1), member(2), member(3, "no route")] })).toEqual([
-      "warning majority: 2 of 3 voters answer, and the cluster survives the loss of no more",
+      "warning majority: 2 of 3 voters answer, and the cluster survives the loss of no more voters",
       "warning m3: it can't be asked from here: no route",
     ]);
     expect(troubles({ members: [member(1)] })).toEqual([]);
@@ -104,7 +141,7 @@ describe("quorate doctor", () => {
     ],
   ])("doesn't count a member that answers at its client address, but %s", (_, third, text) => {
     expect(troubles(withOverview([{}, {}, third]))).toEqual([
-      "warning majority: 2 of 3 voters can vote, and the cluster survives the loss of no more",
+      "warning majority: 2 of 3 voters can vote, and the cluster survives the loss of no more voters",
       `warning m3: ${text}`,
     ]);
   });

@@ -3,10 +3,13 @@ import type { Alarm, Member, MemberStatus } from "@quorate/client";
 import {
   backupLagText,
   backupProblem,
+  FAULT_TOLERANCE,
+  faultToleranceOf,
   isUp,
   memoryText,
   problemsOf,
   reserveOf,
+  singleServiceProblem,
   sitesOf,
   siteText,
   sizeText,
@@ -70,6 +73,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
   const standbySites = sites.filter(({ standby }) => standby).map(({ name }) => name);
   const findings = [
     majorityFinding(overview, facts),
+    ...(facts.overview ? faultToleranceFindings(overview) : []),
     ...(facts.overview
       ? problemsOf(overview)
       : problemsOf({ ...overview, members: judged }, { hasLeader: true, heals: undefined })),
@@ -133,13 +137,28 @@ function majorityFinding(overview: Overview, facts: ClusterFacts): Finding {
   const text =
     spare < 0
       ? `only ${count}, so writes wait`
-      : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more`;
+      : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more ${spare === 1 ? "voter" : "voters"}`;
   const forTwo = witnessOf(overview.members)
     ? "First follow the advice for the witness."
     : "Add a third voter.";
   const whileAllAreUp = voters > 2 ? "Repair the network between the voters." : forTwo;
   const remedy = up === voters ? whileAllAreUp : "First follow the advice for the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
+}
+
+/** Returns the fault tolerance of the whole cluster, unless the finding about the majority or `problemsOf` has the answer. */
+function faultToleranceFindings(overview: Overview): Finding[] {
+  if (reserveOf(overview.members).spare <= 0 || singleServiceProblem(overview)) return [];
+  const { failures, text } = faultToleranceOf(overview);
+  if (failures === undefined)
+    return [
+      warning(FAULT_TOLERANCE, {
+        text,
+        remedy: "Upgrade the gateway that has answered, or ask another one.",
+      }),
+    ];
+  // If a voter is down, the finding about the majority warns of it.
+  return [ok(FAULT_TOLERANCE, text)];
 }
 
 /** True if the member runs without a gateway of its own, and no overview tells about the member. */

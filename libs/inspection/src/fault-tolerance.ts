@@ -1,0 +1,91 @@
+// Clients need a quorum of voters, and also a gateway, a fan-out and a broker. So the cluster survives as many failures as the weakest of
+// these four parts does. The web UI, `quorate top` and `quorate doctor` all take their answer from here.
+import type { Problem } from "./advice";
+import type { Overview } from "./overview";
+import type { ServiceCounts } from "./processes";
+import { reserveOf } from "./reserve";
+
+/** The subject of the findings about it. */
+export const FAULT_TOLERANCE = "fault tolerance";
+
+export interface FaultTolerance {
+  /** How many more processes may fail, whichever they are. `undefined`: the overview doesn't count the services. */
+  readonly failures: number | undefined;
+  readonly state: "ok" | Problem["state"];
+  /** Names the weakest parts. */
+  readonly text: string;
+}
+
+interface ServicePart {
+  readonly kind: "gateway" | "fan-out" | "broker";
+  readonly running: number;
+}
+
+const UNSEEN_BROKERS = "A broker that no service uses can't be seen";
+
+/** Judges a cluster that has a quorum. */
+export function faultToleranceOf({ members, serviceCounts }: Overview): FaultTolerance {
+  const { spare, state } = reserveOf(members);
+  if (spare <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
+  if (serviceCounts === undefined)
+    return {
+      failures: undefined,
+      state: "warning",
+      text: `the quorum survives ${failuresText(spare)}, but a gateway of an earlier release doesn't count gateways, fan-outs and brokers`,
+    };
+  const { gateways, fanouts, brokers } = serviceCounts;
+  const failures = Math.max(0, Math.min(spare, gateways - 1, fanouts - 1, brokers - 1));
+  const weakest = partsOf(serviceCounts).filter(({ running }) => running - 1 <= failures);
+  // Unseen brokers matter only if more of them would change the answer, or remove a warning.
+  const dependsOnBrokers = failures < spare && weakest.some(({ kind }) => kind === "broker");
+  const caveat = dependsOnBrokers && !serviceCounts.isDevelopment ? `. ${UNSEEN_BROKERS}` : "";
+  const counts = weakest.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);
+  if (failures === 0)
+    return {
+      failures,
+      // A development cluster has one of each on purpose, and a warning that never ends would hide other warnings.
+      state: serviceCounts.isDevelopment ? state : "warning",
+      text: `one more failure may stop clients: only ${listText(counts)} ${counts.length === 1 ? "is" : "are"} known to run${caveat}`,
+    };
+  const names = [...(spare === failures ? ["the voters"] : []), ...counts.map((count) => `the ${count}`)];
+  return {
+    failures,
+    state,
+    text: `the cluster survives ${failuresText(failures)}. The limit is set by ${listText(names)}${caveat}`,
+  };
+}
+
+/** Returns a warning if the quorum would survive a failure, but a service is a single point of failure. */
+export function singleServiceProblem(overview: Overview): Problem | undefined {
+  const { members, serviceCounts } = overview;
+  if (serviceCounts === undefined || serviceCounts.isDevelopment || reserveOf(members).spare <= 0)
+    return undefined;
+  const single = partsOf(serviceCounts).filter(({ running }) => running <= 1);
+  if (single.length === 0) return undefined;
+  const run = `Run at least ${listText(single.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
+  const spread = single.some(({ kind }) => kind === "broker")
+    ? " Give every service all brokers in --nats-url. A service chooses one of them at random when it starts."
+    : "";
+  return {
+    subject: FAULT_TOLERANCE,
+    state: "warning",
+    text: faultToleranceOf(overview).text,
+    remedy: run + spread,
+  };
+}
+
+function partsOf({ gateways, fanouts, brokers }: ServiceCounts): ServicePart[] {
+  return [
+    { kind: "gateway", running: gateways },
+    { kind: "fan-out", running: fanouts },
+    { kind: "broker", running: brokers },
+  ];
+}
+
+function failuresText(count: number): string {
+  return `${count} more ${count === 1 ? "failure" : "failures"}`;
+}
+
+function listText(items: readonly string[]): string {
+  return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
+}

@@ -1,0 +1,35 @@
+// Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one silent,
+// because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
+import { DEVELOPMENT_BROKER, PRESENCE_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
+import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
+import { contentsOf, newestNotes } from "./note-contents";
+import { isSameProcess, type SeparateServices } from "./separate-services";
+
+const OVERDUE_MS = 1.5 * PRESENCE_MS;
+
+/** Counts the services that the members' notes prove to be alive. */
+export function serviceCountsOf({ running, all, currentNotes }: SeparateServices): ServiceCounts {
+  const present = running.filter(({ ageMs }) => ageMs <= OVERDUE_MS);
+  // Each member that has answered has made this note for its answer.
+  const members = currentNotes.flatMap((note) => contentsOf("machine", [note])[0]?.process ?? []);
+  /** The services of members, and separate ones of earlier releases, leave no presence note. The earliest don't describe their process. */
+  const withoutPresence = (kind: "gateway" | "fanout"): (ProcessFacts | undefined)[] =>
+    newestNotes(kind, currentNotes)
+      .map((note) => ({ ageMs: note.ageMs, process: contentsOf(kind, [note])[0]!.process }))
+      .filter(({ process }) => !all.some((each) => isSameProcess(each.process, process)))
+      .filter(
+        ({ ageMs, process }) => ageMs <= OVERDUE_MS || members.some((each) => isSameProcess(each, process)),
+      )
+      .map(({ process }) => process);
+  const [gateways, fanouts] = [withoutPresence("gateway"), withoutPresence("fanout")];
+  const processes = [...members, ...present.map(({ process }) => process), ...gateways, ...fanouts];
+  const brokers = new Set(processes.flatMap((process) => process?.broker?.name ?? []));
+  const isDevelopment = brokers.size === 1 && brokers.has(DEVELOPMENT_BROKER + PRIVATE_BROKER_SUFFIX);
+  return {
+    // The gateway that counts is alive, even if no member has its note yet.
+    gateways: Math.max(1, gateways.length + present.filter(({ kind }) => kind === "gateway").length),
+    fanouts: fanouts.length + present.filter(({ kind }) => kind === "fan-out").length,
+    brokers: brokers.size,
+    ...(isDevelopment && { isDevelopment }),
+  };
+}
