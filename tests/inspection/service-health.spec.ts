@@ -48,6 +48,11 @@ describe("doctor and the metrics of separate services", () => {
     children.set(name, child);
     owned.defer(() => killAndWait(child));
   };
+  const brokerFlags = (): string[] => [
+    ...["--nats-url", `tls://127.0.0.1:${ports[0]}`, "--broker-credentials", file("creds")],
+    ...["--broker-cert-file", file("cert"), "--broker-key-file", file("key")],
+    ...["--broker-trusted-ca-file", file("ca")],
+  ];
   const start = (name: Name, more: readonly string[] = []): void => {
     const own = {
       "raft-node": ["--data-dir", file(name), "--auto-heal", "--ballast-bytes", "0"],
@@ -58,9 +63,7 @@ describe("doctor and the metrics of separate services", () => {
     launch(name, nodeExecutable, [
       ...[serviceMain(SERVICES[name]), "--name", name, "--cluster", "prod", ...own, ...more],
       ...[name.startsWith("g") ? "--listen-client-urls" : "--listen-metrics-urls", urlOf(name)],
-      ...["--nats-url", `tls://127.0.0.1:${ports[0]}`, "--broker-credentials", file("creds")],
-      ...["--broker-cert-file", file("cert"), "--broker-key-file", file("key")],
-      ...["--broker-trusted-ca-file", file("ca")],
+      ...brokerFlags(),
     ]);
   };
   /** @returns The expiry of both credentials, in seconds since 1970. */
@@ -137,9 +140,19 @@ describe("doctor and the metrics of separate services", () => {
     await untilDoctor("g2", [...lines, "no other agent makes backups", "watches error"], /backups ok/);
   });
 
-  it("report no service that was restarted, or stopped on purpose", async () => {
+  it("report no service that was restarted", async () => {
     for (const name of stateless) start(name);
     await untilDoctor("g2", ["running: g1, g2", "running: f1", "running: a1"], /it is down/);
+  });
+
+  it("warn of NATS's default pings, which only a connection to the broker shows", async () => {
+    await untilDoctor("g2", ["broker pings warning not checked at any broker"]);
+    const words = [serviceMain("quorate"), "doctor", "--cluster", "prod", ...brokerFlags(), "-w", "json"];
+    const { stdout } = await run(nodeExecutable, words, { timeoutMs: 60_000 });
+    expect(stdout).toMatch(/"broker pings","state":"warning","text":"the ping interval of \w+ is above 5 s/);
+  });
+
+  it("report no service that was stopped on purpose", async () => {
     for (const name of stateless) await killAndWait(children.get(name)!, "SIGTERM");
     await untilDoctor("g2", ["running: g2"], /it is down|running: [fa]1/);
   });

@@ -18,6 +18,8 @@ export interface ClientInternals {
   readonly isEncrypted: boolean;
   /** Called synchronously with each status. The public iterator reports it some turns later. */
   onStatus(listener: (status: Status) => void): void;
+  /** Called with each ping of the broker, which the library answers without a status. */
+  onPing(listener: () => void): void;
   /**
    * Destroys the socket at once. The library itself would wait for pending writes, which a paused broker never reads.
    */
@@ -57,6 +59,7 @@ interface Protocol {
   readonly connected: boolean;
   disconnect(): void;
   flushPending(): void;
+  processPing(): void;
   /** A new one for each socket. */
   parser: PayloadParser;
   readonly listeners: { push(status: Status): void; stop(): void }[];
@@ -105,6 +108,13 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       return protocol.transport?.socket?.encrypted === true;
     },
     onStatus: (listener) => void protocol.listeners.push({ push: listener, stop: () => {} }),
+    onPing: (listener) => {
+      const answer = protocol.processPing.bind(protocol);
+      protocol.processPing = () => {
+        answer();
+        listener();
+      };
+    },
     destroySocket: () => protocol.transport?.socket?.destroy(),
     destroyAbandonedSocket: () => {
       if (protocol.transport?.connected === false) protocol.transport.socket?.destroy();
@@ -153,6 +163,7 @@ function isProtocol(protocol: Partial<Protocol> | undefined): protocol is Protoc
     typeof protocol?.connected === "boolean" &&
     typeof protocol.disconnect === "function" &&
     typeof protocol.flushPending === "function" &&
+    typeof protocol.processPing === "function" &&
     typeof protocol.parser?.parse === "function" &&
     Array.isArray(protocol.listeners) &&
     typeof protocol.transport === "object" &&

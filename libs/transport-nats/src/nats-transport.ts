@@ -85,7 +85,8 @@ function brokerOf(connection: NatsConnection): ReturnType<NonNullable<Transport[
   return info && { name: info.server_name, version: info.version, address: connection.getServer() };
 }
 
-async function dial(
+/** Connects and logs in, for a connection that needs no transport. @throws As `NatsTransport.connect` does. */
+export async function dial(
   options: NatsTransportOptions,
   clock: Clock,
 ): Promise<{ readonly connection: NatsConnection; readonly logins: LoginAttempts }> {

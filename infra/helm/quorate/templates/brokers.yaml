@@ -16,6 +16,7 @@ data:
     http: 0.0.0.0:8222
     # Above what Quorate sends in one message (512 KiB), so that other clients have room too.
     max_payload: 8MB
+    {{- /* docs/tasks/existing-nats.md#pings explains these two settings. */}}
     ping_interval: "5s"
     ping_max: 2
     # Lame duck mode: services leave the broker within seconds, and leaders transfer their leadership before.

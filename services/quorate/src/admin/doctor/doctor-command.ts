@@ -22,7 +22,9 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { endpointFlagsOf, withClient, type ReachedCluster } from "../../connection/connection";
 import { homeStatus } from "../../connection/silent-home";
 import { parseOutputFormat } from "../../output/output-format";
+import { brokerPingFindings } from "./broker-pings";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
+import { measurePings } from "./measure-pings";
 import {
   keptBySilentMembers,
   overviewAt,
@@ -131,9 +133,13 @@ async function examine(
   const urls = [
     ...new Set(members.flatMap(({ member, silence }) => (silence === undefined ? member.clientUrls : []))),
   ];
-  const [clocks, certificates] = await Promise.all([
+  const [clocks, certificates, pings] = await Promise.all([
     checkClocks(urls),
     checkServedCertificates(urls, Date.now()),
+    // `quorate dev` configures its broker itself.
+    overview === undefined || reached.isDevelopment || overview.serviceCounts?.isDevelopment
+      ? []
+      : brokerPingFindings(overview, async () => (reached.servers.length === 0 ? [] : measurePings(flags))),
   ]);
   // Only root gets the quotas with the overview. Other users may list some quotas.
   const quotas = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
@@ -157,7 +163,7 @@ async function examine(
       backups,
       isOfKubernetes: backups !== undefined && "silence" in backups && (await isOfKubernetes(client)),
       shape,
-      others: [...clocks, ...certificates, ...quotas],
+      others: [...clocks, ...certificates, ...quotas, ...pings],
     }),
     ...security,
   ];
