@@ -25,8 +25,9 @@ const PACKAGES: Readonly<Record<string, (root: string) => Promise<unknown>>> = {
   Debian: async (root) => install(["dpkg-deb", "--extract", await releaseFile(/amd64\.deb$/), root]),
 };
 
-// Goal: the page leads a new user to the four services, a backup and a trace. Method: its commands run as written, with the real
-// collector that it names. They get a loopback address of their own. The npm package uses the system's nats-server.
+// Goal: the page leads a new user to the four services, none of them single, and to a backup and a trace. Method: its commands run as
+// written, with the real collector that it names. They get a loopback address of their own.
+// The npm package uses the system's nats-server.
 describeWith(["otel-tui", "tmux", "dpkg-deb"], "docs/start/four-services.md", () => {
   it.each(Object.entries(PACKAGES))(
     "works with the %s package",
@@ -66,7 +67,7 @@ describeWith(["otel-tui", "tmux", "dpkg-deb"], "docs/start/four-services.md", ()
 
       await runExamples(page, { folder: root.path, node: nodeExecutable, stepMs: STEP_MS });
 
-      for (const name of ["n1", "n2", "n3", "g1", "f1", "a1"])
+      for (const name of ["n1", "n2", "n3", "g1", "g2", "f1", "f2", "a1", "a2"])
         expect(readFileSync(join(root.path, `four-services/${name}.log`), "utf8")).toContain('"stopping"');
       for (const name of ["b1", "b2", "b3"])
         expect(readFileSync(join(root.path, `four-services/${name}.log`), "utf8")).not.toContain("Violation");
