@@ -1,8 +1,8 @@
 # How `.ci/run` runs its steps, remembers their results, and cleans up.
 #
-# All checks together take long, and something may interrupt them. So each step has a folder in the record, which lies in `.git` and is
-# named for the content of the work tree. The folder gets the file `passed` when the step has passed. The step finds the folder in
-# QUORATE_STEP, and notes there which of its parts have passed, its `failures`, and its `findings`, which fail nothing.
+# All checks together take long, and something may interrupt them. So each step has a folder in a record, which lies in `.git` and is
+# named for the content of the files that the step depends on. The folder gets the file `passed` when the step has passed. The step finds
+# the folder in QUORATE_STEP, and notes there which of its parts have passed, its `failures`, and its `findings`, which fail nothing.
 # `--all` leaves out what has passed. The gate alone always runs whole.
 
 # Reads the arguments into `stage` and `parts`. PARTS has the names of all parts.
@@ -37,12 +37,13 @@ begin_run() {
   # A call that was killed could not clean up.
   end_processes
   scratch="$(mktemp -d)"
-  tree="$(tree_of_files)"
-  record="$records/$tree"
   # Nor could it drop its results if files changed while it ran.
-  [[ ! -f $record/began || -z $(changed_files) ]] || rm -rf "$record"
-  mkdir -p "$record"
-  touch "$record/began"
+  [[ ! -f $records/began || -z $(changed_files) ]] || drop_results
+  rm -f "$records/began" "$records/ran"
+  tree="$(tree_of_files)"
+  echo "$tree" >"$records/began"
+  steps_use
+  # The folders of this call's steps.
   steps=()
   is_complete=no
   trap finish EXIT
@@ -55,6 +56,14 @@ begin_run() {
 end_run() {
   join_steps
   is_complete=yes
+}
+
+# steps_use [ENTRY...]: the next steps run these specs, programs or directories. They stay passed while the product and the files that
+# own-files.cjs finds from there are unchanged. Without an entry, they depend on all files.
+steps_use() {
+  local key="$tree"
+  (($# == 0)) || key="$(git ls-tree -rz "$tree" | node "$(dirname "${BASH_SOURCE[0]}")/own-files.cjs" "$@" | git hash-object --stdin)"
+  record="$records/$key"
 }
 
 # `check`, `require` and `prepare` take the name of a step and its command.
@@ -70,7 +79,7 @@ prepare() { stage=gate check "$@"; }
 
 # Runs `check`, `require` or `prepare` in the background, and shows its output when it has ended.
 beside() {
-  steps+=("$2")
+  steps+=("$record/$2")
   {
     local output="$scratch/output-$BASHPID" status=0
     "$@" >"$output" 2>&1 </dev/null || status=$?
@@ -86,17 +95,18 @@ end_after_failure() { [[ -z $(steps_not_passed) ]]; }
 
 # Only the file `passed` proves a success. A step may be killed, or find the disk too full to note its failure.
 steps_not_passed() {
-  for step in "${steps[@]}"; do [[ -f $record/$step/passed ]] || echo "$step"; done
+  for step in "${steps[@]}"; do [[ -f $step/passed ]] || echo "${step##*/}"; done
 }
 
 run_step() {
   local folder="$record/$1" began=$SECONDS status=0
-  steps+=("$1")
+  steps+=("$folder")
   [[ $stage != gate ]] || rm -f "$folder/passed" "$folder/specs"
   if [[ -f $folder/passed ]]; then
     printf '\n== %s: has passed on these files\n' "$1"
     return
   fi
+  echo "$folder" >>"$records/ran"
   mkdir -p "$folder"
   # A test that fails once and passes then is flaky. So the end of the run names the failures of earlier calls, too.
   if [[ -f $folder/failures ]]; then
@@ -127,9 +137,9 @@ finish() {
   end_processes 2>/dev/null
   show "Seconds of the steps that passed in this call" "$(cat "$scratch/times" 2>/dev/null)"
   show "Seconds of the twenty slowest specs" "$(slowest_specs)"
-  show "Failed in an earlier call on these files" "$(cat "$record"/*/earlier-failures 2>/dev/null)"
+  show "Failed in an earlier call on these files" "$(notes earlier-failures)"
   show "FOUND by new seeds. This doesn't fail the run, but each seed must become a test: see tests/simulation/README.md" \
-    "$(cat "$record"/*/findings 2>/dev/null)"
+    "$(notes findings)"
   local status=0 not_passed
   not_passed="$(steps_not_passed)"
   show "Steps that have not passed" "$not_passed"
@@ -138,21 +148,27 @@ finish() {
   local changed
   changed="$(changed_files)"
   if [[ -n $changed ]]; then
-    rm -rf "$record"
+    drop_results
     show "The run counts for nothing, because these files have changed meanwhile" "$changed"
     status=1
   elif [[ -z $failures && $is_complete == no ]]; then
     printf '\nThe run was interrupted. `--all` leaves out what has passed.\n'
   fi
   ((status != 0)) || printf '\nAll is well, after %d s.\n' "$SECONDS"
-  rm -rf "$scratch" "$records/process" "$record/began"
+  rm -rf "$scratch" "$records"/{process,began,ran}
   exit "$status"
 }
 
 show() { [[ -z $2 ]] || printf '\n== %s\n%s\n' "$1" "$2"; }
 
+# notes FILE: prints this file of each step of the call.
+notes() { for step in "${steps[@]}"; do cat "$step/$1" 2>/dev/null || true; done; }
+
+# Drops the results of the steps that have run in the last call. Those that it left out have passed before, and stay passed.
+drop_results() { [[ ! -f $records/ran ]] || xargs -rd '\n' rm -rf <"$records/ran"; }
+
 slowest_specs() {
-  cat "$record"/*/specs 2>/dev/null | awk '{ seconds[$3] = $1 } END { for (spec in seconds) printf "%6.0f  %s\n", seconds[spec], spec }' |
+  notes specs | awk '{ seconds[$3] = $1 } END { for (spec in seconds) printf "%6.0f  %s\n", seconds[spec], spec }' |
     sort -rn | sed -n 1,20p
 }
 
@@ -162,12 +178,14 @@ tree_of_files() {
   git read-tree HEAD && git add --all && git write-tree
 }
 
-# The files that have changed since the run began. Their times also show a change that was undone.
+# The files that have changed since the last call began. Their times also show a change that was undone.
 changed_files() {
+  local tree
+  tree="$(<"$records/began")"
   {
     git diff --name-only "$tree" "$(tree_of_files)"
     git ls-tree -rz --name-only "$tree" | while IFS= read -rd '' file; do
-      [[ ! -f $record/began || ! $file -nt $record/began ]] || echo "$file"
+      [[ ! $file -nt $records/began ]] || echo "$file"
     done
   } | sort -u
 }

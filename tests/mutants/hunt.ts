@@ -114,6 +114,7 @@ function failureOf(text: string): string | undefined {
   return failed;
 }
 
+/** `SPECS_OF_MUTANTS` in `.ci/own-files.cjs` must cover these specs. */
 function specsOf(suite: SpecSuite): string[] {
   switch (suite) {
     case "transcripts":

@@ -3,10 +3,9 @@ import { repositoryRoot } from "../harness/repository";
 import { BROKEN_ASSUMPTIONS, CASES } from "./cases";
 
 function search(name: string): string {
-  const hooks = ["mutants/load-source", "search/open-fields"].flatMap((file) => [
-    "--require",
-    `./tests/dist/${file}.js`,
-  ]);
+  const hooks = ["./tests/dist/mutants/load-source.js", "./tests/dist/search/open-fields.js"].flatMap(
+    (file) => ["--require", file],
+  );
   const options = { cwd: repositoryRoot, encoding: "utf8", timeout: 500_000 } as const;
   const { stdout, stderr } = spawnSync(process.execPath, [...hooks, "tests/search/search.ts", name], options);
   return stdout + stderr;

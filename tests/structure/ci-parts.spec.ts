@@ -12,10 +12,23 @@ const STUBBED = [
   ...[".ci/install", ".ci/smoke-test", "tests/kubernetes/run.sh"],
 ];
 const STUB = `#!/bin/sh
+case "$*" in
+  *--listTests*) echo "$(pwd -P)/tests/$QUORATE_TIER.spec.ts"; exit ;;
+  *own-files*) exec '${nodeExecutable}' "$@" ;;
+esac
 echo "$(basename "$0") $QUORATE_TIER $*" >>calls.log
 case "$*" in
   *simulate-lives*--report-only*) [ ! -e exit-code.log ] || { echo "failed: seed 7"; exit "$(cat exit-code.log)"; } ;;
 esac`;
+const ENTRIES = [
+  ...["gate", "after-gate", "packaging", "portable", "processors", "memory"].map((tier) => `${tier}.spec.ts`),
+  ...[
+    "simulation/simulate.ts",
+    "simulation/life/simulate-lives.ts",
+    "mutants/run-mutants.ts",
+    "drill/drill.ts",
+  ],
+].map((name) => `tests/${name}`);
 const PREPARATION = ["install", "npm"];
 
 // Goal: the stages of `.ci/run` leave nothing out. Method: the real script, in a repository whose programs only note their calls.
@@ -26,9 +39,9 @@ const PREPARATION = ["install", "npm"];
   beforeEach(async () => {
     folder = await temporaryFolder("ci");
     cpSync(join(repositoryRoot, ".ci"), path(".ci"), { recursive: true });
-    for (const program of STUBBED.map(path)) {
-      mkdirSync(dirname(program), { recursive: true });
-      writeFileSync(program, STUB, { mode: 0o755 });
+    for (const program of [...STUBBED, ...ENTRIES]) {
+      mkdirSync(dirname(path(program)), { recursive: true });
+      writeFileSync(path(program), STUBBED.includes(program) ? STUB : "", { mode: 0o755 });
     }
     // With the lowest priority, the stubs would wait for the specs beside this one.
     writeFileSync(path("node_modules/.bin/setsid"), '#!/bin/sh\nshift 8\nexec node "$@"', { mode: 0o755 });
@@ -108,6 +121,17 @@ const PREPARATION = ["install", "npm"];
     const { exitCode, stdout } = await call("--all");
     expect([exitCode, stdout]).toEqual([1, expect.stringContaining("FAILED\nfailed: seed 7\n")]);
     expect((await call("--all", "gate", "drill-1", "memory")).programs).toEqual(PREPARATION);
+  });
+
+  it("run again only the cheap checks and the parts whose own files have changed", async () => {
+    await call("--all");
+    for (const name of ["NEWS.md", "tests/drill/drill.ts", "tests/memory.spec.ts"])
+      writeFileSync(path(name), "// changed");
+    const { exitCode, calls, programs } = await call("--all");
+    expect(exitCode).toBe(0);
+    const cheap = ["eslint", "npm", "oxlint", "prettier", "smoke-test"];
+    expect(programs).toEqual([...PREPARATION, ...cheap, "jest", "node", "node"].sort());
+    expect(calls.slice(-3).join(" ")).toMatch(/topology,members.*topology,witness.*jest,memory/);
   });
 
   it("pass if a new seed fails, and end each call with the way to repeat it", async () => {

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 
 import { run, succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
@@ -97,6 +97,77 @@ const WAIT = { withinMs: 30_000 };
     await call("--all");
     writeFileSync(path("new.ts"), "");
     expect(await call("--all")).toMatchObject({ exitCode: 0, ran: ["a"] });
+  });
+
+  describe("with files of their own", () => {
+    const FILES = {
+      "libs/a/src/a.ts": "",
+      "libs/a/src/a.spec.ts": "",
+      "package-lock.json": "",
+      "tests/harness/unused.ts": "",
+      "tests/one/one.spec.ts": 'import "../shared/load";\n// See NEWS.md.\nread("infra/README.md");',
+      "tests/one/other.spec.ts": "",
+      "tests/one/global-setup.ts": "",
+      "tests/shared/load.ts": 'start("tests/dist/shared/child.js");',
+      "tests/shared/child.ts": "",
+      "tests/shared/unused.ts": "",
+      "tests/shared/data.json": "",
+      "tests/two/two.ts": 'read(join(root, "docs", page));',
+      "tests/mutants/hunt.ts": "",
+      "infra/README.md": "",
+      "docs/page.md": "",
+      "NEWS.md": "",
+    };
+    const ALL = ["one", "two", "mutants"];
+
+    beforeEach(() => {
+      for (const [name, text] of Object.entries(FILES)) {
+        mkdirSync(dirname(path(name)), { recursive: true });
+        writeFileSync(path(name), text);
+      }
+    });
+
+    it.each([
+      ["libs/a/src/a.ts", ALL],
+      ["package-lock.json", ALL],
+      [".ci/run", ALL],
+      ["tests/harness/unused.ts", ALL],
+      ["tests/shared/data.json", ALL],
+      ["tests/one/one.spec.ts", ["one"]],
+      ["tests/one/global-setup.ts", ["one"]],
+      ["tests/shared/load.ts", ["one"]],
+      ["tests/shared/child.ts", ["one"]],
+      ["infra/README.md", ["one"]],
+      ["docs/page.md", ["two"]],
+      ["libs/a/src/a.spec.ts", ["mutants"]],
+      ["tests/one/other.spec.ts", []],
+      ["tests/shared/unused.ts", []],
+      ["NEWS.md", []],
+    ])("run again after a change of %s only if they use it: %j", async (file, ran) => {
+      declareSteps(
+        "steps_use tests/one/one.spec.ts; check one work one",
+        "steps_use tests/two; beside check two work two; join_steps",
+        "steps_use tests/mutants/hunt.ts; check mutants work mutants",
+      );
+      expect(await call("--all")).toMatchObject({ exitCode: 0, ran: ALL });
+      appendFileSync(path(file), "\n");
+      expect(await call("--all")).toMatchObject({ exitCode: 0, ran });
+    });
+
+    it("stay passed if a file changes during a later call, which leaves them out", async () => {
+      const one = "steps_use tests/one; check one work one";
+      declareSteps(one, "steps_use", "[[ ! -e change.log ]] || check b touch NEW.md");
+      await call("--all");
+      writeFileSync(path("change.log"), "");
+      expect(await call("--all")).toMatchObject({ exitCode: 1, ran: [] });
+      rmSync(path("change.log"));
+      expect(await call("--all")).toMatchObject({ exitCode: 0, ran: [] });
+    });
+
+    it("fail if an entry doesn't exist", async () => {
+      declareSteps("steps_use tests/renamed.ts", "check a work a");
+      expect(await call("--all")).toMatchObject({ exitCode: 1, ran: [] });
+    });
   });
 
   it.each([
