@@ -88,7 +88,7 @@ export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoint
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
-export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler"> {
+export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler" | "instance"> {
   readonly receive: LinkReceiver;
 }
 

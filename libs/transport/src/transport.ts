@@ -106,6 +106,25 @@ export interface PublishOptions {
 export interface SubscribeOptions {
   /** Each message goes to only one member of a queue group. */
   readonly queue?: string;
+  readonly instance?: InstanceOptions | undefined;
+}
+
+/**
+ * What an instance of a service tells its clients.
+ *
+ * - "ready": stay here.
+ * - "spread": it works, but has limits of its own, so the other instances should get their share of each client's requests.
+ * - "unready": it runs, but lacks what most requests need. Any other instance is better.
+ */
+export type InstanceState = "ready" | "spread" | "unready";
+
+/** Lets clients reach this instance of a service past its queue group. See `InstanceSubjects`. */
+export interface InstanceOptions {
+  /** The subjects of the group for which it works. They have no wildcards. */
+  readonly subjects: readonly string[];
+  readonly state: () => InstanceState;
+  /** Called for each request whose sender has left the choice of the instance to the broker. */
+  readonly sawRequestOfGroup?: ((message: InboundMessage) => void) | undefined;
 }
 
 export interface InboundMessage {
@@ -146,9 +165,9 @@ export type RequestResult =
   | { readonly kind: "not-sent"; readonly reason?: string }
   /**
    * The outcome is unknown: the request may have been received and executed. "disconnected" means that the connection
-   * broke meanwhile.
+   * broke meanwhile, and "abandoned" that `InstanceChoice` has left the receiver.
    */
-  | { readonly kind: "no-answer"; readonly why: "timeout" | "disconnected" | "closed" };
+  | { readonly kind: "no-answer"; readonly why: "timeout" | "disconnected" | "closed" | "abandoned" };
 
 export interface ServiceDefinition {
   readonly name: string;
@@ -171,6 +190,7 @@ export interface ServiceEndpoint {
   readonly takesOwnClients?: (() => boolean) | undefined;
   /** The same for their requests that need no quorum, such as serializable reads. */
   readonly takesOwnReads?: (() => boolean) | undefined;
+  readonly instance?: InstanceOptions | undefined;
   /** @param failed Counts a failed request in the statistics of discovery. `why` is shown there as the last error. */
   readonly handler: (message: InboundMessage, failed: (why: string) => void) => void;
 }

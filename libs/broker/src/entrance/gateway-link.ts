@@ -1,5 +1,6 @@
 import type { ClusterName } from "@quorate/protocol";
 import {
+  groupSubjectOf,
   LinkLayer,
   type BrokerLink,
   type Headers,
@@ -8,6 +9,7 @@ import {
   type LinkServiceDefinition,
   type LinkServiceHandle,
   type LinkEndpoint,
+  type Subscription,
 } from "@quorate/transport";
 import { brokerPermissions } from "@quorate/wire";
 import { needsQuorum } from "./lame-duck";
@@ -26,6 +28,8 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   readonly #callers = new Map<string, AnswerWriter>();
   /** The subjects that every application may call. The broker checks who calls the others. */
   readonly #open: ReadonlySet<string>;
+  /** Gets the messages to the gateway's inbox. */
+  #inboxReceiver: LinkReceiver | undefined;
 
   /** @param serving Called once the gateway serves requests on this link. */
   constructor(
@@ -53,6 +57,11 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     this.#callers.set(message.reply, answer);
     receive(message);
     return true;
+  }
+
+  override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
+    if (subject === `${this.inbox}.*.*`) this.#inboxReceiver = receive;
+    return super.subscribe(subject, queue, receive);
   }
 
   override async serve(definition: LinkServiceDefinition): Promise<LinkServiceHandle> {
@@ -88,8 +97,12 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
 
   /** A gateway without its broker reaches no member, so it takes nothing. */
   #receiverOf(subject: string, isForQuorum: () => boolean): LinkReceiver | undefined {
+    if (!this.connected) return undefined;
+    // Every application may send to an instance subject, and its sender has chosen this gateway.
+    if (subject.startsWith(`${this.inbox}.s.`))
+      return groupSubjectOf(subject) === undefined ? undefined : this.#inboxReceiver;
     const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);
-    if (!this.connected || endpoint === undefined) return undefined;
+    if (endpoint === undefined) return undefined;
     const isAllOpen = this.#open.has(endpoint.subject);
     if (isAllOpen && endpoint.takesOwnClients?.() === true) return endpoint.receive;
     const isOpen = isAllOpen || this.#open.has(subject);

@@ -9,6 +9,7 @@
  */
 import type { Clock } from "@quorate/base";
 import { decodeBatchRequest, decodeMessage, etcdserverpb, tryDecode } from "@quorate/protocol";
+import { groupSubjectOf } from "@quorate/transport";
 
 /** A client's connection, as far as it is needed here. */
 export interface ClientConnection {
@@ -31,7 +32,8 @@ const WITHDRAWN_MS = 60_000;
 const NEEDS_QUORUM = /^quorate\.[^.]+\.(?:kv|lease|lock|election|watch|event)\./;
 
 /** @param payload Without headers. */
-export function needsQuorum(subject: string, payload?: Buffer): boolean {
+export function needsQuorum(sentTo: string, payload?: Buffer): boolean {
+  const subject = groupSubjectOf(sentTo) ?? sentTo;
   if (!NEEDS_QUORUM.test(subject)) return false;
   if (payload === undefined) return true;
   if (subject.endsWith(".kv.batch"))

@@ -11,7 +11,13 @@ import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
-import { answerTo, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
+import {
+  answerTo,
+  ECHO_HEADERS,
+  type ServiceHandle,
+  type ShortWay,
+  type Transport,
+} from "@quorate/transport";
 import { ApplicationInboxes } from "./application-inboxes";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 
@@ -105,6 +111,7 @@ describe("NatsEntrance", () => {
           subject: `quorate.c.${service}.*`,
           takesOwnClients: () => !needsHelp,
           takesOwnReads: () => needsHelp,
+          instance: { subjects: [`quorate.c.${service}.put`], state: () => "ready" as const },
           handler: ({ reply, payload }) => {
             if (name === "own") received.push(payload[0]!);
             transport.publish(reply!, Buffer.concat([utf8(name), payload]));
@@ -160,6 +167,27 @@ describe("NatsEntrance", () => {
       const helped = await answerers(client, "quorate.c.kv.put");
       needsHelp = false;
       expect([helped, await answerers(client, "quorate.c.kv.put")]).toEqual([["other", "own"], ["own"]]);
+    });
+
+    it("gives a request to the gateway that its client has chosen", async () => {
+      const client = await open(settings());
+      needsHelp = true;
+      const probe = () =>
+        new Promise<string | undefined>((resolve) =>
+          client.request(
+            "quorate.c.kv.put",
+            EMPTY_BYTES,
+            { timeoutMs: 10_000, headers: ECHO_HEADERS },
+            (result) =>
+              resolve(
+                result.kind === "answer" ? result.headers?.["Quorate-Instance"]?.split(" ")[1] : undefined,
+              ),
+          ),
+        );
+      const subjects = new Set(await Promise.all(Array.from({ length: 50 }, probe)));
+      needsHelp = false;
+      const reached = await Promise.all([...subjects].map((subject) => answerers(client, subject!)));
+      expect(reached.sort()).toEqual([["other"], ["own"]]);
     });
 
     it("keeps serializable reads and the status at a gateway without a leader", async () => {

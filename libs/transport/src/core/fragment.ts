@@ -1,4 +1,5 @@
 import { crc32 } from "@quorate/base";
+import type { Headers } from "../transport";
 
 /** The header of each part of a fragmented message: `<id> <part> <total> <bytes> <crc32>[ offer]`. */
 export const FRAGMENT_HEADER = "Quorate-Fragment";
@@ -6,11 +7,17 @@ export const FRAGMENT_HEADER = "Quorate-Fragment";
 /** Every transport drops a message with these headers. So a request can ask the broker whether a subject has subscribers. */
 export const IGNORED_HEADERS = { [FRAGMENT_HEADER]: "none" } as const;
 
+export const ECHO_ID = "echo-0";
+
 /**
  * A request with these headers shows whether answers arrive. It offers a message that is too large to be kept. The transport of every
  * release answers the offer, holds no memory for it, and tells its service nothing.
  */
-export const ECHO_HEADERS = { [FRAGMENT_HEADER]: "echo-0 0 2 999999999999 0 offer" } as const;
+export const ECHO_HEADERS = { [FRAGMENT_HEADER]: `${ECHO_ID} 0 2 999999999999 0 offer` } as const;
+
+export function isEcho(headers: Headers | undefined): boolean {
+  return headers?.[FRAGMENT_HEADER] === ECHO_HEADERS[FRAGMENT_HEADER];
+}
 
 /**
  * The header of the answer to an offered first part. Its value is the fragmented message's id. The sender must send
@@ -20,6 +27,11 @@ export const ACCEPT_HEADER = "Quorate-Fragment-Accept";
 
 /** Marks the answer to an offer that has come through a service import, for which the broker has replaced the reply subject. */
 export const IMPORTED_HEADER = "Quorate-Imported";
+
+/** Returns the headers of the answer to the offer `id`, which goes to `reply`. */
+export function acceptHeaders(id: string, reply: string): Headers {
+  return { [ACCEPT_HEADER]: id, ...(reply.startsWith("_R_.") && { [IMPORTED_HEADER]: "service" }) };
+}
 
 export interface Fragment {
   /** Unique among all senders. */

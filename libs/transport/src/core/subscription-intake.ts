@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { BrokerLink, LinkMessage } from "../broker-link";
-import { ACCEPT_HEADER, decodeFragment, FRAGMENT_HEADER, IMPORTED_HEADER, type Fragment } from "./fragment";
+import { acceptHeaders, decodeFragment, FRAGMENT_HEADER, type Fragment } from "./fragment";
 import type { Reassembler, RequestRoom } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
@@ -51,9 +51,7 @@ export class SubscriptionIntake {
     const whole = this.reassembler.add(scope, fragment, message, room);
     if (whole !== undefined) return handler(whole);
     if (!fragment.offered || message.reply === undefined) return;
-    this.link.send(message.reply, EMPTY_BYTES, `${this.link.inbox}.${scope}`, {
-      [ACCEPT_HEADER]: fragment.id,
-      ...(message.reply.startsWith("_R_.") && { [IMPORTED_HEADER]: "service" }),
-    });
+    const headers = acceptHeaders(fragment.id, message.reply);
+    this.link.send(message.reply, EMPTY_BYTES, `${this.link.inbox}.${scope}`, headers);
   }
 }

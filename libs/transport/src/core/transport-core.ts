@@ -1,10 +1,11 @@
 import { EMPTY_BYTES, type Clock, type Parcel, type Scheduler } from "@quorate/base";
-import type { BrokerLink, LinkMessage, LinkServiceHandle } from "../broker-link";
+import type { BrokerLink, LinkMessage, LinkReceiver, LinkServiceHandle } from "../broker-link";
 import { headerBytesOf, NO_ROOM, serviceErrorHeaders } from "../headers";
 import { inboxOf, isAnswerSubject, isSendable } from "../subject";
 import type {
   InboundMessage,
   Inbox,
+  InstanceOptions,
   PublishOptions,
   RequestOptions,
   RequestResult,
@@ -17,6 +18,7 @@ import type {
 } from "../transport";
 import { encodeFragment, FRAGMENT_HEADER, Fragmenter } from "./fragment";
 import { announceHeld, AnswerPartServer } from "./answer-part-server";
+import { InstanceSubjects } from "./instance-subjects";
 import { Reassembler, type RequestRoom } from "./reassembler";
 import { RequestMux } from "./request-mux";
 import { SubscriptionIntake } from "./subscription-intake";
@@ -56,8 +58,8 @@ export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
  * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
  *
  * One private subscription, `<inbox>.*.*`, receives all messages to this client alone. Their last two tokens are
- * `r.<n>` for the answer to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts of a large message.
- * They have different tokens, so that a broker can allow applications to send only the last kind.
+ * `r.<n>` for the answer to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts of a large message
+ * and for instance subjects. They have different tokens, so that a broker can allow applications to send only the last kind.
  */
 export class TransportCore implements Transport {
   readonly #link: BrokerLink;
@@ -67,6 +69,7 @@ export class TransportCore implements Transport {
   readonly #requestRoom: RequestRoom | undefined;
   readonly #mux: RequestMux;
   readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
+  readonly #instanceSubjects: InstanceSubjects;
   readonly #messageBytesMax: number;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
   readonly #acceptsReply: (reply: string, subject: string) => boolean;
@@ -102,6 +105,7 @@ export class TransportCore implements Transport {
     );
     this.#acceptsReply = (reply, subject) =>
       isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
+    this.#instanceSubjects = new InstanceSubjects(link, dependencies.clock, this.#acceptsReply);
     link.attach(this.#statusChanged, (subjects) => this.#mux.answerersLost(subjects));
     this.#inbox = this.#subscribeInbox();
   }
@@ -163,11 +167,11 @@ export class TransportCore implements Transport {
     handler: (message: InboundMessage) => void,
     options?: SubscribeOptions,
   ): Subscription {
-    const { scope, intake } = this.#openIntake(handler);
-    const subscription = this.#link.subscribe(subject, options?.queue, intake.receive);
+    const { receive, close } = this.#openReceiver(handler, options?.instance);
+    const subscription = this.#link.subscribe(subject, options?.queue, receive);
     return {
       unsubscribe: () => {
-        this.#closeIntake(scope);
+        close();
         subscription.unsubscribe();
       },
     };
@@ -207,19 +211,21 @@ export class TransportCore implements Transport {
   }
 
   async serve(definition: ServiceDefinition): Promise<ServiceHandle> {
-    const scopes: string[] = [];
+    const closers: (() => void)[] = [];
     let served: LinkServiceHandle | undefined = undefined;
-    const endpoints = definition.endpoints.map(({ handler, ...endpoint }) => {
+    const endpoints = definition.endpoints.map(({ handler, instance, ...endpoint }) => {
       const failed = (why: string): void => served?.countError(endpoint.name, why);
-      const { scope, intake } = this.#openIntake((message) => handler(message, failed));
-      scopes.push(scope);
-      return { ...endpoint, receive: intake.receive };
+      const count = (handle: () => void): void =>
+        served === undefined ? handle() : served.countRequest(endpoint.name, handle);
+      const { receive, close } = this.#openReceiver((message) => handler(message, failed), instance, count);
+      closers.push(close);
+      return { ...endpoint, receive };
     });
     served = await this.#link.serve({ ...definition, endpoints, acceptsReply: this.#acceptsReply });
     return {
       stop: async () => {
         await served?.stop(); // messages that have arrived are still handled
-        for (const scope of scopes) this.#closeIntake(scope);
+        for (const close of closers) close();
       },
     };
   }
@@ -274,9 +280,35 @@ export class TransportCore implements Transport {
 
   readonly #receivePrivate = (message: LinkMessage): void => {
     const token = message.subject.slice(this.#inbox.subject.length + 1);
-    if (token.startsWith("r.")) this.#mux.receive(token, message);
-    else this.#intakes.get(token)?.receive(message);
+    if (token.startsWith("r.")) return this.#mux.receive(token, message);
+    const intake = this.#intakes.get(token);
+    if (intake === undefined) this.#instanceSubjects.receive(token, message);
+    else intake.receive(message);
   };
+
+  /**
+   * Returns the receiver for the messages of a subscription.
+   *
+   * @param count Runs the handling of a request to an instance subject, which the link doesn't count.
+   */
+  #openReceiver(
+    handler: (message: InboundMessage) => void,
+    instance: InstanceOptions | undefined,
+    count = (handle: () => void): void => handle(),
+  ): { readonly receive: LinkReceiver; readonly close: () => void } {
+    const { scope, intake } = this.#openIntake(handler);
+    if (instance === undefined) return { receive: intake.receive, close: () => this.#closeIntake(scope) };
+    const own = this.#instanceSubjects.serve(instance, (message) => count(() => intake.receive(message)));
+    return {
+      receive: (message) => {
+        if (!own.receiveFromGroup(message)) intake.receive(message);
+      },
+      close: () => {
+        own.unsubscribe();
+        this.#closeIntake(scope);
+      },
+    };
+  }
 
   #openIntake(
     handler: (message: InboundMessage) => void,

@@ -1,0 +1,82 @@
+/**
+ * Sends the requests for a queue group to an instance of its service that answers.
+ *
+ * The broker gives each request to any member of a queue group, also to one that hangs, until it drops that connection. That may take
+ * minutes. A client can't send a write again to try another member, so it must choose before it sends. It *draws* an instance: it sends
+ * a probe to the group, and whoever answers tells a subject of its own (see `InstanceSubjects`). The client stays there, *checks* the
+ * instance with a probe when answers are late, and leaves it once another one proves to be better.
+ *
+ * The broker's permissions are for single subjects, so each subject has its own choice: see `Route`.
+ */
+import type { Clock } from "@quorate/base";
+import { groupSubjectOf } from "../core/instance-subjects";
+import { inboxOf } from "../subject";
+import type { RequestResult, Transport } from "../transport";
+import type { ProberDependencies } from "./prober";
+import { Route, type InstanceRequestOptions, type RouteOptions } from "./route";
+
+export type { InstanceRequestOptions };
+
+export interface InstanceChoiceOptions extends RouteOptions, Pick<ProberDependencies, "probed"> {}
+
+export class InstanceChoice implements Pick<Transport, "request"> {
+  /** By the subject of the queue group. */
+  readonly #routes = new Map<string, Route>();
+  readonly #shared: ProberDependencies;
+  #isStopped = false;
+
+  constructor(
+    private readonly options: InstanceChoiceOptions,
+    private readonly transport: Pick<Transport, "request" | "status" | "onStatus">,
+    clock: Clock,
+  ) {
+    this.#shared = { transport, clock, reachable: new Map(), probed: options.probed };
+    // The next broker may reach other instances, and the next login may have other permissions.
+    transport.onStatus((status) => {
+      if (status === "connected") return;
+      const routes = [...this.#routes.values()];
+      this.#routes.clear();
+      this.#shared.reachable.clear();
+      for (const route of routes) route.close();
+    });
+  }
+
+  /** Like `Transport.request`, but `payload` must not change before the callback. */
+  request(
+    subject: string,
+    payload: Uint8Array,
+    options: InstanceRequestOptions,
+    callback: (result: RequestResult) => void,
+  ): void {
+    const route = this.#routeOf(subject);
+    if (route === undefined) this.transport.request(subject, payload, options, callback);
+    else route.request(payload, options, callback);
+  }
+
+  /** Finds an instance for `subject` before its first request. `done` gets what a request would, or an empty answer. */
+  prepare(subject: string, timeoutMs: number, done: (result: RequestResult) => void): void {
+    const route = this.#routeOf(subject);
+    if (route === undefined) done({ kind: "not-sent" });
+    else route.request(undefined, { timeoutMs, isWrite: false }, done);
+  }
+
+  /** Called when the broker has refused a message to `subject`. Returns true if the caller of `request` hasn't asked for that message. */
+  takesDenial(subject: string): boolean {
+    const groupSubject = groupSubjectOf(subject);
+    if (groupSubject === undefined) return this.#routes.get(subject)?.takesDenialOfGroup() === true;
+    return this.#routes.get(groupSubject)?.takesDenialOf(inboxOf(subject)) === true;
+  }
+
+  /** Sends the requests that wait and all later ones without a probe. Its answer would come after the connection was closed. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const route of this.#routes.values()) route.stop();
+  }
+
+  #routeOf(subject: string): Route | undefined {
+    if (this.transport.status !== "connected") return undefined;
+    if (!this.#routes.has(subject) && !this.#isStopped)
+      this.#routes.set(subject, new Route(subject, this.options, this.#shared));
+    return this.#routes.get(subject);
+  }
+}

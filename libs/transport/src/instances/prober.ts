@@ -1,0 +1,122 @@
+import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
+import { ECHO_HEADERS } from "../core/fragment";
+import { instanceIn, type ToldInstance } from "../core/instance-subjects";
+import { inboxOf } from "../subject";
+import type { Headers, RequestResult, Transport } from "../transport";
+
+export interface ProberDependencies {
+  readonly transport: Pick<Transport, "request">;
+  readonly clock: Clock;
+  /** Whether this connection may send to the inbox of an instance, and when that was learned. The probers of all subjects share it. */
+  readonly reachable: Map<string, { readonly isReachable: boolean; readonly at: Instant }>;
+  /** Called for each probe that is answered or denied. */
+  readonly probed?: ((headers: Headers | undefined) => void) | undefined;
+}
+
+/** Gets the results of draws. An instance's id is its inbox. */
+export interface DrawListener {
+  readonly found: (id: string, told: ToldInstance, sentAt: Instant) => void;
+  /** An instance has answered that only the subject of the group leads to. */
+  readonly foundGroup: (sentAt: Instant) => void;
+  readonly unreachable: (id: string) => void;
+  /** A request would have met the same end, so it needn't wait. */
+  readonly failed: (result: RequestResult) => void;
+}
+
+/** On a slow link, even a late answer counts. */
+const TIMEOUT_MS = 30_000;
+/** After this time, the client tests again whether an inbox can be reached. */
+const REACHABLE_MS = 60_000;
+
+/**
+ * Sends the probes for one subject of a queue group. No service sees them, and the transport of every release answers them.
+ *
+ * A user's permissions, an import or a leaf node may keep messages from an inbox. So an instance counts as found only when a probe to its
+ * own subject has been answered.
+ */
+export class Prober {
+  /** The instances whose own subject is being tested, with the number of draws that were sent before that test. */
+  readonly #tested = new Map<string, number>();
+  #draws = 0;
+  #openDraws = 0;
+  #isClosed = false;
+
+  constructor(
+    private readonly groupSubject: string,
+    private readonly listener: DrawListener,
+    private readonly dependencies: ProberDependencies,
+  ) {}
+
+  /** Lets the broker pick an instance. */
+  draw(): void {
+    const [number, sentAt] = [(this.#draws += 1), this.dependencies.clock.now()];
+    this.#openDraws += 1;
+    this.probe(this.groupSubject, (result) => {
+      this.#openDraws = Math.max(0, this.#openDraws - 1);
+      if (result.kind === "answer") this.#drawn(instanceIn(result.headers), number, sentAt);
+      else if (result.kind === "no-responders") this.listener.failed(result);
+      else if (result.kind === "not-sent" || result.why !== "timeout")
+        this.listener.failed({ kind: "not-sent" });
+    });
+  }
+
+  probe(subject: string, done: (result: RequestResult) => void): void {
+    const { transport, probed } = this.dependencies;
+    transport.request(subject, EMPTY_BYTES, { timeoutMs: TIMEOUT_MS, headers: ECHO_HEADERS }, (result) => {
+      if (this.#isClosed) return;
+      if (result.kind === "answer") probed?.(result.headers);
+      done(result);
+    });
+  }
+
+  /** Called when the broker has denied the subject of the group. Returns true if a draw may have caused that. */
+  takesDenial(): boolean {
+    if (this.#openDraws === 0) return false;
+    this.#openDraws -= 1;
+    this.dependencies.probed?.(undefined);
+    return true;
+  }
+
+  isTesting(id: string): boolean {
+    return this.#tested.has(id);
+  }
+
+  noteUnreachable(id: string): void {
+    this.#tested.delete(id);
+    this.dependencies.reachable.set(id, { isReachable: false, at: this.dependencies.clock.now() });
+    this.listener.unreachable(id);
+  }
+
+  /** Ignores the answers that are still to come. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  #drawn(told: ToldInstance | undefined, number: number, sentAt: Instant): void {
+    if (told === undefined) return this.listener.foundGroup(sentAt);
+    const { reachable, clock } = this.dependencies;
+    for (const [id, { at }] of reachable) if (clock.now() - at >= REACHABLE_MS) reachable.delete(id);
+    const id = inboxOf(told.subject);
+    const isReachable = reachable.get(id)?.isReachable;
+    if (isReachable === true) return this.listener.found(id, told, sentAt);
+    if (isReachable === false) return this.listener.foundGroup(sentAt);
+    const testedAfter = this.#tested.get(id);
+    if (testedAfter === undefined) this.#test(id, told.subject);
+    // Messages keep their order. So the test was dropped if its instance answers a later draw first.
+    else if (number > testedAfter) this.noteUnreachable(id);
+  }
+
+  #test(id: string, subject: string): void {
+    const { reachable, clock } = this.dependencies;
+    const sentAt = clock.now();
+    this.#tested.set(id, this.#draws);
+    this.probe(subject, (result) => {
+      this.#tested.delete(id);
+      if (result.kind === "no-responders") return this.noteUnreachable(id);
+      const told = result.kind === "answer" ? instanceIn(result.headers) : undefined;
+      if (told === undefined) return;
+      reachable.set(id, { isReachable: true, at: clock.now() });
+      this.listener.found(id, told, sentAt);
+    });
+  }
+}
