@@ -1,6 +1,8 @@
 import { utf8 } from "@quorate/base";
 import { etcdserverpb, v3lockpb, wireId } from "@quorate/protocol";
 import { LoneMember } from "../../libs/raft/testing/lone-member";
+import { NodeQueries } from "../../services/kv-gateway/src/routing/node-queries";
+import { SilentMembers } from "../../services/kv-gateway/src/routing/silent-members";
 import { NewestRevision } from "../../services/kv-gateway/src/routing/newest-revision";
 import { Proposer } from "../../services/kv-gateway/src/routing/proposer";
 import { ReadTargets } from "../../services/kv-gateway/src/routing/read-targets";
@@ -106,6 +108,7 @@ describe("writes through a gateway", () => {
           directory,
           tracker,
           time,
+          new SilentMembers(new NodeQueries(transport, subjects)),
         ),
       },
     );

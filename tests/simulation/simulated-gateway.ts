@@ -88,9 +88,10 @@ export class SimulatedGateway {
     const gateway = this.#gateway;
     const { transport, subjects } = this.dependencies;
     const methods = natsMethods(gateway, gateway.login, DEFAULTS.maxRequestBytes);
-    const takesOwnClients = (): boolean => !gateway.needsHelp;
+    const own = { takesOwnClients: () => !gateway.needsHelp, state: () => gateway.state() };
     gateway.start();
-    await new NatsApi(transport, {}, subjects, methods, () => undefined, { takesOwnClients }).start();
+    gateway.leaderContact.start();
+    await new NatsApi(transport, {}, subjects, methods, () => undefined, own).start();
   }
 
   write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {

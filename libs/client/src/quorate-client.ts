@@ -32,8 +32,7 @@ import {
   type SharedConnectionOptions,
 } from "./connection/connect";
 import { checkConnectOptions } from "./connection/connect-options";
-import { AnswerCheck } from "./connection/answer-check";
-import { PingAfterSilence } from "./connection/ping-after-silence";
+import { ServiceRequests } from "./connection/service-requests";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
 import { clientClosed, invalidArgument, QuorateError } from "./errors";
@@ -307,11 +306,10 @@ export class QuorateClient implements AsyncDisposable {
       // The errors of the broker come from libraries that the services use, too.
       throw error instanceof Error ? withJson(error) : error;
     }
-    const { cluster, denials, ...connected } = found;
+    const { cluster, ...connected } = found;
     const { transport } = connected;
     const clock = dependencies.clock ?? systemClock;
-    const pinged = new PingAfterSilence(denials.guard(transport), transport, clock);
-    const requests = new AnswerCheck(pinged, found, new PublicSubjects(parseClusterName(cluster)), clock);
+    const requests = new ServiceRequests(found, new PublicSubjects(parseClusterName(cluster)), clock);
     // A client that may not send its password learns that, and what to do, from its first call.
     const mayCall = options.credentials === undefined || found.secrecy() === undefined;
     if (options.checkCluster !== false && mayCall) await requests.warnIfSilent();
@@ -321,7 +319,6 @@ export class QuorateClient implements AsyncDisposable {
       { ...dependencies, ...connected, requests },
       async () => {
         requests.stopChecking();
-        pinged.stopChecking();
         await transport[Symbol.asyncDispose]();
       },
     );

@@ -134,6 +134,6 @@ export class PolicyBench {
     const broker = () => ({ name: `broker-${at}`, version: "", address: `${at}` });
     const transport = Object.assign(member.network.connect("client"), { broker });
     this.connections.push(transport);
-    return { transport, isPrivate: () => true };
+    return { transport, checks: transport, isPrivate: () => true };
   }
 }

@@ -219,6 +219,8 @@ export interface GatewayFacts {
   readonly security?: GatewaySecurity | undefined;
   /** The addresses at which applications reach the broker that this gateway's member runs. Missing from earlier builds. */
   readonly ownBrokerUrls?: readonly string[] | undefined;
+  /** Some of the applications whose client library can't choose a gateway. Missing for a gateway that none can choose. */
+  readonly queueGroupClients?: readonly string[] | undefined;
 }
 
 /** How the process of a gateway is protected. */

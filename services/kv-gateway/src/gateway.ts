@@ -3,7 +3,7 @@ import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { newTokenProvider, type TokenProvider, type TokenDependencies } from "@quorate/tokens";
 import { contained, ClientMemory, type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
-import type { Subscription, Transport } from "@quorate/transport";
+import type { InstanceState, Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { listEntriesMax } from "@quorate/protocol";
@@ -27,6 +27,7 @@ import { ApiCalls } from "./api/api-calls";
 import { Deletions } from "./api/recipes/deletions";
 import { RecipeCalls } from "./api/recipes/recipe-calls";
 import { RecipeStore, type RecipeStoreDependencies } from "./api/recipes/recipe-store";
+import type { LeaderContact } from "./routing/leader-contact";
 import type { LeaderTracker } from "./routing/leader-tracker";
 import type { MemberDirectory } from "./routing/member-directory";
 import type { NodeQueries } from "./routing/node-queries";
@@ -293,6 +294,10 @@ export class Gateway {
     return this.#routing.tracker;
   }
 
+  get leaderContact(): LeaderContact {
+    return this.#routing.leaderContact;
+  }
+
   get directory(): MemberDirectory {
     return this.#routing.directory;
   }
@@ -319,9 +324,18 @@ export class Gateway {
 
   /** True if it may refuse or delay calls that the gateway of another member would take. */
   get needsHelp(): boolean {
-    const { directory, tracker, isFilling } = this.#routing;
-    const isLimited = isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
-    return (isLimited || tracker.leader === undefined) && directory.all.length > 1;
+    const { directory, tracker } = this.#routing;
+    return (this.#isLimited || tracker.leader === undefined) && directory.all.length > 1;
+  }
+
+  /** What it tells the clients that choose a gateway. */
+  state(): InstanceState {
+    if (this.leaderContact.isLost) return "unready";
+    return this.#isLimited ? "spread" : "ready";
+  }
+
+  get #isLimited(): boolean {
+    return this.#routing.isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
   }
 
   /** False if the other members may be cut off. Their gateways then stay in the queue group for a while, but answer nothing. */

@@ -42,6 +42,7 @@ import { loadThread } from "./threads/load-thread";
 import { bundledPage } from "./front/http/page-code";
 import type { CertificateFiles } from "./monitoring/certificates";
 import { type InspectionDependencies, startInspection } from "./monitoring/start-inspection";
+import { QueueGroupClients } from "./monitoring/queue-group-clients";
 import { LimitCounters } from "./middleware/limits/limit-counters";
 import { metered, CallMeters } from "./middleware/metrics/call-meters";
 import { natsMethods } from "./front/nats/api-methods";
@@ -102,6 +103,8 @@ const CONNECTION = { service: "kv-gateway", role: "gateway" } as const;
 const IDLE_CHECK_MS = 10;
 /** Additional time for the last answers to reach gRPC clients. */
 const LAST_ANSWERS_MS = 200;
+/** Requests that are on their way to this gateway's own subjects learn in this time that they were not carried out. */
+const LAST_REQUESTS_MS = 100;
 
 /**
  * Starts a gateway with its gRPC, HTTP and NATS servers.
@@ -199,6 +202,7 @@ async function startAudited(
     },
   );
   gateway.start();
+  if (environment.offerNote === undefined) gateway.leaderContact.start();
   gateway.tracker.onChange(() => {
     const { leader } = gateway.tracker;
     logger.info("leader changed", { leader: leader?.member, term: leader?.term });
@@ -272,7 +276,10 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
   using starting = new DisposableStack();
   if (parts.followsHome === true) starting.use(new HomeSearch(options, gateway, systemClock, logger));
-  const { namedMetrics } = starting.use(await startInspection(options, { ...parts, registry }));
+  const queueGroupClients = new QueueGroupClients(systemClock);
+  const { namedMetrics } = starting.use(
+    await startInspection(options, { ...parts, registry, queueGroupClients }),
+  );
   const servesJson = options.enableGrpcGateway === "true";
   const api = httpApi(
     { messageBytesMax, servesJson },
@@ -324,7 +331,12 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       call: metered(entry.call, meters.ofNats(entry.service, entry.method, entry.rpc)),
     })),
     failed,
-    { takesOwnClients: () => !gateway.needsHelp, takesOwnReads: () => !gateway.knowsLeader },
+    {
+      takesOwnClients: () => !gateway.needsHelp,
+      takesOwnReads: () => !gateway.knowsLeader,
+      state: () => gateway.state(),
+      sawRequestOfGroup: queueGroupClients.saw,
+    },
   );
   await natsApi.start().catch(async (error: unknown) => {
     await ports.stop(0);
@@ -360,7 +372,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     gateway.watch.close(); // watch streams would never end by themselves
     const serversStopped = ports.stop(options.shutdownGraceMs + LAST_ANSWERS_MS);
     await natsApi.stop();
-    await idleOrLate(gateway, options.shutdownGraceMs);
+    await Promise.all([idleOrLate(gateway, options.shutdownGraceMs), pause(LAST_REQUESTS_MS)]);
     gateway.close();
     await serversStopped;
     await audit?.close();

@@ -22,6 +22,7 @@ import {
   isSendable,
   publishPayload,
   type InboundMessage,
+  type InstanceOptions,
   type ServiceHandle,
   type Subscription,
   takesParts,
@@ -270,7 +271,10 @@ export class Fanout {
     const { transport, subjects, clock } = this.dependencies;
     const { source } = this.options;
     this.#subscriptions = [
-      transport.subscribe(subjects.watchOpen, (message) => this.#open(message, false), { queue: QUEUE }),
+      transport.subscribe(subjects.watchOpen, (message) => this.#open(message, false), {
+        queue: QUEUE,
+        instance: this.#instanceFor(subjects.watchOpen),
+      }),
       transport.subscribe(subjects.watchOpenAt(source), (message) => this.#open(message, false)),
       transport.subscribe(subjects.watchControl(source), (message) => this.#control(message, false)),
       transport.subscribe(
@@ -296,6 +300,7 @@ export class Fanout {
         {
           name: "create",
           subject: subjects.api("watch", "create"),
+          instance: this.#instanceFor(subjects.api("watch", "create")),
           handler: this.#contained((message) => this.#open(message, true)),
         },
       ],
@@ -314,6 +319,11 @@ export class Fanout {
     this.#mailbox.close();
     this.#keepHistoryFrom(undefined);
     await this.#service?.stop();
+  }
+
+  /** Each stream stays with its fan-out, so a client opens the next one elsewhere. */
+  #instanceFor(subject: string): InstanceOptions {
+    return { subjects: [subject], state: () => (this.isFed ? "spread" : "unready") };
   }
 
   #keepHistoryFrom(revision: Revision | undefined): void {

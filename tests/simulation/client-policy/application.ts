@@ -1,8 +1,9 @@
 import { binaryString, randomInteger, textOf } from "@quorate/base";
-import { decodeBatchRequest } from "@quorate/protocol";
-import type { Transport } from "@quorate/transport";
+import { decodeBatchRequest, parseClusterName, PublicSubjects } from "@quorate/protocol";
+import { groupSubjectOf, InstanceChoice, isEcho, type Transport } from "@quorate/transport";
 import { BrokerPings } from "@quorate/transport-nats";
-import { PingAfterSilence } from "../../../libs/client/src/connection/ping-after-silence";
+import { Denials } from "../../../libs/client/src/connection/denials";
+import { ServiceRequests } from "../../../libs/client/src/connection/service-requests";
 import { QuorateError } from "../../../libs/client/src/errors";
 import { BrokerChoice, type BrokerConnection } from "../../../libs/client/src/policy/broker-choice";
 import { QuorateClient } from "../../../libs/client/src/quorate-client";
@@ -28,9 +29,14 @@ export class Application {
   readonly errors: unknown[] = [];
   /** The acknowledged put that was called last. */
   lastPut = { calledAt: 0, revision: 0 };
-  waitingCalls = 0;
+  /** The calls that have not ended. A contended one also waits for other clients. */
+  readonly waitingCalls = new Set<{ readonly since: number; readonly isContended: boolean }>();
+  /** When the last call ended without success. A transaction that others have overtaken too often doesn't count. */
+  failedAt = -Infinity;
   /** Counts the calls in batches that equal an earlier one, and all other requests. */
   furtherRequests = 0;
+  /** Counts the probes, which no service sees. */
+  probes = 0;
   readonly #sent = new Set<string>();
   readonly #connections: Transport[] = [];
   readonly #choice: BrokerChoice;
@@ -53,7 +59,8 @@ export class Application {
     };
     const choice = (this.#choice = new BrokerChoice(this.#adopt(world.connect(first)), brokers, clock));
     const { transport } = choice;
-    const requests = new PingAfterSilence(transport, transport, clock);
+    const connected = { transport, inboxPrefix: "_INBOX", denials: new Denials(undefined) };
+    const requests = new ServiceRequests(connected, new PublicSubjects(parseClusterName("sim")), clock);
     const randomId = (): bigint => (BigInt(prng.next()) << 32n) | BigInt(prng.next());
     this.client = new QuorateClient(
       { cluster: "sim" },
@@ -93,7 +100,7 @@ export class Application {
   }
 
   resetFurtherRequests(): void {
-    this.furtherRequests = 0;
+    this.furtherRequests = this.probes = 0;
     this.#sent.clear();
   }
 
@@ -122,9 +129,10 @@ export class Application {
     const done = this.client.transact(async (tx) => {
       tx.put(key, `${Number.parseInt((await tx.get(key))?.text ?? "0") + 1} ${name}`);
     });
-    void this.#outcomeOf(done.then(() => ({ kind: "ok" as const }))).then(({ kind }) =>
-      this.increments.set(name, kind),
-    );
+    void this.#outcomeOf(
+      done.then(() => ({ kind: "ok" as const })),
+      true,
+    ).then(({ kind }) => this.increments.set(name, kind));
   }
 
   /** The calls of a program overlap, so each is a client of its own in the history. */
@@ -133,8 +141,9 @@ export class Application {
     void this.#outcomeOf(call()).then(end);
   }
 
-  async #outcomeOf<T>(call: Promise<T>): Promise<T | Exclude<Outcome, { kind: "ok" }>> {
-    this.waitingCalls += 1;
+  async #outcomeOf<T>(call: Promise<T>, isContended = false): Promise<T | Exclude<Outcome, { kind: "ok" }>> {
+    const waiting = { since: this.world.now, isContended };
+    this.waitingCalls.add(waiting);
     try {
       return await call;
     } catch (error) {
@@ -142,9 +151,10 @@ export class Application {
       const isExpected =
         error instanceof QuorateError && ["UNAVAILABLE", "DEADLINE_EXCEEDED", "ABORTED"].includes(code);
       if (!isExpected) this.errors.push(error);
+      if (code !== "ABORTED") this.failedAt = this.world.now;
       return { kind: outcome === "definite" ? "refused" : "unknown", code };
     } finally {
-      this.waitingCalls -= 1;
+      this.waitingCalls.delete(waiting);
     }
   }
 
@@ -156,15 +166,17 @@ export class Application {
   #adopt(transport: Transport): BrokerConnection {
     this.#connections.push(transport);
     const request = transport.request.bind(transport);
-    transport.request = (subject, payload, ...rest) => {
-      if (!subject.endsWith(".batch")) this.furtherRequests += 1;
+    transport.request = (subject, payload, options, callback) => {
+      if (isEcho(options.headers)) this.probes += 1;
+      else if (!(groupSubjectOf(subject) ?? subject).endsWith(".batch")) this.furtherRequests += 1;
       else
         for (const call of decodeBatchRequest(payload).map(({ bytes }) => binaryString(bytes)))
           if (this.#sent.has(call)) this.furtherRequests += 1;
           else this.#sent.add(call);
-      request(subject, payload, ...rest);
+      request(subject, payload, options, callback);
     };
-    const connection = { transport, isPrivate: () => true };
+    const checks = new InstanceChoice({}, transport, this.world.cluster.time);
+    const connection = { transport, checks, isPrivate: () => true };
     const pings = new BrokerPings({}, this.world.cluster.time);
     const pinged = {
       isConnected: () => transport.status === "connected",

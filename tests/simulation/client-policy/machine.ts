@@ -10,11 +10,16 @@ import type { SmallCluster } from "../small-cluster";
 export const GATEWAY_TIMEOUT_MS = 7000;
 const NO_ENDS = { receiving: () => undefined, sending: () => undefined, isEnd: () => false };
 
-/** A `quorate member`: a raft-node, a gateway, a fan-out and a broker, which crash and pause together. */
+export const SERVICES = ["gateway", "fan-out", "raft-node"] as const;
+export type Service = (typeof SERVICES)[number];
+
+/** A raft-node, a gateway, a fan-out and a broker. They crash together, and pause together or alone. */
 export class Machine {
   /** Until then, its broker neither forwards messages nor answers pings. */
   pausedUntil = 0;
-  #process!: PausableProcess;
+  /** Until then, a service gets and sends no message. */
+  readonly silentUntil: Record<Service, number> = { gateway: 0, "fan-out": 0, "raft-node": 0 };
+  #processes!: Record<Exclude<Service, "raft-node">, PausableProcess>;
   #endpoints: ServiceEndpoint[] = [];
 
   constructor(
@@ -33,12 +38,18 @@ export class Machine {
     return this.member.node?.status().leader === this.member.id;
   }
 
+  /** The name of a service in the network. */
+  nameOf(service: Service): string {
+    return service === "raft-node" ? this.name : `${this.name} ${service}`;
+  }
+
   endpointOf(subject: string): ServiceEndpoint | undefined {
     return this.#endpoints.find((endpoint) => subjectMatches(endpoint.subject, subject));
   }
 
   crash(): void {
-    this.#process.kill();
+    for (const process of Object.values(this.#processes)) process.kill();
+    for (const service of ["gateway", "fan-out"] as const) this.cluster.network.crash(this.nameOf(service));
     this.#endpoints = [];
     this.member.crash(true);
   }
@@ -49,36 +60,46 @@ export class Machine {
   }
 
   pause(ms: number): void {
+    this.pausedUntil = this.cluster.time.now() + ms;
+    for (const service of SERVICES) this.silence(service, ms);
+  }
+
+  silence(service: Service, ms: number): void {
     const { time } = this.cluster;
-    this.pausedUntil = time.now() + ms;
-    this.member.pause();
-    this.#process.pause();
-    time.setTimer(ms, () => {
-      this.member.resume();
-      this.#process.resume();
-    });
+    const process = service === "raft-node" ? this.member : this.#processes[service];
+    this.silentUntil[service] = time.now() + ms;
+    process.pause();
+    time.setTimer(ms, () => process.resume());
   }
 
   #startServices(): void {
     const { member: home, name, prng } = this;
     const { subjects } = this.cluster;
-    const time = (this.#process = new PausableProcess(new ProcessClock(this.cluster.time), NO_ENDS));
-    const network = { connect: () => this.#connect(), crash: () => undefined };
+    const newProcess = (): PausableProcess =>
+      new PausableProcess(new ProcessClock(this.cluster.time), NO_ENDS);
+    const processes = (this.#processes = { gateway: newProcess(), "fan-out": newProcess() });
+    const network = { connect: () => this.#connect("fan-out"), crash: () => undefined };
     const fanout = { name, windowBytesMax: 100_000, historyChunkBytes: 10_000 };
-    new SimulatedFanout(fanout, { time, prng, network, subjects, home }).start();
+    new SimulatedFanout(fanout, { time: processes["fan-out"], prng, network, subjects, home }).start();
     const routing = { homeMember: home.id, readPreference: "auto" } as const;
     const gateway = { id: BigInt(prng.next()) + 2n, timeoutMs: GATEWAY_TIMEOUT_MS, routing };
-    void new SimulatedGateway(gateway, { time, subjects, transport: this.#connect() }).serveNats();
+    const transport = this.#connect("gateway");
+    void new SimulatedGateway(gateway, { time: processes.gateway, subjects, transport }).serveNats();
   }
 
   /** Its services also listen below the machine's name, so that a client's broker can choose the member of a queue group. */
-  #connect(): Transport {
-    const transport = this.#process.over(this.cluster.network.connect(this.name));
+  #connect(service: Exclude<Service, "raft-node">): Transport {
+    const transport = this.#processes[service].over(this.cluster.network.connect(this.nameOf(service)));
     const serve = transport.serve.bind(transport);
-    transport.serve = (service) => {
-      this.#endpoints.push(...service.endpoints);
-      const own = service.endpoints.map((one) => ({ ...one, subject: `${this.name}.${one.subject}` }));
-      return serve({ ...service, endpoints: [...service.endpoints, ...own] });
+    const below = (subject: string): string => `${this.name}.${subject}`;
+    transport.serve = (definition) => {
+      this.#endpoints.push(...definition.endpoints);
+      const own = definition.endpoints.map(({ subject, instance, ...rest }) => ({
+        ...rest,
+        subject: below(subject),
+        instance: instance && { ...instance, subjects: instance.subjects.map(below) },
+      }));
+      return serve({ ...definition, endpoints: [...definition.endpoints, ...own] });
     };
     return transport;
   }

@@ -8,7 +8,7 @@ import { SEARCH_LIMITS } from "../../checkers/linearizability/check-linearizable
 import { EMPTY_RUN } from "../../checkers/recorded-run";
 import { HistoryViolation } from "../../checkers/violation";
 import { Application, COUNTERS, KEYS } from "./application";
-import { GATEWAY_TIMEOUT_MS, type Machine } from "./machine";
+import { GATEWAY_TIMEOUT_MS, type Machine, type Service } from "./machine";
 import { World } from "./world";
 
 /** The shortest and the longest time of each fault. A partition may outlast a lease. */
@@ -23,11 +23,22 @@ const FAULT_MS = {
 } satisfies Record<string, [number, number]>;
 type Fault = keyof typeof FAULT_MS;
 const FAULTS = Object.keys(FAULT_MS) as Fault[];
+/** The faults of one process among separate services. They outlast a lease. */
+const SERVICE_FAULTS = ["gateway", "fan-out", "raft-node", "lone gateway"] satisfies (
+  Service | "lone gateway"
+)[];
+const SERVICE_FAULT_MS = 14_000;
+/** So long after the fault of one process, no call may fail or wait any more. */
+const WORKS_AGAIN_MS = 4000;
+/** A call or an event that takes longer counts as waiting. */
+const PROMPT_MS = 1000;
 const FAULTS_OF_A_SEED = 3;
 const STALLED_CALLS = 200;
 const WRITES_AGAIN_MS = 3000;
 /** In each second of a stall: health checks, the heartbeats and opens of two watches, renewals, and the trials of the lanes. */
 const FURTHER_REQUESTS_MAX = 15;
+/** In each second of a stall, for all subjects and brokers together. */
+const PROBES_MAX = 40;
 
 /** Plays a seed. @throws {Error} With all that has happened. */
 export async function runClients(seed: number): Promise<void> {
@@ -66,11 +77,13 @@ class Run {
     );
     let isOver = false;
     for (const application of applications) application.work(() => isOver);
-    for (let count = 0; count < FAULTS_OF_A_SEED; count += 1)
-      await this.#withLeases(randomPick(prng, FAULTS));
+    for (let count = 0; count < FAULTS_OF_A_SEED; count += 1) {
+      await this.#withLeases(() => this.#play(randomPick(prng, FAULTS)));
+      if (world.isApart) await this.#withLeases(() => this.#playAtService(randomPick(prng, SERVICE_FAULTS)));
+    }
     isOver = true;
     const haveEnded = await world.until(
-      () => applications.every(({ waitingCalls }) => waitingCalls === 0),
+      () => applications.every(({ waitingCalls }) => waitingCalls.size === 0),
       30_000,
     );
     check(haveEnded, "a call never ends");
@@ -96,25 +109,50 @@ class Run {
   }
 
   /** Plays a fault at any moment between two renewals. */
-  async #withLeases(fault: Fault): Promise<void> {
+  async #withLeases(play: () => Promise<{ readonly mayCostLeases: boolean }>): Promise<void> {
     const { world } = this;
     const leases = await this.#settled(Promise.all(this.#applications.map(({ client }) => client.lease(10))));
     await world.pass(randomInteger(world.prng, 0, 3400));
-    const ms = randomInteger(world.prng, ...FAULT_MS[fault]);
-    await this.#play(fault, ms);
+    const { mayCostLeases } = await play();
     world.note("the fault is over");
     await this.#expectWrites(() => false);
     await world.pass(3000);
-    // A renewal may wait a third of the TTL, so two lost messages in a row can cost the lease.
-    const mayBeLost = fault === "message loss" || (stopsAll(fault) && ms > 3000);
     for (const [at, { lost }] of leases.entries())
-      check(mayBeLost || !lost.aborted, `c${at + 1}: ${String(lost.reason)}`);
+      check(mayCostLeases || !lost.aborted, `c${at + 1}: ${String(lost.reason)}`);
     await this.#settled(Promise.all(leases.map((lease) => lease.revoke())));
   }
 
-  async #play(fault: Fault, ms: number): Promise<void> {
+  /** Each client must then work as if nothing had happened, although the fault goes on. */
+  async #playAtService(fault: (typeof SERVICE_FAULTS)[number]): Promise<{ mayCostLeases: false }> {
+    const { world } = this;
+    const [machine, since] = [randomPick(world.prng, world.machines), world.now];
+    world.note(`${fault} of ${machine.name}${machine.leads ? " (leader)" : ""} fails`);
+    if (fault === "lone gateway") world.cutGatewayOff(machine);
+    else world.silence(machine, fault, SERVICE_FAULT_MS);
+    const isElecting = fault === "raft-node" && machine.leads;
+    // An election may take several rounds, and nothing in the client can shorten that.
+    if (isElecting) await this.#expectWrites((one) => one === machine);
+    const worksAt = isElecting ? world.now + WORKS_AGAIN_MS - PROMPT_MS : since + WORKS_AGAIN_MS;
+    await world.pass(worksAt - PROMPT_MS - world.now);
+    while (world.now + PROMPT_MS < since + SERVICE_FAULT_MS) {
+      const written = this.#applications.map(({ lastPut }) => lastPut.revision);
+      await world.pass(PROMPT_MS);
+      for (const [at, { name, failedAt, waitingCalls, events }] of this.#applications.entries()) {
+        check(failedAt <= worksAt, `a call of ${name} fails`);
+        for (const { since: begunAt, isContended } of waitingCalls)
+          check(world.now - begunAt <= (isContended ? WORKS_AGAIN_MS : PROMPT_MS), `a call of ${name} waits`);
+        check(events.at(-1)!.revision >= written[at]!, `the watch of ${name} waits`);
+      }
+    }
+    await world.pass(since + SERVICE_FAULT_MS - world.now);
+    world.cutGatewayOff(undefined);
+    return { mayCostLeases: false };
+  }
+
+  async #play(fault: Fault): Promise<{ mayCostLeases: boolean }> {
     const { world } = this;
     const { machines, prng, cluster } = world;
+    const ms = randomInteger(prng, ...FAULT_MS[fault]);
     const minority = this.#drawMinority();
     const noticedAfterMs = randomPick(prng, [200, 6000]); // a reset of the route, or its unanswered pings
     const isTotal = stopsAll(fault);
@@ -149,6 +187,8 @@ class Run {
     if (fault === "partition" || fault === "crash")
       for (const [at, { name, events }] of this.#applications.entries())
         check(events.at(-1)!.revision >= written[at]!, `the watch of ${name} has not moved along`);
+    // A renewal may wait a third of the TTL, so two lost messages in a row can cost the lease.
+    return { mayCostLeases: fault === "message loss" || (isTotal && ms > 3000) };
   }
 
   #drawMinority(): Machine[] {
@@ -187,12 +227,14 @@ class Run {
     busy.burst(STALLED_CALLS, 0); // by now, its gateway may know that it has no leader
     await world.pass(1000);
     world.note(
-      `further requests: ${this.#applications.map(({ furtherRequests }) => furtherRequests).join()}`,
+      `further requests and probes: ${this.#applications.map((one) => `${one.furtherRequests}+${one.probes}`).join()}`,
     );
     // A gateway gives up on a read after its own timeout, and the client then repeats it.
     const allowed = (FURTHER_REQUESTS_MAX * ms) / 1000 + Math.floor(ms / GATEWAY_TIMEOUT_MS) * STALLED_CALLS;
-    for (const { name, furtherRequests } of this.#applications)
+    for (const { name, furtherRequests, probes } of this.#applications) {
       check(furtherRequests <= allowed, `${name} sends too many requests`);
+      check(probes <= (PROBES_MAX * ms) / 1000, `${name} sends too many probes`);
+    }
   }
 
   #log(): Change[] {

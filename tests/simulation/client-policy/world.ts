@@ -2,17 +2,22 @@ import { pause, randomInteger, randomPick, seededPrng, type Prng } from "@quorat
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import { SmallCluster } from "../small-cluster";
-import { Machine } from "./machine";
+import { Machine, SERVICES, type Service } from "./machine";
 
 /** Promises continue only between two steps, so each `await` of a client may cost this much. */
 const STEP_MS = 5;
 const DIAL_TIMEOUT_MS = 2000;
 
-interface Connection {
+/** A service or a client. */
+interface End {
   /** In the network. */
   readonly name: string;
-  readonly transport: Transport;
+  readonly service?: Service;
   home: Machine;
+}
+
+interface Connection extends End {
+  readonly transport: Transport;
 }
 
 /** The machines of one seed, and their brokers. A client can dial every broker, but reaches only what its broker reaches. */
@@ -20,15 +25,20 @@ export class World {
   readonly prng: Prng;
   readonly cluster: SmallCluster;
   readonly machines: readonly Machine[];
+  /** True if each service is a process of its own. A broker then gives a request to any member of a queue group. */
+  readonly isApart: boolean;
   /** All that has happened, for the report of a failure. */
   readonly story: string[] = [];
   readonly #connections: Connection[] = [];
   #sideOf: (machine: Machine) => unknown = () => 0;
   /** Until the brokers notice a partition, they send messages into it. */
   #isNoticed = false;
+  /** Its gateway reaches the clients, but no raft-node. */
+  #withLoneGateway: Machine | undefined;
 
   constructor(seed: number) {
     this.prng = seededPrng(seed * 0x1_0000 + 1);
+    this.isApart = seed % 2 === 1;
     const incoming = [11n, 12n, 13n, 14n, 15n].slice(0, randomPick(this.prng, [3, 5])) as MemberId[];
     const configuration = { incoming, outgoing: [], learners: [] };
     const sizes = { cacheBytesMax: 1_000_000, snapshotChunkBytes: 100_000, state: {} };
@@ -74,6 +84,18 @@ export class World {
     this.#updateRoutes();
   }
 
+  /** No broker ever notices it. */
+  silence(machine: Machine, service: Service, ms: number): void {
+    machine.silence(service, ms);
+    this.#updateRoutes();
+  }
+
+  /** Cuts a gateway off from all raft-nodes, unnoticed. `undefined` ends that. */
+  cutGatewayOff(machine: Machine | undefined): void {
+    this.#withLoneGateway = machine;
+    this.#updateRoutes();
+  }
+
   /** Its clients reconnect to any other broker, as a NATS connection does by itself. */
   crash(machine: Machine): void {
     const { network, time } = this.cluster;
@@ -110,7 +132,8 @@ export class World {
 
   /** A gateway takes the calls of its own broker's clients if it can. Otherwise any member of the queue group gets them. */
   #route(home: Machine, subject: string): string {
-    if (home.endpointOf(subject)?.takesOwnClients?.() === true) return `${home.name}.${subject}`;
+    const takesIt = !this.isApart && home.endpointOf(subject)?.takesOwnClients?.() === true;
+    if (takesIt) return `${home.name}.${subject}`;
     const group = this.machines.filter((one) => one.endpointOf(subject) && !this.#isHidden(home, one));
     return group.length === 0 ? subject : `${randomPick(this.prng, group).name}.${subject}`;
   }
@@ -121,14 +144,23 @@ export class World {
 
   #updateRoutes(): void {
     const { faults } = this.cluster.network;
-    const services = this.machines.map((home) => ({ name: home.name, home }));
-    const ends = [...services, ...this.#connections.filter(({ transport }) => transport.status !== "closed")];
+    const ends: End[] = [
+      ...this.machines.flatMap((home) =>
+        SERVICES.map((service) => ({ name: home.nameOf(service), home, service })),
+      ),
+      ...this.#connections.filter(({ transport }) => transport.status !== "closed"),
+    ];
+    const isLone = (one: End, other: End): boolean =>
+      one.home === this.#withLoneGateway && one.service === "gateway" && other.service === "raft-node";
+    const silentUntil = ({ home, service }: End): number =>
+      service === undefined ? home.pausedUntil : home.silentUntil[service];
     for (const from of ends)
       for (const to of ends) {
-        const isCut = this.#sideOf(from.home) !== this.#sideOf(to.home);
+        const isCut =
+          this.#sideOf(from.home) !== this.#sideOf(to.home) || isLone(from, to) || isLone(to, from);
         faults[isCut ? "cutOneWay" : "mendOneWay"](from.name, to.name);
         faults[this.#isHidden(from.home, to.home) ? "hideOneWay" : "showOneWay"](from.name, to.name);
-        const pausedUntil = Math.max(from.home.pausedUntil, to.home.pausedUntil);
+        const pausedUntil = Math.max(silentUntil(from), silentUntil(to));
         if (pausedUntil > this.now) faults.clogOneWay(from.name, to.name, pausedUntil);
       }
   }

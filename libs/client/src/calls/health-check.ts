@@ -25,10 +25,10 @@ export function healthCheckOf(
   login: RequestLogin | undefined,
 ): HealthCheck {
   const subject = subjects.api("lease", "keepalive");
-  return ({ transport, isPrivate }, { timeoutMs, waitsForLeader }, done) => {
+  return ({ checks, isPrivate }, { timeoutMs, waitsForLeader }, done) => {
     const session = (isPrivate() ? login?.session : undefined) ?? ANONYMOUS;
     const headers = { ...headersOf(session, named), ...(!waitsForLeader && NEEDS_LEADER) };
-    attempt(transport, { subject, payload: NO_LEASE, timeoutMs, headers }, (result) =>
+    attempt(checks, { subject, payload: NO_LEASE, timeoutMs, headers }, (result) =>
       done(result.kind === "ok" || REFUSALS_OF_USER.includes(result.code)),
     );
   };

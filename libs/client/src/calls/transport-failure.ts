@@ -1,13 +1,13 @@
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
 import {
   type Headers,
+  type InstanceRequestOptions,
   type RequestResult,
   type Transport,
   serviceErrorHeaders,
   serviceErrorOf,
 } from "@quorate/transport";
 import { errorCodeOf, statusOfCode, type QuorateErrorCode } from "../errors";
-import type { CallRequestOptions } from "../policy/moving-transport";
 import type { AttemptResult } from "./pending-call";
 
 /** Sends a request of calls to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
@@ -17,7 +17,7 @@ export function attempt(
   settle: (result: AttemptResult) => void,
 ): void {
   try {
-    const options: CallRequestOptions = { timeoutMs, headers: withDeadline(headers, timeoutMs), isWrite };
+    const options: InstanceRequestOptions = { timeoutMs, headers: withDeadline(headers, timeoutMs), isWrite };
     transport.request(subject, payload, options, (result) => settle(attemptResultOf(result, subject)));
   } catch (error) {
     settle(failed("INVALID_ARGUMENT", messageOf(error), false));
@@ -74,6 +74,8 @@ export function attemptResultOf(result: RequestResult, subject?: string): Attemp
           return failed("DEADLINE_EXCEEDED", "context deadline exceeded", true);
         case "disconnected":
           return failed("UNAVAILABLE", "the connection to the broker broke before the answer came", true);
+        case "abandoned":
+          return failed("UNAVAILABLE", "the gateway stopped serving before the answer came", true);
         case "closed":
           return failed("CANCELLED", "the client was closed", true);
       }

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, PublicSubjects } from "@quorate/protocol";
-import { DEFAULT_FRAGMENT_BYTES, TransportCore, type Transport } from "@quorate/transport";
+import { DEFAULT_FRAGMENT_BYTES, InstanceChoice, TransportCore, type Transport } from "@quorate/transport";
 import { askBroker, brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
 import { BrokerChoice, type BrokerConnection } from "../policy/broker-choice";
 import type { LeaderSearch } from "../policy/call-policy";
@@ -100,6 +100,7 @@ function isShared(options: AnyConnectOptions): options is SharedConnectionOption
 }
 
 interface GreetedConnection extends BrokerConnection {
+  readonly checks: InstanceChoice;
   readonly greeting: () => BrokerGreeting | undefined;
   readonly addresses: () => readonly BrokerAddress[];
   readonly secrecy: PrivacyCheck;
@@ -144,8 +145,11 @@ async function connectToBroker(
         onSilent: () => choice.silent(connection!),
         onBroker: (info) => (greeting = info),
         onNotice: (notice) => {
+          if (notice.kind === "permission-denied") {
+            const isOfCheck = connection?.checks.takesDenial(notice.subject) === true;
+            if (!isOfCheck && isCurrent()) denials.notice(notice.subject);
+          }
           if (!isCurrent()) return;
-          if (notice.kind === "permission-denied") denials.notice(notice.subject);
           if (notice.kind !== "login-failed") return;
           denials.whyLoginFails = `cannot log in to the broker: ${notice.reason}`;
           warnOnce("QUORATE_LOGIN_FAILED", `The client ${denials.whyLoginFails}. It keeps trying.`);
@@ -156,6 +160,7 @@ async function connectToBroker(
     const secrecy = (): ReturnType<PrivacyCheck> => privacyError(greeting, login !== undefined);
     return (connection = {
       transport,
+      checks: new InstanceChoice({}, transport, clock),
       secrecy,
       isPrivate: () => secrecy() === undefined,
       greeting: () => greeting,

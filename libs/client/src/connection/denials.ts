@@ -1,4 +1,4 @@
-import type { RequestResult, Transport } from "@quorate/transport";
+import { groupSubjectOf, type RequestResult, type Transport } from "@quorate/transport";
 import { refusal } from "../calls/transport-failure";
 
 /** The requests to a subject that has never answered. */
@@ -23,7 +23,7 @@ export class Denials {
   constructor(private readonly onDenied: ((subject: string) => void) | undefined) {}
 
   readonly notice = (subject: string): void => {
-    if (this.takenByProbe?.(subject) === true) return;
+    if (this.takenByProbe?.(subject) === true || groupSubjectOf(subject) !== undefined) return;
     if (this.collected !== undefined) return void this.collected.add(subject);
     this.onDenied?.(subject);
     const waiting = this.#unanswered.get(subject);

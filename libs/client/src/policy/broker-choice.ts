@@ -15,6 +15,8 @@ import { MovingTransport } from "./moving-transport";
 /** A connection to one broker. It reconnects by itself when its socket breaks. */
 export interface BrokerConnection {
   readonly transport: Transport;
+  /** Sends health checks to a gateway that answers. One that hangs would cast doubt on a healthy broker. */
+  readonly checks: Pick<Transport, "request">;
   /** Whether a token may be sent there. */
   readonly isPrivate: () => boolean;
 }

@@ -4,6 +4,7 @@
  * | question                           | answer                                                     |
  * | ---------------------------------- | ---------------------------------------------------------- |
  * | which broker                       | broker-choice.ts, carried out by moving-transport.ts       |
+ * | which gateway or fan-out           | `InstanceChoice` of the transport                          |
  * | how many calls, and which are lost | lane.ts                                                    |
  * | how many transactions              | admission.ts                                               |
  * | how many requests of watches       | request-throttle.ts                                        |

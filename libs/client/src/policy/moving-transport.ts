@@ -2,17 +2,12 @@ import { ANONYMOUS_INBOX } from "@quorate/protocol";
 import {
   NotConnectedError,
   type Inbox,
-  type RequestOptions,
+  type InstanceRequestOptions,
   type RequestResult,
   type Subscription,
   type Transport,
   type TransportStatus,
 } from "@quorate/transport";
-
-export interface CallRequestOptions extends RequestOptions {
-  /** The request must not be sent twice, so a move doesn't end it. */
-  readonly isWrite?: boolean;
-}
 
 interface Pending {
   readonly isWrite: boolean;
@@ -110,7 +105,7 @@ export class MovingTransport implements Transport {
   request(
     subject: string,
     payload: Uint8Array,
-    options: CallRequestOptions,
+    options: InstanceRequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
     const end = this.#tracked.track(options.isWrite === true, callback);

@@ -33,7 +33,7 @@ export class GatewayReporter {
     private readonly certificates: Certificates,
     private readonly facts: () => Pick<
       NoteContents["gateway"],
-      "security" | "process" | "clientUrls" | "ownBrokerUrls"
+      "security" | "process" | "clientUrls" | "ownBrokerUrls" | "queueGroupClients"
     >,
     private readonly clock: Clock,
   ) {

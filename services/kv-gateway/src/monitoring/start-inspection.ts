@@ -16,6 +16,7 @@ import type { GatewayProcessOptions } from "../options";
 import { homeIdOf } from "../routing/home-search";
 import { Certificates, type CertificateFiles } from "./certificates";
 import { GatewayReporter, type GatewayReporterOptions } from "./gateway-reporter";
+import type { QueueGroupClients } from "./queue-group-clients";
 import { QueueSampler } from "../api/inspection/queue-sampler";
 import { UsageSampler } from "../api/inspection/usage-sampler";
 
@@ -27,6 +28,7 @@ export interface RunningInspection extends Disposable {
 export interface InspectionDependencies extends Pick<GatewayReporterOptions, "offerNote"> {
   readonly gateway: Gateway;
   readonly registry: MetricRegistry;
+  readonly queueGroupClients: QueueGroupClients;
   readonly transport: Pick<Transport, "status" | "broker">;
   readonly otherCertificates?: CertificateFiles;
   readonly otherAddresses?: readonly string[];
@@ -40,7 +42,7 @@ export async function startInspection(
   options: GatewayProcessOptions,
   dependencies: InspectionDependencies,
 ): Promise<RunningInspection> {
-  const { gateway, registry, transport, otherCertificates, ownBrokerUrls } = dependencies;
+  const { gateway, registry, transport, otherCertificates, ownBrokerUrls, queueGroupClients } = dependencies;
   const openAddresses = openAddressesOf(options, dependencies);
   const security = (): GatewaySecurity => ({
     openAddresses,
@@ -69,6 +71,7 @@ export async function startInspection(
       process: processFacts(transport),
       clientUrls: options.listenClientUrls,
       ownBrokerUrls,
+      queueGroupClients: queueGroupClients.names,
     }),
     clock,
   );

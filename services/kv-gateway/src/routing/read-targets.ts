@@ -3,6 +3,7 @@ import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import type { MemberDirectory } from "./member-directory";
 import type { Targets, MemberFailure } from "./reader";
+import type { SilentMembers } from "./silent-members";
 
 /**
  * - "spread": all members in turn.
@@ -39,6 +40,7 @@ export class ReadTargets implements Targets {
     private readonly directory: MemberDirectory,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
+    private readonly silent: SilentMembers,
   ) {}
 
   /** @param tried Members that refused this batch or didn't answer. They are chosen again only if all have been tried. */
@@ -51,7 +53,8 @@ export class ReadTargets implements Targets {
     return this.#prefer(reachable.length > 0 ? reachable : candidates, isOnly);
   }
 
-  failed(member: MemberId): void {
+  failed(member: MemberId, failure: MemberFailure): void {
+    if (failure.kind === "silent") this.silent.add(member);
     if (member === this.directory.homeMember) this.#homeFailedAt = this.clock.now();
     this.#avoidedUntil.set(member, this.clock.now() + this.options.avoidMs);
   }
@@ -90,7 +93,7 @@ export class ReadTargets implements Targets {
 
   #isAvoided(member: MemberId): boolean {
     const until = this.#avoidedUntil.get(member);
-    return until !== undefined && until > this.clock.now();
+    return this.silent.has(member) || (until !== undefined && until > this.clock.now());
   }
 }
 

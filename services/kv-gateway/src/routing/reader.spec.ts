@@ -1,3 +1,5 @@
+import { NodeQueries } from "./node-queries";
+import { SilentMembers } from "./silent-members";
 import { NewestRevision } from "./newest-revision";
 import { Bench, memberId } from "../../testing/bench";
 import { refuse, responseAt, ScriptedNode } from "../../testing/scripted-node";
@@ -36,6 +38,7 @@ function start(
         directory,
         tracker,
         time,
+        new SilentMembers(new NodeQueries(transport, subjects)),
       ),
     },
   );
@@ -64,14 +67,37 @@ describe("Reader", () => {
   });
 
   it("at another site leaves its own voter time to catch up after a failure", () => {
-    const { directory, tracker, time } = start({}, { homeMember: memberId(3) }).bench;
+    const { directory, tracker, time, transport, subjects } = start({}, { homeMember: memberId(3) }).bench;
+    const silent = new SilentMembers(new NodeQueries(transport, subjects));
     const options = { preference: "auto", learners: false, avoidMs: 1000 } as const;
-    const targets = new ReadTargets({ ...options, isLeaderFar: () => true }, directory, tracker, time);
-    targets.failed(memberId(3));
+    const targets = new ReadTargets(
+      { ...options, isLeaderFar: () => true },
+      directory,
+      tracker,
+      time,
+      silent,
+    );
+    targets.failed(memberId(3), { kind: "silent" });
     time.advance(2000);
     expect(targets.choose(new Set(), true)).toBe(memberId(1));
     time.advance(30_000);
     expect(targets.choose(new Set(), true)).toBe(memberId(3));
+  });
+
+  it("tries a silent home member with no further read, until it answers again", () => {
+    const { bench, reader, nodes } = start({}, { preference: "home", homeMember: memberId(3) });
+    const readAfter = (ms: number) => {
+      bench.time.advance(ms);
+      const before = readsOf(nodes);
+      reader.tell(bench.range("a").call);
+      bench.time.advance(10);
+      return readsOf(nodes).findIndex((count, at) => count > before[at]!) + 1;
+    };
+    bench.network.faults.setOneWay("gateway", `node-${memberId(3)}`, { lossChance: 1 });
+    expect([readAfter(0), readAfter(5000) > 0, readAfter(5000) > 0]).toEqual([0, true, true]);
+    bench.network.heal();
+    readAfter(2000);
+    expect(readAfter(0)).toBe(3);
   });
 
   it("sends the calls of one turn to one member, and gives each its own response", () => {

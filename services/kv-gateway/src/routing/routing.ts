@@ -3,6 +3,7 @@ import type { MemoryPressure, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { AnswerAs, Subjects } from "@quorate/wire";
 import type { LeaseQueryCall, RoutedCall } from "../call/routed-call";
+import { LeaderContact } from "./leader-contact";
 import { LeaderRequests } from "./leader-requests";
 import { LeaderTarget, ReadTargets, type ReadPreference, type ReadTargetsOptions } from "./read-targets";
 import { LeaderTracker } from "./leader-tracker";
@@ -20,6 +21,7 @@ import {
   type NodeRequestType,
   type ReaderOptions,
 } from "./reader";
+import { SilentMembers } from "./silent-members";
 import { TimeoutCause } from "./timeout-cause";
 import type { CallQueueOptions, QueueLimit } from "./call-queue";
 
@@ -69,6 +71,7 @@ const BACK_OFF = { firstMs: 10, maxMs: 500 };
 /** Finds the leader and the other members, and sends them the calls in batches. */
 export class Routing {
   readonly tracker: LeaderTracker;
+  readonly leaderContact: LeaderContact;
   readonly timeoutCause: TimeoutCause;
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;
@@ -90,6 +93,7 @@ export class Routing {
   readonly leaderState: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
   readonly leaseLister: Reader;
+  readonly #silentMembers: SilentMembers;
   readonly #readers: readonly Pick<Reader, "idle" | "isFilling" | "close">[];
 
   constructor(
@@ -109,6 +113,8 @@ export class Routing {
     ));
     this.timeoutCause = new TimeoutCause(electionTimeoutMs, tracker, transport, clock);
     this.queries = new NodeQueries(transport, subjects);
+    this.leaderContact = new LeaderContact(tracker, this.queries, clock);
+    this.#silentMembers = new SilentMembers(this.queries);
     this.directory = new MemberDirectory(homeMember, this.queries, tracker, clock);
     this.proposer = this.#newProposer();
     const { readPreference } = options;
@@ -163,6 +169,7 @@ export class Routing {
     for (const reader of this.#readers) reader.close();
     this.directory.close();
     this.timeoutCause.close();
+    this.leaderContact.close();
     this.tracker.close();
   }
 
@@ -236,6 +243,7 @@ export class Routing {
           directory,
           tracker,
           this.dependencies.clock,
+          this.#silentMembers,
         ),
       },
     );

@@ -3,7 +3,7 @@ import type { Clock, Prng, Scheduler } from "@quorate/base";
 import { shareOfSender, type Share } from "@quorate/protocol";
 import type { ClientMemory } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
-import type { Transport } from "@quorate/transport";
+import { InstanceChoice, type Transport } from "@quorate/transport";
 import type { StreamId } from "@quorate/watch";
 import type { AnswerAs, Subjects } from "@quorate/wire";
 import type { LeaderTracker } from "../../routing/leader-tracker";
@@ -74,6 +74,7 @@ export class WatchApi {
   readonly #leaderProbe: LeaderProbe;
   readonly #answers: AnswerBudget;
   readonly #turns: WatchTurns;
+  readonly #openRequests: Pick<Transport, "request">;
   readonly #allWaiting = { bytes: 0 };
   #opened = 0;
 
@@ -81,7 +82,12 @@ export class WatchApi {
     private readonly options: WatchApiOptions,
     private readonly dependencies: WatchApiDependencies,
   ) {
-    const { clock, scheduler, tracker, queries } = dependencies;
+    const { transport, subjects, clock, scheduler, tracker, queries } = dependencies;
+    const fanouts = new InstanceChoice({}, transport, clock);
+    this.#openRequests = {
+      request: (subject, ...rest) =>
+        (subject === subjects.watchOpen ? fanouts : transport).request(subject, ...rest),
+    };
     this.#turns = newWatchTurns(scheduler);
     this.probe = new WatchProbe((delivered) => this.#connect(OWN_SHARE, delivered), clock);
     this.#unserved = new UnservedStreams({
@@ -228,6 +234,7 @@ export class WatchApi {
       },
       {
         ...this.dependencies,
+        requests: this.#openRequests,
         newStreamId: () => ((BigInt(prng.next()) << 32n) | BigInt(prng.next())) as StreamId,
         consumer,
         lost,

@@ -116,6 +116,30 @@ describe("NatsApi", () => {
     expect([gateway.needsHelp, gateway.knowsLeader]).toEqual([needsHelp, hasLeader]);
   });
 
+  it.each([
+    ["no limit", {}, true, "ready"],
+    ["no leader", {}, false, "unready"],
+    ["a rate for users", { userRequestRate: 10 }, true, "spread"],
+  ])("tells clients the state of a gateway with %s", (_, options, hasLeader, state) => {
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, options);
+    gateway.leaderContact.start();
+    if (hasLeader) nodes[0].leads(5);
+    time.advance(5000);
+    expect(gateway.state()).toBe(state);
+  });
+
+  it("has an idle gateway that is unready while it is cut off from the leader", () => {
+    const { gateway, network } = parts;
+    gateway.leaderContact.start();
+    time.advance(60_000);
+    network.faults.setEverywhere({ lossChance: 1 });
+    time.advance(1500);
+    expect([gateway.state(), gateway.knowsLeader]).toEqual(["unready", true]);
+    network.heal();
+    time.advance(500);
+    expect(gateway.state()).toBe("ready");
+  });
+
   it("starts although the connection to the broker breaks at that moment", async () => {
     const transport = parts.network.connect("second gateway");
     jest.spyOn(transport, "flush").mockRejectedValue(new NotConnectedError("flush"));

@@ -4,6 +4,7 @@ import {
   NotConnectedError,
   type Headers,
   type InboundMessage,
+  type InstanceOptions,
   type ServiceEndpoint,
   type ServiceHandle,
   type Transport,
@@ -58,6 +59,10 @@ const JSON_CALLS = {
 
 type JsonCall = (typeof JSON_CALLS)[keyof typeof JSON_CALLS];
 
+/** Decides which clients come to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
+export type OwnClients = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
+  Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">>;
+
 type Handler = (message: InboundMessage, caller: NatsCaller) => void;
 
 /**
@@ -77,8 +82,7 @@ export class NatsApi {
     private readonly methods: readonly NatsMethod[],
     /** Called for each call that failed. */
     private readonly failed: FailureListener,
-    /** See `ServiceEndpoint`. */
-    private readonly own: Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> = {},
+    private readonly own: OwnClients = {},
   ) {}
 
   /** Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes again once it is back. */
@@ -95,6 +99,7 @@ export class NatsApi {
         metadata: requestFieldsOf(this.methods.filter((method) => method.service === service)),
         takesOwnClients: FREQUENT.includes(service) ? this.own.takesOwnClients : undefined,
         takesOwnReads: WITH_LOCAL_READS.includes(service) ? this.own.takesOwnReads : undefined,
+        instance: this.#instanceOf(service),
         handler: this.#dispatcherOf(service),
       })),
     });
@@ -108,6 +113,19 @@ export class NatsApi {
     const handle = this.#handle;
     this.#handle = undefined;
     await handle?.stop();
+  }
+
+  #instanceOf(service: ApiService): InstanceOptions {
+    const { state = () => "ready", sawRequestOfGroup } = this.own;
+    const methods = this.methods.filter((method) => method.service === service);
+    return {
+      subjects: methods.map(({ method }) => this.subjects.api(service, method)),
+      state: () => {
+        const own = state();
+        return own === "ready" && !FREQUENT.includes(service) ? "spread" : own;
+      },
+      sawRequestOfGroup,
+    };
   }
 
   #dispatcherOf(service: ApiService): ServiceEndpoint["handler"] {

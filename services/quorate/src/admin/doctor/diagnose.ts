@@ -25,6 +25,7 @@ import {
 import type { Advice } from "@quorate/service";
 import { ok, warning, type Finding } from "@quorate/member";
 import { hasVote, isMajority, roleOfLearnerFlag } from "@quorate/quorum";
+import { gatewayChoiceFindings } from "./gateway-choice";
 
 /** A member, and what it has answered at its client address. */
 export interface ExaminedMember {
@@ -74,6 +75,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
   const findings = [
     majorityFinding(overview, facts),
     ...(facts.overview ? faultToleranceFindings(overview) : []),
+    ...gatewayChoiceFindings(overview),
     ...(facts.overview
       ? problemsOf(overview)
       : problemsOf({ ...overview, members: judged }, { hasLeader: true, heals: undefined })),

@@ -1,0 +1,88 @@
+import type { Clock } from "@quorate/base";
+import type { PublicSubjects } from "@quorate/protocol";
+import { IMPORTED_HEADER, InstanceChoice, type Headers, type Transport } from "@quorate/transport";
+import { warnOnce } from "../warnings";
+import type { Connected } from "./connect";
+
+/** After this time without a gateway, a call learns that it was not sent. It then tries again, but its timeout is definite. */
+const HOLD_MS = 1000;
+
+/**
+ * Sends a client's requests to a gateway or fan-out that answers, and explains why there is none.
+ *
+ * Between accounts and over a leaf node, each direction has its own permissions, and no broker reports a message that it doesn't pass
+ * on. So a write could take effect although its caller hears nothing. That can't happen here, because a request waits until a probe has
+ * been answered. The client doesn't try other inboxes, because other users may hear those. Nor does `connect` fail, because a gateway that
+ * hangs for a while is just as silent.
+ */
+export class ServiceRequests implements Pick<Transport, "request"> {
+  readonly #instances: InstanceChoice;
+  readonly #requests: Pick<Transport, "request">;
+  /** The inbox that an answer has reached. The next login may have another one. */
+  #provenInbox: string | undefined;
+  #hasWaitedInVain = false;
+
+  constructor(
+    private readonly connected: Pick<Connected, "transport" | "inboxPrefix" | "denials">,
+    private readonly subjects: PublicSubjects,
+    clock: Clock,
+  ) {
+    const { transport, denials } = connected;
+    const options = { holdMs: HOLD_MS, whyHeld: this.#whyHeld, probed: this.#probed };
+    this.#instances = new InstanceChoice(options, transport, clock);
+    this.#requests = denials.guard(this.#instances);
+    denials.takenByProbe = (subject) => this.#instances.takesDenial(subject);
+  }
+
+  /** Looks for a gateway, and gives the process a warning if none answers. */
+  warnIfSilent(): Promise<void> {
+    return new Promise((resolve) =>
+      this.#instances.prepare(this.subjects.api("kv", "batch"), 2 * HOLD_MS, (result) => {
+        if (result.kind === "not-sent" && result.reason !== undefined)
+          warnOnce("QUORATE_NO_ANSWERS", `Calls will fail, because ${result.reason}.`);
+        resolve();
+      }),
+    );
+  }
+
+  request(...request: Parameters<Transport["request"]>): void {
+    const reason = this.connected.denials.whyLoginFails;
+    if (reason === undefined) this.#requests.request(...request);
+    else queueMicrotask(() => request[3]({ kind: "not-sent", reason }));
+  }
+
+  /** Sends the requests that wait and all later ones, unless answers are known to be missing. The connection is about to be closed. */
+  stopChecking(): void {
+    if (this.#isInboxProven || !this.#hasWaitedInVain) this.#instances.stop();
+  }
+
+  get #inboxPrefix(): string {
+    return this.connected.transport.inboxPrefix?.() ?? this.connected.inboxPrefix;
+  }
+
+  get #isInboxProven(): boolean {
+    return this.#provenInbox === this.#inboxPrefix;
+  }
+
+  readonly #probed = (headers: Headers | undefined): void => {
+    this.#provenInbox = this.#inboxPrefix;
+    if (headers?.[IMPORTED_HEADER] !== undefined)
+      warnOnce(
+        "QUORATE_SERVICE_IMPORT",
+        "This NATS account imports the cluster as a service, which can lose watch events and the answers of calls above 512 KiB. " +
+          `Import it as streams, with the inbox ${this.#inboxPrefix}.> (quorate broker-config --importers).`,
+      );
+  };
+
+  readonly #whyHeld = (subject: string): string => {
+    this.#hasWaitedInVain = true;
+    const service = subject === this.subjects.api("watch", "create") ? "watch-fanout" : "gateway";
+    if (this.#isInboxProven)
+      return `no ${service} answers: all of them hang or are cut off, or the broker hangs`;
+    return (
+      `no ${service}'s answer arrives at the inbox ${this.#inboxPrefix}.>, although the broker takes the requests. ` +
+      "Another NATS account must import this inbox as a stream (quorate broker-config --importers), and the user of a leaf node must be " +
+      `allowed to subscribe to it. A connection of your own needs the inboxPrefix of its user. If all that holds, the ${service}s hang or are down`
+    );
+  };
+}

@@ -1,0 +1,29 @@
+import type { Clock, Instant } from "@quorate/base";
+import { inboxOf, serviceOf } from "@quorate/protocol";
+import { headerOf, type InboundMessage } from "@quorate/transport";
+
+const NAMES_MAX = 10;
+const KEPT_MS = 5 * 60_000;
+
+/**
+ * Remembers the applications whose client library can't choose a gateway, for `quorate doctor`. Their library is of an earlier release, or
+ * the broker keeps their messages from the gateway's inbox. Only the library sends batches, so plain NATS clients don't count.
+ */
+export class QueueGroupClients {
+  readonly #seenAt = new Map<string, Instant>();
+
+  constructor(private readonly clock: Clock) {}
+
+  /** Those of the last minutes. */
+  get names(): string[] {
+    for (const [name, at] of this.#seenAt) if (this.clock.now() - at >= KEPT_MS) this.#seenAt.delete(name);
+    return [...this.#seenAt.keys()];
+  }
+
+  /** Called for each request that has come through the queue group. */
+  readonly saw = ({ subject, headers, reply }: InboundMessage): void => {
+    if (reply === undefined || !subject.endsWith(".kv.batch")) return;
+    const name = serviceOf(headerOf(headers, "quorate-service")) ?? inboxOf(reply);
+    if (this.#seenAt.has(name) || this.#seenAt.size < NAMES_MAX) this.#seenAt.set(name, this.clock.now());
+  };
+}

@@ -1,0 +1,49 @@
+import { everyBeat, type Clock, type Instant, type Timer } from "@quorate/base";
+import type { Subscription } from "@quorate/transport";
+import type { LeaderTracker } from "./leader-tracker";
+import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
+
+const ASK_EVERY_MS = 500;
+
+/**
+ * Tells whether this gateway reaches the leader. The tracker can't: a gateway that is cut off from all members hears no notice, and so
+ * keeps the leader that it knew. An idle gateway must know it too, or clients would move there and lose their writes.
+ */
+export class LeaderContact {
+  readonly #changes: Subscription;
+  #timer: Timer | undefined;
+  #unansweredSince: Instant | undefined;
+
+  constructor(
+    private readonly tracker: Pick<LeaderTracker, "leader" | "onChange">,
+    private readonly queries: Pick<NodeQueries, "status">,
+    private readonly clock: Clock,
+  ) {
+    this.#changes = tracker.onChange(() => (this.#unansweredSince = undefined));
+  }
+
+  get isLost(): boolean {
+    const now = this.clock.now();
+    return this.tracker.leader === undefined || now - (this.#unansweredSince ?? now) >= NODE_ANSWER_MS;
+  }
+
+  /** Begins to ask the leader regularly. A gateway in a member's process needn't, because it hears its own raft-node. */
+  start(): void {
+    this.#timer ??= everyBeat(this.clock, ASK_EVERY_MS, () => this.#ask());
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#changes.unsubscribe();
+  }
+
+  #ask(): void {
+    const { leader } = this.tracker;
+    if (leader === undefined) return;
+    this.#unansweredSince ??= this.clock.now();
+    // On a slow link, a late answer counts too.
+    this.queries.status(leader.member, 4 * NODE_ANSWER_MS, (status) => {
+      if (status?.leader !== undefined) this.#unansweredSince = undefined;
+    });
+  }
+}

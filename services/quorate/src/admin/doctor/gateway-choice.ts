@@ -1,0 +1,28 @@
+import type { Overview } from "@quorate/inspection";
+import { warning, type Finding } from "@quorate/member";
+
+const SUBJECT = "gateway failover";
+
+/** Returns what keeps applications from leaving a silent gateway by themselves. Only root's overview has the facts for it. */
+export function gatewayChoiceFindings({ details }: Overview): Finding[] {
+  // The clients of a member's own broker use that member's gateway, and leave both together.
+  const gateways = (details?.gateways ?? []).filter(({ ownBrokerUrls }) => ownBrokerUrls === undefined);
+  if (gateways.length < 2) return [];
+  const earlier = gateways.flatMap(({ name, queueGroupClients }) => (queueGroupClients ? [] : name));
+  if (earlier.length > 0)
+    return [
+      warning(SUBJECT, {
+        text: `applications can't choose a gateway of an earlier release, nor leave one that hangs: ${earlier.join(", ")}`,
+        remedy: "Upgrade all gateways and fan-outs.",
+      }),
+    ];
+  const clients = [...new Set(gateways.flatMap(({ queueGroupClients = [] }) => queueGroupClients))].sort();
+  if (clients.length === 0) return [];
+  return [
+    warning(SUBJECT, {
+      text: `these applications can't choose a gateway, so some of their calls time out while one hangs: ${clients.join(", ")}`,
+      remedy:
+        "Upgrade their client library. If it is up to date, let their NATS user or account publish to quorate.CLUSTER.inbox.*.*.s.*, as quorate broker-config does.",
+    }),
+  ];
+}
