@@ -3,12 +3,14 @@ import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
 
+import { median } from "../performance/figures";
 import { knownFaultsIn, surprisesIn } from "./expected-failures";
 import { runPlan } from "./run-plan";
 import {
   drawPlan,
   EVENTS,
   eventsOf,
+  SINGLE_FAILURES,
   TOPOLOGIES,
   type Cell,
   type EventName,
@@ -21,15 +23,24 @@ interface Flags {
   readonly event?: readonly EventName[];
   readonly seed?: number;
   readonly minutes?: number;
+  readonly singleFailures?: boolean;
+  readonly runs?: number;
   readonly keep?: boolean;
 }
 
-const NEEDED_PROGRAMS = ["etcdctl", "ip", "nft", "nsenter", "setpriv", "unshare"];
+const NEEDED_PROGRAMS = ["etcdctl", "ip", "nft", "nsenter", "setpriv", "ss", "unshare"];
 const SEED_MAX = 999_999_999;
-const COLUMNS = { topology: 9, event: 20, downtime: 9, "slowest part": 28, "lost writes": 12, verdict: 0 };
+const COLUMNS = {
+  topology: 9,
+  event: 20,
+  "longest wait": 30,
+  "after repair": 12,
+  "lost writes": 12,
+  verdict: 0,
+};
 
 const drawing = (flags: string, text: string): Option =>
-  new Option(flags, text).argParser(wholeNumber).conflicts(["topology", "event"]);
+  new Option(flags, text).argParser(wholeNumber).conflicts(["topology", "event", "singleFailures", "runs"]);
 
 const command: Command = new Command("npm run drill --")
   .description(
@@ -37,6 +48,14 @@ const command: Command = new Command("npm run drill --")
   )
   .addOption(new Option("--topology <names...>", "only these topologies").choices(TOPOLOGIES))
   .addOption(new Option("--event <names...>", "only these events, in this order").choices(EVENTS))
+  .addOption(
+    new Option("--single-failures", "only the events in which one process or machine fails").conflicts(
+      "event",
+    ),
+  )
+  .addOption(
+    new Option("--runs <number>", "play each cell so often, and print the medians").argParser(wholeNumber),
+  )
   .addOption(drawing("--seed <number>", "the topology and events that this seed draws").conflicts("minutes"))
   .addOption(drawing("--minutes <number>", "begin runs with new seeds for so long"))
   .option("--keep", "keep the logs and data of all runs, not only of those that fail")
@@ -48,31 +67,48 @@ async function main(flags: Flags): Promise<void> {
   const missing = NEEDED_PROGRAMS.filter((name) => spawnSync("which", [name]).status !== 0);
   if (process.getuid?.() !== 0) missing.unshift("root");
   if (missing.length > 0) command.error(`The drill needs ${missing.join(", ")}. See tests/drill/README.md.`);
-  const plans = flags.minutes === undefined ? fixedPlans(flags) : newPlans(flags.minutes);
+  const { runs = 1, minutes } = flags;
+  if (runs === 0) command.error("--runs must be at least 1.");
+  const plans =
+    minutes === undefined ? Array.from({ length: runs }, () => fixedPlans(flags)).flat() : newPlans(minutes);
   const onKept = flags.keep === true ? (folder: string) => print(`Kept in ${folder}`) : undefined;
   const failures: string[] = [];
+  const cells: Cell[] = [];
+  const onCell = (cell: Cell): void => {
+    cells.push(cell);
+    printCell(cell);
+  };
   printRow(...Object.keys(COLUMNS));
   for (const plan of plans) {
     const { seed, topology, events } = plan;
     if (seed !== undefined) print(`Seed ${seed}: ${events.join(", ")}`);
-    const surprises = await runPlan(plan, { onCell: printCell, onKept });
+    const surprises = await runPlan(plan, { onCell, onKept });
     const again =
       seed === undefined ? `--topology ${topology} --event ${events.join(" ")}` : `--seed ${seed}`;
     if (surprises.length > 0) failures.push("", ...surprises, `Again: npm run drill -- ${again}`);
   }
+  if (runs > 1) printMedians(cells);
   print(failures.length === 0 ? "\nNothing failed unexpectedly." : failures.join("\n"));
   process.exitCode = failures.length === 0 ? 0 : 1;
 }
 
-function fixedPlans({ seed, topology: topologies = TOPOLOGIES, event: events = EVENTS }: Flags): Plan[] {
+function fixedPlans({
+  seed,
+  topology: topologies = TOPOLOGIES,
+  event: named,
+  singleFailures,
+}: Flags): Plan[] {
+  const events = named ?? (singleFailures === true ? SINGLE_FAILURES : EVENTS);
   if (seed !== undefined) return [drawPlan(seed)];
   const plans = topologies.map((topology) => ({
     topology,
     events: events.filter((event) => eventsOf(topology).includes(event)),
   }));
-  const unplayed =
-    events === EVENTS ? [] : events.filter((one) => !plans.some((plan) => plan.events.includes(one)));
-  if (unplayed.length > 0) command.error(`Only the topology standby has ${unplayed.join(", ")}.`);
+  for (const event of named ?? []) {
+    const having = TOPOLOGIES.filter((topology) => eventsOf(topology).includes(event));
+    if (!having.some((topology) => topologies.includes(topology)))
+      command.error(`The event ${event} needs --topology ${having.join(" or ")}.`);
+  }
   return plans;
 }
 
@@ -88,19 +124,39 @@ function wholeNumber(text: string): number {
 }
 
 function printCell(cell: Cell): void {
-  const { topology, event, downtimeMs, slowest, lost, findings } = cell;
-  const seconds = (ms: number): string => `${(ms / 1000).toFixed(1).padStart(5)} s`;
+  const { topology, event, slowest, afterRepair, lost, findings } = cell;
   const surprises = surprisesIn(cell);
   const verdict = surprises.length > 0 ? "FAILED" : findings.length > 0 ? "expected failure" : "ok";
   printRow(
     topology,
     event,
-    seconds(downtimeMs),
     `${seconds(slowest.waitedMs)} ${slowest.part}`,
+    afterRepair === undefined ? "" : seconds(afterRepair.waitedMs),
     `${lost}`,
     verdict,
   );
   for (const line of [...knownFaultsIn(cell), ...surprises]) print(`    ${line}`);
+}
+
+function printMedians(cells: readonly Cell[]): void {
+  print("\nMedians, with the shortest and the longest wait:");
+  for (const name of new Set(cells.map(({ topology, event }) => `${topology} ${event}`))) {
+    const runs = cells.filter(({ topology, event }) => `${topology} ${event}` === name);
+    const waits = runs.map(({ slowest }) => slowest.waitedMs);
+    const later = runs.flatMap(({ afterRepair }) => afterRepair?.waitedMs ?? []);
+    const range = [Math.min(...waits), Math.max(...waits)].map((ms) => seconds(ms).trim()).join(" to ");
+    printRow(
+      ...name.split(" "),
+      `${seconds(median(waits))} (${range})`,
+      later.length === 0 ? "" : seconds(median(later)),
+      `${median(runs.map(({ lost }) => lost))}`,
+      `${runs.filter(({ findings }) => findings.length === 0).length} of ${runs.length} ok`,
+    );
+  }
+}
+
+function seconds(ms: number): string {
+  return `${(ms / 1000).toFixed(1).padStart(5)} s`;
 }
 
 function printRow(...texts: readonly string[]): void {

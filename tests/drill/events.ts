@@ -4,11 +4,15 @@ import { eventually } from "../harness/eventually";
 import { repositoryRoot } from "../harness/repository";
 import { untilLeaderMissed } from "../harness/two-sites";
 import { WORKS_WITHIN_MS } from "./application/application";
-import { newestBackup } from "./backups";
+import { note } from "./application/progress";
+import { newestBackup, untilBackedUp } from "./backups";
 import { keptRevisionIn, namesOf } from "./installation/installation";
-import type { Machine } from "./installation/unit";
+import { ROUTE_PORT } from "./installation/services";
+import { busiestLink } from "./installation/traffic";
+import type { Machine, Unit } from "./installation/unit";
 import { rotateCertificates, rotateNatsSecrets, rotatePasswords } from "./rotations";
 import { check, type Scenario } from "./scenario";
+import { endure } from "./single-failure";
 import type { EventName } from "./table";
 
 /** A disaster waits for so many puts that the survivors don't get. Otherwise it might lose nothing, and prove nothing. */
@@ -22,24 +26,92 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 
   async pause(scenario) {
     const victim = await chooseVictim(scenario);
-    const units = scenario.installation.unitsOn([victim]);
-    for (const unit of units) unit.pause();
-    await serveWithout(scenario, victim);
-    for (const unit of units) unit.signal("SIGCONT");
+    scenario.failure?.clients.excuseClientOf(victim);
+    await freeze(scenario, scenario.installation.unitsOn([victim]), () => serveWithout(scenario, victim));
   },
 
   async partition(scenario) {
     const victim = await chooseVictim(scenario);
     const { operator, voters } = scenario.installation;
-    await cutOff(scenario, [victim]);
-    // With a witness either side may win, and both are unready until one has.
-    const loser = await operator.until("one side of the partition to be unready", async () => {
-      const areReady = await Promise.all(voters.map(({ name }) => operator.isReady(name)));
-      const unready = voters.filter((_, at) => !areReady[at]);
-      return unready.length === 1 && (voters.length === 2 || unready[0] === victim) && unready[0];
+    await endure(scenario, {
+      cause: () => cutOff(scenario, [victim]),
+      async meanwhile() {
+        // With a witness either side may win, and both are unready until one has.
+        const loser = await operator.until("one side of the partition to be unready", async () => {
+          const areReady = await Promise.all(voters.map(({ name }) => operator.isReady(name)));
+          const unready = voters.filter((_, at) => !areReady[at]);
+          return unready.length === 1 && (voters.length === 2 || unready[0] === victim) && unready[0];
+        });
+        scenario.failure?.clients.excuseClientOf(loser);
+        await serveWithout(scenario, loser);
+      },
+      repair: () => scenario.network.heal(),
     });
-    await serveWithout(scenario, loser);
-    await scenario.network.heal();
+  },
+
+  async "silent-member"(scenario) {
+    const victim = await chooseVictim(scenario);
+    await freezeInMember(scenario, victim, "member", () => serveWithout(scenario, victim));
+  },
+
+  async "silent-broker"(scenario) {
+    const { installation } = scenario;
+    if (installation.topology === "services")
+      return freeze(scenario, [(await busiestLink(installation, "raft-node")).broker]);
+    // A member restarts a broker that hangs, so `doctor` need not miss it.
+    await freezeInMember(scenario, await chooseVictim(scenario), "broker", () =>
+      checkApplicationWorks(scenario),
+    );
+  },
+
+  async "silent-gateway"(scenario) {
+    const { unit } = await busiestLink(scenario.installation, "kv-gateway");
+    scenario.failure?.clients.excuseClientOf(unit.machine);
+    await freeze(scenario, [unit]);
+  },
+
+  async "silent-fanout"(scenario) {
+    await freeze(scenario, [(await busiestLink(scenario.installation, "watch-fanout")).unit]);
+  },
+
+  "silent-leader": async (scenario) => freezeRaftNode(scenario, await scenario.installation.leader()),
+
+  // No election tells the gateway of this loss.
+  async "silent-home-member"(scenario) {
+    const leader = await scenario.installation.leader();
+    await freezeRaftNode(
+      scenario,
+      scenario.installation.voters.find((machine) => machine !== leader)!,
+    );
+  },
+
+  async "silent-agent"(scenario) {
+    const { installation, application } = scenario;
+    const active = await installation.operator.until("an active backup agent", async () => {
+      for (const agent of installation.unitsOn(installation.machines, "backup-agent"))
+        if (/^quorate_backup_active 1$/m.test(await agent.page("metrics"))) return agent;
+      return undefined;
+    });
+    await freeze(scenario, [active], async () => {
+      await checkApplicationWorks(scenario);
+      const { revision } = application.etcd.puts.acknowledged.at(-1)!;
+      await check(scenario, "backup", () => untilBackedUp(installation, revision));
+    });
+  },
+
+  // Unlike in a partition, every process still reaches every broker, and its own broker answers its pings.
+  async "cut-routes"(scenario) {
+    const { unit, broker } = await busiestLink(scenario.installation, "kv-gateway");
+    note(`The fault hits the routes of ${broker.name}, which ${unit.name} uses.`);
+    const drops = ["sport", "dport"].map((port) => `tcp ${port} ${ROUTE_PORT} drop;`).join(" ");
+    const chains = ["input", "output"].map(
+      (hook) => `add chain ip routes ${hook} { type filter hook ${hook} priority 0; ${drops} }`,
+    );
+    await endure(scenario, {
+      cause: () => broker.machine.host.shell(`nft 'add table ip routes; ${chains.join("; ")}'`),
+      meanwhile: () => checkApplicationWorks(scenario),
+      repair: () => broker.machine.host.shell("nft delete table ip routes"),
+    });
   },
 
   "rolling-restart": ({ installation }) => installation.restartInTurn(),
@@ -103,15 +175,53 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 async function chooseVictim({ installation, prng }: Scenario): Promise<Machine> {
   const isLeader = prng === undefined || randomChance(prng, 0.5);
   const victim = isLeader ? await installation.leader() : randomPick(prng, installation.voters);
-  process.stdout.write(`${new Date().toISOString()} The fault hits ${victim.name}.\n`);
+  note(`The fault hits ${victim.name}.`);
   return victim;
 }
 
 async function loseOneMachine(scenario: Scenario, how: "crash" | "destroy"): Promise<void> {
   const victim = await chooseVictim(scenario);
-  await scenario.installation[how]([victim]);
-  await serveWithout(scenario, victim);
-  scenario.installation.boot([victim]);
+  scenario.failure?.clients.excuseClientOf(victim);
+  await endure(scenario, {
+    cause: () => scenario.installation[how]([victim]),
+    meanwhile: () => serveWithout(scenario, victim),
+    repair: () => scenario.installation.boot([victim]),
+  });
+}
+
+function freeze(
+  scenario: Scenario,
+  units: readonly Unit[],
+  meanwhile = () => checkApplicationWorks(scenario),
+): Promise<void> {
+  note(`The fault hits ${units.map(({ name }) => name).join(", ")}.`);
+  return endure(scenario, {
+    cause: () => units.forEach((unit) => unit.pause()),
+    meanwhile,
+    repair: () => units.forEach((unit) => unit.signal("SIGCONT")),
+  });
+}
+
+function freezeRaftNode(scenario: Scenario, victim: Machine): Promise<void> {
+  return freeze(scenario, scenario.installation.unitsOn([victim], "raft-node"), () =>
+    serveWithout(scenario, victim),
+  );
+}
+
+/** Either process takes the member's gateway with it, because that gateway has no other broker. */
+function freezeInMember(
+  scenario: Scenario,
+  victim: Machine,
+  which: "member" | "broker",
+  meanwhile: () => Promise<void>,
+): Promise<void> {
+  const member = scenario.installation.unitsOn([victim], "member")[0]!;
+  scenario.failure?.clients.excuseClientOf(victim);
+  return endure(scenario, {
+    cause: () => member.pauseOnly(which),
+    meanwhile,
+    repair: () => member.signal("SIGCONT"),
+  });
 }
 
 /** Separates machines from the others. The application, the backups and the witness stay within reach of both sides. */

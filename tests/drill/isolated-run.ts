@@ -6,6 +6,7 @@ import { buildEarlier, lastCommit } from "../harness/earlier-build";
 import { repositoryRoot } from "../harness/repository";
 import { TestNetwork } from "../networks/test-network";
 import { Application } from "./application/application";
+import { note } from "./application/progress";
 import { untilBackedUp } from "./backups";
 import { checkNone } from "./contents";
 import { PLAYS } from "./events";
@@ -28,7 +29,7 @@ async function main(folder: string, plan: Plan): Promise<void> {
   const scenario = await setUp(folder, plan);
   for (const [at, event] of plan.events.entries()) {
     if (event === "upgrade" && at > 0) break;
-    process.stdout.write(`${new Date().toISOString()} == ${event}\n`);
+    note(`== ${event}`);
     const { cell, canGoOn } = await judge(scenario, event, PLAYS[event]);
     writeSync(CELLS_FD, `${JSON.stringify(cell)}\n`);
     if (!canGoOn) break;
@@ -36,7 +37,10 @@ async function main(folder: string, plan: Plan): Promise<void> {
   process.exit(0);
 }
 
-async function setUp(folder: string, { topology, events, seed }: Plan): Promise<Scenario> {
+async function setUp(
+  folder: string,
+  { topology, events, seed, isMachineBusy = false }: Plan,
+): Promise<Scenario> {
   const profile = new Profile(folder);
   const network = await TestNetwork.create();
   await network.addThisProcess(`${OWN_IP}/24`);
@@ -65,6 +69,7 @@ async function setUp(folder: string, { topology, events, seed }: Plan): Promise<
     installation,
     application,
     prng: seed === undefined ? undefined : seededPrng(seed),
+    isMachineBusy,
     findings: [],
   };
 }

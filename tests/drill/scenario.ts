@@ -3,6 +3,7 @@ import type { Prng } from "@quorate/base";
 import type { TestNetwork } from "../networks/test-network";
 import type { Application } from "./application/application";
 import type { Installation } from "./installation/installation";
+import type { SingleFailure } from "./single-failure";
 
 /** What an event and its verdict work with. */
 export interface Scenario {
@@ -10,6 +11,9 @@ export interface Scenario {
   readonly installation: Installation;
   readonly application: Application;
   readonly prng: Prng | undefined;
+  readonly isMachineBusy: boolean;
+  /** Set while an event is measured as a single failure. */
+  readonly failure?: SingleFailure | undefined;
   /** Those of the present event. */
   readonly findings: string[];
 }

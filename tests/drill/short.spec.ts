@@ -7,7 +7,7 @@ describeWithNetwork("an application on three members with everything turned on",
     const events = ["crash", "rotate-passwords"] as const;
     const played: EventName[] = [];
     const surprises = await runPlan(
-      { topology: "members", events },
+      { topology: "members", events, isMachineBusy: true },
       { onCell: ({ event }) => played.push(event) },
     );
     expect({ surprises, played }).toEqual({ surprises: [], played: events });

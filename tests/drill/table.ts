@@ -1,10 +1,16 @@
 import { randomChance, randomPick, seededPrng } from "@quorate/base";
 
-const EVERYWHERE = [
-  "upgrade",
-  "crash",
-  "pause",
-  "partition",
+const MACHINE_FAILURES = ["crash", "pause", "partition"] as const;
+const OF_MEMBERS = ["silent-member"] as const;
+const OF_SERVICES = [
+  "silent-gateway",
+  "silent-fanout",
+  "silent-leader",
+  "silent-home-member",
+  "silent-agent",
+  "cut-routes",
+] as const;
+const OPERATIONS = [
   "rolling-restart",
   "stop-all",
   "rotate-certificates",
@@ -17,7 +23,9 @@ const EVERYWHERE = [
 const BETWEEN_SITES = ["switch", "failover", "failback"] as const;
 
 export const TOPOLOGIES = ["members", "services", "witness", "standby"] as const;
-export const EVENTS = [...EVERYWHERE, ...BETWEEN_SITES] as const;
+/** One process or machine crashes, freezes or is isolated. */
+export const SINGLE_FAILURES = [...MACHINE_FAILURES, ...OF_MEMBERS, "silent-broker", ...OF_SERVICES] as const;
+export const EVENTS = ["upgrade", ...SINGLE_FAILURES, ...OPERATIONS, ...BETWEEN_SITES] as const;
 
 export type Topology = (typeof TOPOLOGIES)[number];
 export type EventName = (typeof EVENTS)[number];
@@ -28,16 +36,24 @@ export interface Plan {
   readonly events: readonly EventName[];
   /** Chooses the machines that are hit. Without it, a fault hits the leader. */
   readonly seed?: number | undefined;
+  /** Other tests run beside it. So single failures are judged like all other events, and only a call that takes seconds counts as slow. */
+  readonly isMachineBusy?: boolean;
+}
+
+/** The part of a client that waited longest, and for how long. */
+export interface Wait {
+  readonly part: string;
+  readonly waitedMs: number;
 }
 
 /** The result of one event in one topology. */
 export interface Cell {
   readonly topology: Topology;
   readonly event: EventName;
-  /** The longest time in which no instance of the application could write. */
-  readonly downtimeMs: number;
-  /** The part of the application that waited longest, and for how long. */
-  readonly slowest: { readonly part: string; readonly waitedMs: number };
+  /** For a single failure, it counts from the fault. */
+  readonly slowest: Wait;
+  /** Only for a single failure: the longest wait while the process or machine returns. */
+  readonly afterRepair?: Wait | undefined;
   /** The number of acknowledged writes that are gone. */
   readonly lost: number;
   /** Each begins with the name of the check that has failed, and a colon. */
@@ -45,7 +61,11 @@ export interface Cell {
 }
 
 export function eventsOf(topology: Topology): readonly EventName[] {
-  return topology === "standby" ? EVENTS : EVERYWHERE;
+  const absent: readonly EventName[] = [
+    ...(topology === "services" ? OF_MEMBERS : OF_SERVICES),
+    ...(topology === "standby" ? [] : BETWEEN_SITES),
+  ];
+  return EVENTS.filter((event) => !absent.includes(event));
 }
 
 const EVENTS_OF_SEED = 5;

@@ -1,12 +1,13 @@
 // Goal: the drill can't pass by overlooking something. Method: made-up results with one mistake each.
 import { KEYS } from "./application/keys";
 import { Ledger } from "./application/ledger";
-import { longestGap } from "./application/progress";
+import { Deliveries, Part, Progress, type Call } from "./application/progress";
+import { longestWait, PROMPT_MS, waitAfterFault } from "./application/waits";
 import { checkEqual, type Contents } from "./contents";
 import { surprisesIn, type ExpectedFailure } from "./expected-failures";
 import { keptRevisionIn } from "./installation/installation";
 import { drawPlan, eventsOf, TOPOLOGIES, type Cell } from "./table";
-import { brokenInvariants } from "./verdict";
+import { brokenInvariants, judgeSingleFailure, judgeWaits } from "./verdict";
 
 describe("the ledger", () => {
   const NOTHING = new Set<string>();
@@ -80,13 +81,138 @@ describe("an expected failure", () => {
   });
 });
 
-it("downtime includes an outage that has not ended", () => {
-  expect(longestGap([1, 14, 11], 10, 15)).toBe(3);
-  expect(longestGap([1, 14, 11], 10, 30)).toBe(16);
+describe("a client's wait", () => {
+  const FAULT = { from: 10_000, to: 22_000 };
+  const WHOLE = { from: 0, to: 40_000 };
+  const LOST = { tookMs: 5000, hasFailed: true };
+  let now = 0;
+
+  beforeEach(() => {
+    now = 50_000;
+    jest.spyOn(performance, "now").mockImplementation(() => now);
+  });
+  afterEach(() => jest.restoreAllMocks());
+
+  /** Four calls a second. Those for which `fate` returns nothing succeed after 10 ms. */
+  function callsWith(fate: (beganAt: number) => false | { tookMs: number; hasFailed?: boolean }): Call[] {
+    return Array.from({ length: 160 }, (_, at) => {
+      const beganAt = at * 250;
+      const { tookMs = 10, hasFailed = false } = fate(beganAt) || {};
+      return { beganAt, endedAt: beganAt + tookMs, hasFailed };
+    });
+  }
+
+  const losing = (from: number, to: number, everyMs = 250) =>
+    callsWith((at) => at >= from && at < to && at % everyMs === 0 && LOST);
+
+  function partWith(name: string, calls: readonly Call[]): Part {
+    const part = new Part(name);
+    part.calls.push(...calls);
+    return part;
+  }
+
+  it("ends with the first call that succeeds, and not with the timeout of the last lost one", () => {
+    expect(waitAfterFault(losing(10_000, 11_500), FAULT)).toBe(1500);
+  });
+
+  it("goes on while the client loses some of its calls", () => {
+    expect(waitAfterFault(losing(10_000, 20_000, 500), FAULT)).toBe(9750);
+    expect(longestWait(losing(10_000, 20_000, 1000), WHOLE)).toBe(9250);
+  });
+
+  it("counts from the fault, even if the trouble begins later", () => {
+    expect(waitAfterFault(losing(18_000, 18_250), FAULT)).toBe(8250);
+  });
+
+  it("includes the time of a slow call that succeeds", () => {
+    expect(
+      waitAfterFault(
+        callsWith((at) => at === 11_000 && { tookMs: 3500 }),
+        FAULT,
+      ),
+    ).toBe(4500);
+  });
+
+  it("is as long as the slowest call if all are prompt", () => {
+    expect(
+      waitAfterFault(
+        callsWith((at) => at === 18_000 && { tookMs: 800 }),
+        FAULT,
+      ),
+    ).toBe(800);
+  });
+
+  it("lasts until now if a call has not ended, or if none follows a failed one", () => {
+    expect(waitAfterFault([{ beganAt: 9990 }], FAULT)).toBe(40_000);
+    expect(waitAfterFault([{ beganAt: 10_000, endedAt: 10_010, hasFailed: true }], FAULT)).toBe(40_000);
+  });
+
+  it("leaves out the trouble before and after its period", () => {
+    expect(waitAfterFault(losing(5000, 9000), FAULT)).toBe(10);
+    expect(waitAfterFault(losing(22_000, 30_000), FAULT)).toBe(10);
+  });
+
+  it("begins anew after a calm time, in an event with several faults", () => {
+    expect(longestWait(losing(0, 40_000, 3000), WHOLE)).toBe(250);
+  });
+
+  it("includes the lag of a watcher, and of a job that others overtake", () => {
+    const [watch, worker] = [new Deliveries(new Part("watch")), new Deliveries(new Part("worker"))];
+    now = 10_500;
+    for (const deliveries of [watch, worker]) for (const write of [1, 2]) deliveries.expect(write);
+    worker.arrive(2);
+    now = 15_000;
+    watch.arriveUpTo(2);
+    worker.arrive(1);
+    expect(watch.part.calls).toHaveLength(2);
+    expect([watch, worker].map(({ part }) => waitAfterFault(part.calls, FAULT))).toEqual([5000, 5000]);
+  });
+
+  it("leaves out an event that comes before the acknowledgement of its write", () => {
+    const watch = new Deliveries(new Part("watch"));
+    watch.arriveUpTo(1);
+    watch.expect(1);
+    watch.arriveUpTo(2);
+    expect(watch.part.calls).toEqual([]);
+  });
+
+  it("fails a single failure if one client needs more than 4 s, however well the others work", () => {
+    const judged = (untilMs: number) =>
+      judgeSingleFailure(
+        [partWith("a", losing(0, 0)), partWith("b", losing(10_000, untilMs))],
+        [],
+        FAULT,
+        WHOLE.to,
+      );
+    expect(judged(14_000)).toMatchObject({ slowest: { part: "b", waitedMs: 4000 }, findings: [] });
+    expect(judged(14_250).findings).toEqual(["wait: more than 4 s after the fault: b 4.3 s"]);
+  });
+
+  it("has a bound of 15 s after the repair, and in events that are no outage", () => {
+    const parts = [partWith("a", losing(21_500, 38_000, 500))];
+    expect(judgeSingleFailure(parts, [], FAULT, WHOLE.to).findings).toEqual([
+      "wait: more than 15 s after the repair: a 16.3 s",
+    ]);
+    expect(judgeWaits(parts, WHOLE, "rolling-restart", PROMPT_MS).findings).toHaveLength(1);
+    expect(judgeWaits(parts, WHOLE, "restore", PROMPT_MS).findings).toEqual([]);
+  });
+
+  it("doesn't excuse a lock that is lost after the fault", () => {
+    jest.spyOn(process.stdout, "write").mockReturnValue(true);
+    const progress = new Progress();
+    for (now of [5000, 30_000]) {
+      const lock = new AbortController();
+      progress.hold(`the lock at ${now}`, { lost: lock.signal });
+      lock.abort();
+    }
+    expect(judgeSingleFailure([new Part("a")], progress.losses, FAULT, WHOLE.to).findings).toEqual([
+      "held: clients have lost the lock at 30000",
+    ]);
+  });
 });
 
 it("seeds reach every cell of the table, and no other", () => {
-  const plans = Array.from({ length: 500 }, (_, seed) => drawPlan(seed));
+  const plans = Array.from({ length: 1000 }, (_, seed) => drawPlan(seed));
   const table = TOPOLOGIES.map((topology) => ({ topology, events: eventsOf(topology) }));
   const cellsOf = (all: typeof plans) =>
     new Set(all.flatMap(({ topology, events }) => events.map((one) => `${topology} ${one}`)));

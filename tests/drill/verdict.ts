@@ -5,18 +5,27 @@ import type { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import type { Count } from "../workloads/lock-contender";
 import { WORKS_WITHIN_MS, type Application } from "./application/application";
+import { ExtraClients } from "./application/extra-clients";
 import { KEYS } from "./application/keys";
-import { longestGap } from "./application/progress";
+import type { Call, Part, Progress } from "./application/progress";
+import { longestWait, PROMPT_MS, waitAfterFault, type Period } from "./application/waits";
 import { checkNewestBackup } from "./backups";
 import { checkEqual, checkNone, entriesBelow, readContents, type Contents } from "./contents";
 import { check, type Scenario } from "./scenario";
-import type { Cell, EventName } from "./table";
+import type { SingleFailure } from "./single-failure";
+import { SINGLE_FAILURES, type Cell, type EventName, type Wait } from "./table";
 
 const WAIT = { withinMs: WORKS_WITHIN_MS, everyMs: 500 };
 /** In these events the whole cluster is down, for as long as the operator takes. In all others, a session must survive. */
 const OUTAGES: readonly EventName[] = ["stop-all", "quorum-loss", "restore", "failover", "failback"];
-/** The longest time without any write in all other events. It allows for several elections on a busy machine. */
-const DOWNTIME_MAX_MS = 15_000;
+/** The longest wait of any client in all other events. It allows for several elections on a busy machine. */
+const WAIT_MAX_MS = 15_000;
+/** The longest wait of any client after a single failure. */
+const FAILOVER_MAX_MS = 4000;
+/** On a busy machine, calls take a second now and then without any fault. */
+const BUSY_PROMPT_MS = 5000;
+
+type Waits = Pick<Cell, "slowest" | "afterRepair" | "findings">;
 
 /**
  * Plays an event, and judges it as the application and its operator see it.
@@ -24,24 +33,32 @@ const DOWNTIME_MAX_MS = 15_000;
  * @returns Also whether both are fit for another event.
  */
 export async function judge(
-  scenario: Scenario,
+  setting: Scenario,
   event: EventName,
   play: (scenario: Scenario) => Promise<void>,
 ): Promise<{ readonly cell: Cell; readonly canGoOn: boolean }> {
-  const { installation, application, findings } = scenario;
+  const { installation, application, findings, isMachineBusy } = setting;
   const { etcd, instances, progress } = application;
+  const isSingleFailure = !isMachineBusy && SINGLE_FAILURES.some((one) => one === event);
+  await using clients = isSingleFailure ? new ExtraClients(installation, application) : undefined;
+  const failure: SingleFailure | undefined = clients && { clients };
+  const scenario = { ...setting, failure };
+  const counted = (): Progress[] => [progress, ...(clients?.progress ?? [])];
+  const parts = (): Part[] => counted().flatMap((one) => one.parts);
   const [from, sessionsLost] = [performance.now(), etcd.sessionsLost];
-  const isPlayed = await check(scenario, "operator", () => play(scenario));
+  const isPlayed =
+    (await check(scenario, "stalled", async () => clients?.start())) &&
+    (await check(scenario, "operator", () => play(scenario)));
   const duringEvent = findings.length;
   let [lost, to] = [0, performance.now()];
   if (isPlayed) {
-    const stalled = await application.stalledParts();
+    const stalled = await application.stalledParts(parts());
     findings.push(...stalled);
     const { revision } = etcd.puts.acknowledged.at(-1)!;
     await check(scenario, "health", () => installation.untilHealthy());
     to = performance.now();
     // Members that return can disturb the application once more.
-    const again = stalled.length === 0 ? application.stalledParts() : [];
+    const again = stalled.length === 0 ? application.stalledParts(parts()) : [];
     await check(scenario, "store", async () => (lost = await checkData(scenario, revision)));
     findings.push(...(await again));
     if (etcd.sessionsLost > sessionsLost && !OUTAGES.includes(event))
@@ -52,29 +69,77 @@ export async function judge(
     ...installation.units.flatMap((unit) => unit.takeCrashes()).map((crash) => `crash: ${crash}`),
   );
 
-  const writes = progress.parts.filter(({ name }) => /^(?:puts|transactions|producer) /.test(name));
-  const downtimeMs = longestGap(
-    writes.flatMap(({ successes }) => successes),
-    from,
-    to,
-  );
-  const slowest = progress.parts
-    .map(({ name, successes }) => ({ part: name, waitedMs: longestGap(successes, from, to) }))
-    .reduce((one, other) => (other.waitedMs > one.waitedMs ? other : one));
   const canGoOn = isPlayed && findings.length === duringEvent;
-  if (downtimeMs > DOWNTIME_MAX_MS && !OUTAGES.includes(event))
-    findings.push(`downtime: no write succeeded for ${Math.round(downtimeMs / 1000)} s`);
+  const waits =
+    failure?.period === undefined
+      ? judgeWaits(parts(), { from, to }, event, isMachineBusy ? BUSY_PROMPT_MS : PROMPT_MS)
+      : judgeSingleFailure(
+          // These clients may be connected to the failed process, and then only their own timeouts decide when they leave it.
+          parts().filter((part) => !etcd.parts.includes(part)),
+          counted().flatMap(({ losses }) => losses),
+          failure.period,
+          to,
+        );
   return {
     canGoOn,
     cell: {
       topology: installation.topology,
       event,
-      downtimeMs,
-      slowest,
+      ...waits,
       lost,
-      findings: [...new Set(findings.splice(0))],
+      findings: [...new Set([...waits.findings, ...findings.splice(0)])],
     },
   };
+}
+
+export function judgeWaits(
+  parts: readonly Part[],
+  period: Period,
+  event: EventName,
+  promptMs: number,
+): Waits {
+  const waits = waitsOf(parts, (calls) => longestWait(calls, period, promptMs));
+  return {
+    slowest: waits[0]!,
+    findings: OUTAGES.includes(event) ? [] : tooLong(waits, WAIT_MAX_MS, "during the event"),
+  };
+}
+
+/** @param fault From the fault until its repair. @param healthyAt When the cluster was whole again. */
+export function judgeSingleFailure(
+  parts: readonly Part[],
+  losses: Progress["losses"],
+  fault: Period,
+  healthyAt: number,
+): Waits {
+  // A call that begins just before the repair may be held up by the repair, and not by the fault.
+  const lastCallAt = fault.to - PROMPT_MS;
+  const waits = waitsOf(parts, (calls) => waitAfterFault(calls, { from: fault.from, to: lastCallAt }));
+  const later = waitsOf(parts, (calls) => longestWait(calls, { from: lastCallAt, to: healthyAt }));
+  const lost = losses.filter(({ at }) => at >= fault.from).map(({ what }) => what);
+  return {
+    slowest: waits[0]!,
+    afterRepair: later[0]!,
+    findings: [
+      ...tooLong(waits, FAILOVER_MAX_MS, "after the fault"),
+      ...tooLong(later, WAIT_MAX_MS, "after the repair"),
+      ...(lost.length === 0 ? [] : [`held: clients have lost ${lost.join(", ")}`]),
+    ],
+  };
+}
+
+/** @returns The longest first. */
+function waitsOf(parts: readonly Part[], measure: (calls: readonly Call[]) => number): Wait[] {
+  return parts
+    .map(({ name, calls }) => ({ part: name, waitedMs: measure(calls) }))
+    .sort((one, other) => other.waitedMs - one.waitedMs);
+}
+
+function tooLong(waits: readonly Wait[], maxMs: number, when: string): string[] {
+  const late = waits
+    .filter(({ waitedMs }) => waitedMs > maxMs)
+    .map(({ part, waitedMs }) => `${part} ${(waitedMs / 1000).toFixed(1)} s`);
+  return late.length === 0 ? [] : [`wait: more than ${maxMs / 1000} s ${when}: ${late.join(", ")}`];
 }
 
 /** @param revision That of a write after the event. @returns The number of acknowledged writes that are gone. */

@@ -7,11 +7,13 @@ import { EtcdInstance } from "./etcd-instance";
 import { Instance } from "./instance";
 import { KEYS } from "./keys";
 import { Ledger } from "./ledger";
+import { probeLibrary } from "./probe";
 import { Progress, type Part } from "./progress";
+import { CALM_MS } from "./waits";
 
 /**
- * The time in which every part of the application must work again, after a fault or the operator's last step. A user's brokers need 15 s
- * to give up a frozen one, and a lock whose holder was cut off meanwhile is free only after its TTL.
+ * The time in which every part of the application must work again, after a fault or the operator's last step. etcd's Go client needs 16 s
+ * to give up a frozen server, and a lock whose holder was cut off meanwhile is free only after its TTL.
  */
 export const WORKS_WITHIN_MS = 40_000;
 export const USER = "app";
@@ -54,6 +56,7 @@ export class Application {
     for (const name of INSTANCES) {
       const client = await application.connect();
       application.instances.push(new Instance(name, client, application.progress, application.ledger));
+      probeLibrary(name, client, application.progress);
     }
     return application;
   }
@@ -69,16 +72,19 @@ export class Application {
     });
   }
 
-  /** Waits until each part has succeeded again. @returns A finding for each part that has not done so in time. */
-  async stalledParts(): Promise<string[]> {
+  /** Waits until each part has succeeded again, and loses no more calls. @returns A finding for each part that has not done so in time. */
+  async stalledParts(parts: readonly Part[] = this.progress.parts): Promise<string[]> {
     const from = performance.now();
     const stalled = (): Part[] =>
-      this.progress.parts.filter(({ successes }) => (successes.at(-SUCCESSES) ?? 0) < from);
+      parts.filter(
+        ({ successes, lastFailedAt }) =>
+          (successes.at(-SUCCESSES) ?? 0) < from || performance.now() - lastFailedAt < CALM_MS,
+      );
     await eventually(
       "the application to work",
       { withinMs: WORKS_WITHIN_MS },
       () => stalled().length === 0,
     ).catch(() => undefined);
-    return stalled().map(({ name, lastError }) => `stalled: ${name} (${lastError || "no error"})`);
+    return stalled().map(({ name, lastError }) => `stalled: ${name} (last error: ${lastError || "none"})`);
   }
 }

@@ -6,7 +6,7 @@ import { clientFlags, clientTls } from "../../harness/certificate-folder";
 import { EtcdClient } from "../../harness/etcd-client";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
-import type { Part, Progress } from "./progress";
+import { Deliveries, type Part, type Progress } from "./progress";
 
 const PUT_MS = 2000;
 /** In addition to the pause of a calm `WriteLoad`. Six members share two cores. */
@@ -15,9 +15,10 @@ const RESUME_AFTER_MS = 500;
 /** Go's client needs 16 s to leave a frozen server, and renews a lease after a third of its TTL. */
 const SESSION_TTL_SECONDS = 30;
 
-interface WatchLine {
+export interface WatchLine {
   readonly CompactRevision: number;
-  readonly Events: readonly { readonly kv: { readonly mod_revision: number } }[] | null;
+  readonly Events:
+    readonly { readonly kv: { readonly mod_revision: number; readonly value: string } }[] | null;
 }
 
 /**
@@ -27,6 +28,7 @@ interface WatchLine {
  */
 export class EtcdInstance {
   readonly puts: WriteLoad;
+  readonly parts: readonly Part[];
 
   /** The key of the lock that the session holds. */
   sessionKey: string | undefined;
@@ -47,13 +49,18 @@ export class EtcdInstance {
     progress: Progress,
     ledger: Ledger,
   ) {
-    const watch = progress.add("watch of etcd");
+    const [writes, watch] = [progress.add("puts of etcd"), new Deliveries(progress.add("watch of etcd"))];
+    this.parts = [writes, watch.part];
     this.#streams = [
-      this.#etcdctl(
+      etcdctl(
+        addresses,
+        certificate,
         () => ["watch", KEYS.puts, "--prefix", `--rev=${this.#watchedUpTo + 1}`, "--write-out=json"],
         (line) => this.#readWatch(line, watch),
       ),
-      this.#etcdctl(
+      etcdctl(
+        addresses,
+        certificate,
         () => ["lock", `--ttl=${SESSION_TTL_SECONDS}`, `${KEYS.sessions}${(this.#sessions += 1)}`],
         (line) => {
           if (line.startsWith(KEYS.sessions)) this.sessionKey = line;
@@ -62,7 +69,7 @@ export class EtcdInstance {
       ),
     ];
     this.#connect();
-    const writer = this.#writer(progress.add("puts of etcd"), ledger);
+    const writer = this.#writer(writes, watch, ledger);
     this.puts = new WriteLoad({ prefix: KEYS.puts, writers: 1, pace: "calm" }, writer);
   }
 
@@ -87,7 +94,7 @@ export class EtcdInstance {
   }
 
   /** Goes to the next address after each failure. */
-  #writer(part: Part, ledger: Ledger): WritingClient {
+  #writer(part: Part, watch: Deliveries, ledger: Ledger): WritingClient {
     let failures = 0;
     const client = (): EtcdClient => this.#clients[failures % this.#clients.length]!;
     return {
@@ -96,37 +103,21 @@ export class EtcdInstance {
         await pause(PUT_PAUSE_MS);
         const [key, calledAt] = [Buffer.from(request.key!).toString(), performance.now()];
         try {
-          const answer = await client().put(request);
-          ledger.add({
-            key,
-            calledAt,
-            returnedAt: performance.now(),
-            revision: Number(answer.header!.revision),
-          });
-          part.succeed();
+          const answer = await part.attempt(() => client().put(request));
+          const revision = Number(answer.header!.revision);
+          ledger.add({ key, calledAt, returnedAt: performance.now(), revision });
+          watch.expect(revision);
           return answer;
         } catch (error) {
           failures += 1;
-          part.fail(error);
           throw error;
         }
       },
     };
   }
 
-  #etcdctl(words: () => readonly string[], output: (line: string) => void): SupervisedProcess {
-    return new SupervisedProcess({
-      launch: () => ({
-        command: ["etcdctl", ...clientFlags(this.addresses, this.certificate), ...words()],
-        env: { PATH: process.env["PATH"], ETCDCTL_API: "3" },
-        output,
-      }),
-      exited: () => RESUME_AFTER_MS,
-    });
-  }
-
-  #readWatch(line: string, part: Part): void {
-    if (!line.startsWith('{"Header"')) return part.fail(line);
+  #readWatch(line: string, watch: Deliveries): void {
+    if (!line.startsWith('{"Header"')) return watch.part.fail(line);
     const { CompactRevision, Events } = JSON.parse(line) as WatchLine;
     if (CompactRevision > 0) {
       this.#compacted.push({ after: this.#watchedUpTo, upTo: CompactRevision });
@@ -136,7 +127,24 @@ export class EtcdInstance {
       if (kv.mod_revision <= this.#watchedUpTo)
         this.violations.push(`watch: revision ${kv.mod_revision} came after ${this.#watchedUpTo}`);
       this.#watched.add((this.#watchedUpTo = kv.mod_revision));
-      part.succeed();
+      watch.arriveUpTo(kv.mod_revision);
     }
   }
+}
+
+/** Returns an etcdctl that is started again whenever it exits. */
+export function etcdctl(
+  addresses: readonly string[],
+  certificate: string,
+  words: () => readonly string[],
+  output: (line: string) => void,
+): SupervisedProcess {
+  return new SupervisedProcess({
+    launch: () => ({
+      command: ["etcdctl", ...clientFlags(addresses, certificate), ...words()],
+      env: { PATH: process.env["PATH"], ETCDCTL_API: "3" },
+      output,
+    }),
+    exited: () => RESUME_AFTER_MS,
+  });
 }

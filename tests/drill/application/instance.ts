@@ -4,12 +4,10 @@ import { prefix, type Informer, type QuorateClient, type Session } from "@quorat
 import { countOnce, isOutage, type Count } from "../../workloads/lock-contender";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
-import type { Part, Progress } from "./progress";
+import { Deliveries, type Part, type Progress } from "./progress";
 
 /** The pace of each loop. It leaves the CPU to the cluster. */
 const STEP_EVERY_MS = 700;
-/** Longer than a failover, so that leases outlive it, and shorter than the time that the application gets to work again. */
-const TTL_SECONDS = 15;
 const ACCOUNTS = 5;
 
 /**
@@ -30,45 +28,54 @@ export class Instance {
   ) {
     this.informer = client.informer(prefix(KEYS.all), { decode: ({ text }) => text });
     // With one queue for all instances, the other workers would hide one that has stopped taking jobs.
-    const queue = client.queue(KEYS.queues + name, { ttlSeconds: TTL_SECONDS, attemptsMax: 1000 });
-    this.#run("informer", (part) => this.#listen(part));
-    this.#run("worker", (part) =>
+    const queue = client.queue(KEYS.queues + name, { attemptsMax: 1000 });
+    const [receipts, jobs] = [new Deliveries(this.#part("informer")), new Deliveries(this.#part("worker"))];
+    this.#run(receipts.part, this.#listen(receipts));
+    this.#run(
+      jobs.part,
       queue.work(
         async (job) => {
-          await job.finish((tx) => tx.put(job.text, ""));
-          part.succeed();
+          await progress.hold(`a job of ${name}`, job).finish((tx) => tx.put(job.text, ""));
+          jobs.arrive(stepOf(job.text));
         },
-        { concurrency: 4, retryDelayMs: 100, onError: (error) => part.fail(error) },
+        { concurrency: 4, retryDelayMs: 100, onError: (error) => jobs.part.fail(error) },
       ),
     );
-    this.#repeat("producer", (step) => this.#record(KEYS.results, step, (key) => queue.add(key)));
-    this.#repeat("transactions", (step) =>
-      this.#record(KEYS.transfers, step, (key) => this.#transfer(step, key)),
-    );
+    this.#repeat("producer", async (step) => {
+      await this.#record(KEYS.results, step, (key) => queue.add(key));
+      jobs.expect(step);
+    });
+    this.#repeat("transactions", async (step) => {
+      await this.#record(KEYS.transfers, step, (key) => this.#transfer(step, key));
+      receipts.expect(step);
+    });
     this.#repeat("lock", () => this.#countUnderLock());
   }
 
-  #run(name: string, work: (part: Part) => Promise<unknown>): void {
-    const part = this.progress.add(`${name} of ${this.name}`);
-    work(part).then(
+  #part(name: string): Part {
+    return this.progress.add(`${name} of ${this.name}`);
+  }
+
+  #run(part: Part, work: Promise<unknown>): void {
+    work.then(
       () => part.fail("has ended"),
       (error: unknown) => part.fail(`has ended: ${String(error)}`),
     );
   }
 
   #repeat(name: string, call: (step: number) => Promise<void>): void {
-    this.#run(name, async (part) => {
+    const part = this.#part(name);
+    const loop = async (): Promise<void> => {
       for (let step = 0; ; step += 1) {
         try {
-          await call(step);
-          part.succeed();
+          await part.attempt(() => call(step));
         } catch (error) {
           if (!isOutage(error)) throw error;
-          part.fail(error);
         }
         await pause(STEP_EVERY_MS);
       }
-    });
+    };
+    this.#run(part, loop());
   }
 
   async #record(below: string, step: number, write: (key: string) => Promise<unknown>): Promise<void> {
@@ -89,14 +96,15 @@ export class Instance {
 
   async #countUnderLock(): Promise<void> {
     if (this.#session?.lost.aborted !== false)
-      this.#session = await this.client.session({ ttlSeconds: TTL_SECONDS });
+      this.#session = this.progress.hold(`the session of ${this.name}`, await this.client.session());
     await using lock = await this.#session.mutex(KEYS.lock).lock();
     await countOnce(this.client, lock, KEYS.count);
   }
 
-  async #listen(part: Part): Promise<void> {
+  async #listen(receipts: Deliveries): Promise<void> {
     for await (const event of this.informer.events()) {
-      if (event.type === "added" && event.keyText.startsWith(KEYS.once)) part.succeed();
+      if (event.type === "added" && event.keyText.startsWith(`${KEYS.transfers}${this.name}/`))
+        receipts.arriveUpTo(stepOf(event.keyText));
       // After an announced loss, the key may go back to an earlier revision.
       if (
         event.keyText !== KEYS.count ||
@@ -108,4 +116,8 @@ export class Instance {
       if (after! < before!) this.violations.push(`lock: the fencing token ${after} wrote after ${before}`);
     }
   }
+}
+
+function stepOf(key: string): number {
+  return Number(key.split("/").at(-1));
 }

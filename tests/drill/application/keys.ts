@@ -10,6 +10,10 @@ export const KEYS = {
   accounts: "app/accounts/",
   queues: "app/queues/",
   sessions: "app/sessions/",
+  /** One key for each probe. */
+  probes: "app/probes/",
+  /** The locks and jobs that clients hold throughout a fault. */
+  held: "app/held/",
   lock: "app/lock",
   count: "app/count",
 } as const;

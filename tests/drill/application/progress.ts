@@ -1,35 +1,114 @@
 import { messageOf } from "@quorate/base";
 
-/** When each part of the application has succeeded, and why it last failed. Times are those of `performance.now()`. */
+/** A call, a step of a loop, or the way of an event to its watcher. Times are those of `performance.now()`. */
+export interface Call {
+  readonly beganAt: number;
+  /** `undefined` while it waits. */
+  endedAt?: number;
+  hasFailed?: boolean;
+}
+
+/** What each part of the application has begun, and how it has ended. */
 export class Progress {
   readonly parts: Part[] = [];
+  /** The locks, sessions and jobs that were lost while a client held them. */
+  readonly losses: { readonly what: string; readonly at: number }[] = [];
 
   add(name: string): Part {
     const part = new Part(name);
     this.parts.push(part);
     return part;
   }
+
+  lose(what: string): void {
+    this.losses.push({ what, at: performance.now() });
+    note(`Lost ${what}`);
+  }
+
+  /** Returns a lock, session or job, and records if it gets lost. */
+  hold<Held extends { readonly lost: AbortSignal }>(what: string, held: Held): Held {
+    held.lost.addEventListener("abort", () => this.lose(what));
+    return held;
+  }
 }
 
 export class Part {
+  /** In the order in which they began, except for those of {@link Deliveries}, which never fail. */
+  readonly calls: Call[] = [];
   readonly successes: number[] = [];
   lastError = "";
+  lastFailedAt = -Infinity;
 
   constructor(readonly name: string) {}
 
+  /** Makes a call and records it. @throws What the call throws. */
+  async attempt<T>(work: () => Promise<T>): Promise<T> {
+    const call: Call = { beganAt: performance.now() };
+    this.calls.push(call);
+    try {
+      const result = await work();
+      this.succeed();
+      return result;
+    } catch (error) {
+      call.hasFailed = true;
+      this.lastFailedAt = performance.now();
+      this.fail(error);
+      throw error;
+    } finally {
+      call.endedAt = performance.now();
+    }
+  }
+
   succeed(): void {
     this.successes.push(performance.now());
-    this.lastError = "";
   }
 
   fail(error: unknown): void {
     this.lastError = messageOf(error);
-    process.stdout.write(`${new Date().toISOString()} ${this.name}: ${this.lastError}\n`);
+    note(`${this.name}: ${this.lastError}`);
   }
 }
 
-/** The longest time between `from` and `to` without a success. */
-export function longestGap(successes: readonly number[], from: number, to: number): number {
-  const times = [from, ...successes.filter((time) => time > from && time < to).sort((a, b) => a - b), to];
-  return times.reduce((longest, time, at) => Math.max(longest, time - (times[at - 1] ?? time)), 0);
+/**
+ * Measures how long numbered writes take from their acknowledgement to a watcher or worker. A gap between two events would not do: it also
+ * grows when the writer waits, and it doesn't show a watcher that lags.
+ */
+export class Deliveries {
+  readonly #awaited = new Map<number, Call>();
+  /** An event may overtake the acknowledgement of its write. */
+  readonly #arrived = new Set<number>();
+  #arrivedUpTo = -Infinity;
+
+  constructor(readonly part: Part) {}
+
+  expect(write: number): void {
+    if (write <= this.#arrivedUpTo || this.#arrived.has(write)) return;
+    this.#awaited.set(write, { beganAt: performance.now() });
+  }
+
+  /** For a worker, whose jobs may finish in any order. */
+  arrive(write: number): void {
+    this.#arrived.add(write);
+    this.#record(write);
+    this.part.succeed();
+  }
+
+  /** For a watcher. After a compaction it sees only the newest write, which stands for the earlier ones. */
+  arriveUpTo(write: number): void {
+    this.#arrivedUpTo = Math.max(this.#arrivedUpTo, write);
+    for (const awaited of this.#awaited.keys()) if (awaited <= write) this.#record(awaited);
+    this.part.succeed();
+  }
+
+  /** Only an arrival is recorded, because a disaster may lose a write. Other checks find the events and jobs that never arrive. */
+  #record(write: number): void {
+    const call = this.#awaited.get(write);
+    if (call !== undefined) this.part.calls.push({ ...call, endedAt: performance.now() });
+    this.#awaited.delete(write);
+  }
+}
+
+/** Writes a line of the journal. */
+export function note(text: string): void {
+  process.stdout.write(`${new Date().toISOString()} ${text}\n`);
 }

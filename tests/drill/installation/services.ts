@@ -8,6 +8,8 @@ import { Installation } from "./installation";
 import { MEMORY_LIMIT, NODE_FLAGS, type SecretKind } from "./profile";
 import { HEALTH_PORTS, type Machine, type Service } from "./unit";
 
+export const ROUTE_PORT = 6222;
+
 /** A raft-node, a gateway, a fan-out and one of the user's own brokers on each machine, as in docs/tasks/services-apart.md. */
 export class Services extends Installation {
   protected readonly secretKinds = ["client", "node", "gateway", "fanout", "backup"] as const;
@@ -68,17 +70,22 @@ export class Services extends Installation {
     ];
   }
 
-  /** Adds addresses, mTLS and users to the configuration that Quorate ships. @returns The path of the file. */
+  /**
+   * Adds addresses, mTLS and users to the configuration that Quorate ships. It leaves the pings at NATS's defaults, as a user's brokers may
+   * have them. These brokers then keep a silent connection for minutes.
+   *
+   * @returns The path of the file.
+   */
   #writeBrokerConfig({ name, ip }: Machine): string {
     const file = (of: string): string => JSON.stringify(this.profile.certificates.ofMember(name, of));
     const tls = (own: string, ca: string): string =>
       `tls { cert_file: ${file(`${own}.crt`)}, key_file: ${file(`${own}.key`)}, ca_file: ${file(ca)}, verify: true, timeout: 5 }`;
-    const routes = this.machines.map((other) => `"nats://${other.ip}:6222"`).join();
+    const routes = this.machines.map((other) => `"nats://${other.ip}:${ROUTE_PORT}"`).join();
     const lines = [
-      readFileSync(join(repositoryRoot, "infra/nats/broker.conf"), "utf8"),
+      readFileSync(join(repositoryRoot, "infra/nats/broker.conf"), "utf8").replaceAll(/^ping_.*$/gm, ""),
       ...[`server_name: ${name}`, `listen: "${ip}:4222"`, `http: "${ip}:${HEALTH_PORTS["nats-server"]}"`],
       tls("server", "ca.crt"),
-      `cluster { name: team, listen: "${ip}:6222", routes: [${routes}], ${tls("peer", "peer-ca.crt")} }`,
+      `cluster { name: team, listen: "${ip}:${ROUTE_PORT}", routes: [${routes}], ${tls("peer", "peer-ca.crt")} }`,
       'include "permissions.conf"',
     ];
     const path = this.profile.path("broker", `${name}.conf`);

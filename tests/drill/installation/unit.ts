@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { freeze } from "@quorate/testing";
 
 import { KeptProcess } from "../../harness/kept-process";
-import { processTree } from "../../harness/process-tree";
+import { brokerOf, processTree } from "../../harness/process-tree";
 import type { Host } from "../../networks/test-network";
 
 export interface Machine {
@@ -81,19 +81,30 @@ export class Unit {
     return pids;
   }
 
+  /** Freezes only one of a member's two processes. */
+  pauseOnly(which: "member" | "broker"): void {
+    const member = this.#process.pid!;
+    freeze(which === "member" ? member : brokerOf(member)!);
+  }
+
   signal(signal: "SIGCONT" | "SIGHUP"): void {
     for (const pid of this.#pids.toReversed()) process.kill(pid, signal);
   }
 
   /** @throws {Error} The service isn't ready. The message has its reason. */
   async checkReady(): Promise<true> {
-    const path = this.service === "nats-server" ? "healthz" : "readyz";
+    await this.page(this.service === "nats-server" ? "healthz" : "readyz");
+    return true;
+  }
+
+  /** Reads one of the pages for monitoring. @throws {Error} Its status isn't OK. */
+  async page(path: string): Promise<string> {
     const answer = await fetch(`http://${this.machine.ip}:${HEALTH_PORTS[this.service]}/${path}`, {
       signal: AbortSignal.timeout(PROBE_MS),
     });
     const text = await answer.text();
-    if (!answer.ok) throw new Error(`${this.name} isn't ready: ${text}`);
-    return true;
+    if (!answer.ok) throw new Error(`${this.name} answers /${path} with ${answer.status}: ${text}`);
+    return text;
   }
 
   /** Returns the exits that nobody asked for, and the bugs that were logged, since the last call. */

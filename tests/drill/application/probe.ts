@@ -1,0 +1,59 @@
+import { prefix, type QuorateClient } from "@quorate/client";
+
+import { KEYS } from "./keys";
+import { Deliveries, type Progress } from "./progress";
+
+/** The pace of a probe. A wait that ends with a failed call is measured up to so much too long. */
+const CALL_EVERY_MS = 250;
+
+export interface ProbeCalls {
+  readonly put: (key: string, value: string) => Promise<unknown>;
+  /** Both are linearizable. A gateway sends the read of a key to the leader, and that of a prefix to its home member. */
+  readonly get: (key: string) => Promise<unknown>;
+  readonly list: (keyPrefix: string) => Promise<unknown>;
+}
+
+/**
+ * Begins a write and a read at a steady pace, whether or not the earlier ones have ended, as the requests of a service's users do. It writes
+ * rising numbers to one key, and its owner reports those that a watcher sees.
+ */
+export class Probe implements Disposable {
+  readonly key: string;
+  readonly watched: Deliveries;
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(name: string, { put, get, list }: ProbeCalls, progress: Progress) {
+    const key = (this.key = KEYS.probes + name);
+    const [writes, reads] = [progress.add(`writes of ${name}`), progress.add(`reads of ${name}`)];
+    this.watched = new Deliveries(progress.add(`watch of ${name}`));
+    let count = 0;
+    this.#timer = setInterval(() => {
+      const step = (count += 1);
+      void Promise.allSettled([
+        writes.attempt(() => put(key, `${step}`)).then(() => this.watched.expect(step)),
+        reads.attempt(() => (step % 2 === 0 ? get(key) : list(key))),
+      ]);
+    }, CALL_EVERY_MS);
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+}
+
+/** Probes a client of the library, with its default timeouts. The watcher is an informer, which ends with the client. */
+export function probeLibrary(name: string, client: QuorateClient, progress: Progress): Probe {
+  const calls: ProbeCalls = {
+    put: (key, value) => client.put(key, value),
+    get: (key) => client.get(key),
+    list: (keyPrefix) => client.range(prefix(keyPrefix)),
+  };
+  const probe = new Probe(name, calls, progress);
+  const listen = async (): Promise<void> => {
+    for await (const event of client.informer(prefix(probe.key), { decode: ({ text }) => text }).events())
+      if (event.type === "added" || event.type === "updated")
+        probe.watched.arriveUpTo(Number(event.new.value));
+  };
+  listen().catch((error: unknown) => probe.watched.part.fail(error));
+  return probe;
+}

@@ -1,0 +1,33 @@
+import { setTimeout as pause } from "node:timers/promises";
+
+import type { ExtraClients } from "./application/extra-clients";
+import { note } from "./application/progress";
+import type { Scenario } from "./scenario";
+
+/** A lock, session or job whose renewals don't get through is lost 10 s after the fault at the latest. */
+const FAULT_MIN_MS = 12_000;
+
+/** The failure of one process or machine, while it is being measured. */
+export interface SingleFailure {
+  readonly clients: ExtraClients;
+  /** From the fault until its repair. */
+  period?: { readonly from: number; readonly to: number };
+}
+
+export interface Fault {
+  readonly cause: () => Promise<unknown> | void;
+  /** The checks that must pass before the repair. */
+  readonly meanwhile: () => Promise<unknown>;
+  readonly repair: () => Promise<unknown> | void;
+}
+
+/** Plays one fault. If it is measured as a single failure, it lasts longer than a lock's TTL, however soon the application works again. */
+export async function endure({ failure }: Scenario, { cause, meanwhile, repair }: Fault): Promise<void> {
+  note("The fault begins.");
+  const from = performance.now();
+  await cause();
+  await Promise.all([meanwhile(), pause(failure === undefined ? 0 : FAULT_MIN_MS)]);
+  if (failure !== undefined) failure.period = { from, to: performance.now() };
+  note("The fault ends.");
+  await repair();
+}
