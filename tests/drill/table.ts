@@ -44,6 +44,8 @@ export interface Plan {
 export interface Wait {
   readonly part: string;
   readonly waitedMs: number;
+  /** It tells a part that lost calls from one that was only slow. */
+  readonly failedCalls: number;
 }
 
 /** The result of one event in one topology. */

@@ -181,32 +181,39 @@ describe("a client's wait", () => {
       judgeSingleFailure(
         [partWith("a", losing(0, 0)), partWith("b", losing(10_000, untilMs))],
         [],
+        WHOLE,
         FAULT,
-        WHOLE.to,
       );
     expect(judged(14_000)).toMatchObject({ slowest: { part: "b", waitedMs: 4000 }, findings: [] });
-    expect(judged(14_250).findings).toEqual(["wait: more than 4 s after the fault: b 4.3 s"]);
+    expect(judged(14_250).findings).toEqual(["wait: more than 4 s after the fault: b 4.3 s (17 failed)"]);
+  });
+
+  it("still fails if calls were slow before the fault too, but says so", () => {
+    const calls = callsWith((at) => (at === 5000 || at === 15_000) && { tookMs: 1500 });
+    expect(judgeSingleFailure([partWith("a", calls)], [], WHOLE, FAULT).findings).toEqual([
+      "wait: more than 4 s after the fault: a 6.5 s. Is the machine too busy? Before the fault: a 1.5 s",
+    ]);
   });
 
   it("has a bound of 15 s after the repair, and in events that are no outage", () => {
     const parts = [partWith("a", losing(21_500, 38_000, 500))];
-    expect(judgeSingleFailure(parts, [], FAULT, WHOLE.to).findings).toEqual([
-      "wait: more than 15 s after the repair: a 16.3 s",
+    expect(judgeSingleFailure(parts, [], WHOLE, FAULT).findings).toEqual([
+      "wait: more than 15 s after the repair: a 16.3 s (33 failed)",
     ]);
     expect(judgeWaits(parts, WHOLE, "rolling-restart", PROMPT_MS).findings).toHaveLength(1);
     expect(judgeWaits(parts, WHOLE, "restore", PROMPT_MS).findings).toEqual([]);
   });
 
-  it("doesn't excuse a lock that is lost after the fault", () => {
+  it("reports each lock that is lost during the event, but none of an earlier event", () => {
     jest.spyOn(process.stdout, "write").mockReturnValue(true);
     const progress = new Progress();
-    for (now of [5000, 30_000]) {
+    for (now of [-1, 5000, 30_000]) {
       const lock = new AbortController();
       progress.hold(`the lock at ${now}`, { lost: lock.signal });
       lock.abort();
     }
-    expect(judgeSingleFailure([new Part("a")], progress.losses, FAULT, WHOLE.to).findings).toEqual([
-      "held: clients have lost the lock at 30000",
+    expect(judgeSingleFailure([new Part("a")], progress.losses, WHOLE, FAULT).findings).toEqual([
+      "held: clients have lost the lock at 5000, the lock at 30000",
     ]);
   });
 });

@@ -8,7 +8,7 @@ import { WORKS_WITHIN_MS, type Application } from "./application/application";
 import { ExtraClients } from "./application/extra-clients";
 import { KEYS } from "./application/keys";
 import type { Call, Part, Progress } from "./application/progress";
-import { longestWait, PROMPT_MS, waitAfterFault, type Period } from "./application/waits";
+import { failedCalls, longestWait, PROMPT_MS, waitAfterFault, type Period } from "./application/waits";
 import { checkNewestBackup } from "./backups";
 import { checkEqual, checkNone, entriesBelow, readContents, type Contents } from "./contents";
 import { check, type Scenario } from "./scenario";
@@ -77,8 +77,8 @@ export async function judge(
           // These clients may be connected to the failed process, and then only their own timeouts decide when they leave it.
           parts().filter((part) => !etcd.parts.includes(part)),
           counted().flatMap(({ losses }) => losses),
+          { from, to },
           failure.period,
-          to,
         );
   return {
     canGoOn,
@@ -98,30 +98,36 @@ export function judgeWaits(
   event: EventName,
   promptMs: number,
 ): Waits {
-  const waits = waitsOf(parts, (calls) => longestWait(calls, period, promptMs));
+  const waits = waitsOf(parts, period, (calls) => longestWait(calls, period, promptMs));
   return {
     slowest: waits[0]!,
     findings: OUTAGES.includes(event) ? [] : tooLong(waits, WAIT_MAX_MS, "during the event"),
   };
 }
 
-/** @param fault From the fault until its repair. @param healthyAt When the cluster was whole again. */
+/** @param event From the start of the further clients until the cluster was whole again. @param fault From the fault until its repair. */
 export function judgeSingleFailure(
   parts: readonly Part[],
   losses: Progress["losses"],
+  event: Period,
   fault: Period,
-  healthyAt: number,
 ): Waits {
-  // A call that begins just before the repair may be held up by the repair, and not by the fault.
-  const lastCallAt = fault.to - PROMPT_MS;
-  const waits = waitsOf(parts, (calls) => waitAfterFault(calls, { from: fault.from, to: lastCallAt }));
-  const later = waitsOf(parts, (calls) => longestWait(calls, { from: lastCallAt, to: healthyAt }));
-  const lost = losses.filter(({ at }) => at >= fault.from).map(({ what }) => what);
+  // A call that begins just before the fault or the repair may be held up by it. So each period ends that much earlier.
+  const [faultAt, repairAt] = [fault.from - PROMPT_MS, fault.to - PROMPT_MS];
+  const before = waitsOf(parts, { from: event.from, to: faultAt }, longestWait);
+  const waits = waitsOf(parts, { from: fault.from, to: repairAt }, waitAfterFault);
+  const later = waitsOf(parts, { from: repairAt, to: event.to }, longestWait);
+  const doubt =
+    before[0]!.waitedMs > PROMPT_MS
+      ? `. Is the machine too busy? Before the fault: ${describeWait(before[0]!)}`
+      : "";
+  // A lock that is lost before the fault counts too, because the fault would then not test it.
+  const lost = losses.filter(({ at }) => at >= event.from).map(({ what }) => what);
   return {
     slowest: waits[0]!,
     afterRepair: later[0]!,
     findings: [
-      ...tooLong(waits, FAILOVER_MAX_MS, "after the fault"),
+      ...tooLong(waits, FAILOVER_MAX_MS, "after the fault").map((finding) => finding + doubt),
       ...tooLong(later, WAIT_MAX_MS, "after the repair"),
       ...(lost.length === 0 ? [] : [`held: clients have lost ${lost.join(", ")}`]),
     ],
@@ -129,17 +135,27 @@ export function judgeSingleFailure(
 }
 
 /** @returns The longest first. */
-function waitsOf(parts: readonly Part[], measure: (calls: readonly Call[]) => number): Wait[] {
+function waitsOf(
+  parts: readonly Part[],
+  period: Period,
+  measure: (calls: readonly Call[], period: Period) => number,
+): Wait[] {
   return parts
-    .map(({ name, calls }) => ({ part: name, waitedMs: measure(calls) }))
+    .map(({ name, calls }) => ({
+      part: name,
+      waitedMs: measure(calls, period),
+      failedCalls: failedCalls(calls, period),
+    }))
     .sort((one, other) => other.waitedMs - one.waitedMs);
 }
 
 function tooLong(waits: readonly Wait[], maxMs: number, when: string): string[] {
-  const late = waits
-    .filter(({ waitedMs }) => waitedMs > maxMs)
-    .map(({ part, waitedMs }) => `${part} ${(waitedMs / 1000).toFixed(1)} s`);
+  const late = waits.filter(({ waitedMs }) => waitedMs > maxMs).map(describeWait);
   return late.length === 0 ? [] : [`wait: more than ${maxMs / 1000} s ${when}: ${late.join(", ")}`];
+}
+
+function describeWait({ part, waitedMs, failedCalls: failed }: Wait): string {
+  return `${part} ${(waitedMs / 1000).toFixed(1)} s${failed === 0 ? "" : ` (${failed} failed)`}`;
 }
 
 /** @param revision That of a write after the event. @returns The number of acknowledged writes that are gone. */

@@ -28,7 +28,7 @@ const ETCD_CALL_MS = 5000;
 const WAIT = { withinMs: WORKS_WITHIN_MS };
 
 export class ExtraClients implements AsyncDisposable {
-  /** Each begins with a number that no earlier client had, so that it finds no keys of those. */
+  /** Each client's name has a new number, so that it finds no keys of earlier clients. */
   static #started = 0;
   readonly #library = new Progress();
   readonly #etcd = new Map<Machine, Progress>();
@@ -60,6 +60,7 @@ export class ExtraClients implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    this.#library.isClosing = true;
     return this.#running.disposeAsync();
   }
 

@@ -14,6 +14,9 @@ export class Progress {
   /** The locks, sessions and jobs that were lost while a client held them. */
   readonly losses: { readonly what: string; readonly at: number }[] = [];
 
+  /** Its clients are being closed, which ends their locks, sessions and jobs. That is no loss. */
+  isClosing = false;
+
   add(name: string): Part {
     const part = new Part(name);
     this.parts.push(part);
@@ -21,6 +24,7 @@ export class Progress {
   }
 
   lose(what: string): void {
+    if (this.isClosing) return;
     this.losses.push({ what, at: performance.now() });
     note(`Lost ${what}`);
   }

@@ -42,6 +42,11 @@ export function longestWait(calls: readonly Call[], period: Period, promptMs = P
   return longest;
 }
 
+export function failedCalls(calls: readonly Call[], { from, to }: Period): number {
+  return calls.filter(({ beganAt, hasFailed = false }) => hasFailed && beganAt >= from && beganAt < to)
+    .length;
+}
+
 function spansOf(calls: readonly Call[], period: Period, promptMs: number): Span[] {
   const now = performance.now();
   return calls
