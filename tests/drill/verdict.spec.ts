@@ -120,7 +120,7 @@ describe("a client's wait", () => {
     expect(longestWait(losing(10_000, 20_000, 1000), WHOLE)).toBe(9250);
   });
 
-  it("counts from the fault, even if the trouble begins later", () => {
+  it("counts from the fault, even if the first call is lost much later", () => {
     expect(waitAfterFault(losing(18_000, 18_250), FAULT)).toBe(8250);
   });
 
@@ -131,6 +131,12 @@ describe("a client's wait", () => {
         FAULT,
       ),
     ).toBe(4500);
+  });
+
+  it("goes on while some calls are slow, but not for a single slow call after a calm time", () => {
+    const slow = (isSlow: (at: number) => boolean) => callsWith((at) => isSlow(at) && { tookMs: 1500 });
+    const [often, once] = [slow((at) => at >= 10_000 && at % 3000 === 0), slow((at) => at === 18_000)];
+    expect([often, once].map((calls) => waitAfterFault(calls, FAULT))).toEqual([10_500, 1500]);
   });
 
   it("is as long as the slowest call if all are prompt", () => {
@@ -189,9 +195,9 @@ describe("a client's wait", () => {
   });
 
   it("still fails if calls were slow before the fault too, but says so", () => {
-    const calls = callsWith((at) => (at === 5000 || at === 15_000) && { tookMs: 1500 });
+    const calls = callsWith((at) => (at === 5000 || at === 15_000) && { tookMs: at / 2 });
     expect(judgeSingleFailure([partWith("a", calls)], [], WHOLE, FAULT).findings).toEqual([
-      "wait: more than 4 s after the fault: a 6.5 s. Is the machine too busy? Before the fault: a 1.5 s",
+      "wait: more than 4 s after the fault: a 7.5 s. Is the machine too busy? Before the fault: a 2.5 s",
     ]);
   });
 

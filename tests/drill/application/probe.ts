@@ -6,6 +6,10 @@ import { Deliveries, type Progress } from "./progress";
 /** The pace of a probe. A wait that ends with a failed call is measured up to so much too long. */
 const CALL_EVERY_MS = 250;
 
+/** All probes call at the same moment, so that the cluster can batch their calls. A whole cluster shares the CPU with them. */
+const steps = new Set<() => void>();
+setInterval(() => steps.forEach((step) => step()), CALL_EVERY_MS).unref();
+
 export interface ProbeCalls {
   readonly put: (key: string, value: string) => Promise<unknown>;
   /** Both are linearizable. A gateway sends the read of a key to the leader, and that of a prefix to its home member. */
@@ -20,24 +24,25 @@ export interface ProbeCalls {
 export class Probe implements Disposable {
   readonly key: string;
   readonly watched: Deliveries;
-  readonly #timer: NodeJS.Timeout;
+  readonly #step: () => void;
 
   constructor(name: string, { put, get, list }: ProbeCalls, progress: Progress) {
     const key = (this.key = KEYS.probes + name);
     const [writes, reads] = [progress.add(`writes of ${name}`), progress.add(`reads of ${name}`)];
     this.watched = new Deliveries(progress.add(`watch of ${name}`));
     let count = 0;
-    this.#timer = setInterval(() => {
+    this.#step = () => {
       const step = (count += 1);
       void Promise.allSettled([
         writes.attempt(() => put(key, `${step}`)).then(() => this.watched.expect(step)),
         reads.attempt(() => (step % 2 === 0 ? get(key) : list(key))),
       ]);
-    }, CALL_EVERY_MS);
+    };
+    steps.add(this.#step);
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
+    steps.delete(this.#step);
   }
 }
 

@@ -21,20 +21,28 @@ export interface Period {
 
 interface Span extends Period {
   readonly isTroubled: boolean;
+  readonly hasFailed: boolean;
 }
 
-/** The time from a fault at `from` until the last trouble has ended. If a prompt call took longer than that, it is the time of that call. */
+/**
+ * The wait after a fault at `from`. A failed call counts from the fault, however late it is, and so does trouble that begins soon after the
+ * fault. A slow call after a calm time counts only from its own start, because a backup or a busy disk can cause one too.
+ */
 export function waitAfterFault(calls: readonly Call[], period: Period): number {
-  return spansOf(calls, period, PROMPT_MS).reduce(
-    (longest, { from, to, isTroubled }) => Math.max(longest, to - (isTroubled ? period.from : from)),
-    0,
-  );
+  const spans = spansOf(calls, period, PROMPT_MS);
+  const lastFailure = spans.findLast(({ hasFailed }) => hasFailed);
+  const sinceFault = { from: period.from, to: lastFailure?.to ?? period.from };
+  return longestStretch([{ ...sinceFault, isTroubled: true, hasFailed: true }, ...spans]);
 }
 
 /** The longest stretch of trouble, or else the longest call. It is for events that have several faults, or none at a known time. */
 export function longestWait(calls: readonly Call[], period: Period, promptMs = PROMPT_MS): number {
+  return longestStretch(spansOf(calls, period, promptMs));
+}
+
+function longestStretch(spans: readonly Span[]): number {
   let [longest, since, until] = [0, 0, -Infinity];
-  for (const { from, to, isTroubled } of spansOf(calls, period, promptMs)) {
+  for (const { from, to, isTroubled } of spans) {
     if (isTroubled && from - until >= CALM_MS) since = from;
     if (isTroubled) until = Math.max(until, to);
     longest = Math.max(longest, to - (isTroubled ? since : from));
@@ -55,6 +63,7 @@ function spansOf(calls: readonly Call[], period: Period, promptMs: number): Span
       from: Math.max(beganAt, period.from),
       to: hasFailed ? (sorted[at + 1]?.beganAt ?? now) : endedAt,
       isTroubled: hasFailed || endedAt - beganAt > promptMs,
+      hasFailed,
     }))
     .filter(({ from, to }) => from < period.to && to > period.from);
 }
