@@ -24,8 +24,12 @@ export interface ClientInternals {
    * Destroys the socket at once. The library itself would wait for pending writes, which a paused broker never reads.
    */
   destroySocket(): void;
-  /** Destroys the socket of a reconnect attempt that timed out. The library leaves such sockets open. */
-  destroyAbandonedSocket(): void;
+  /**
+   * Ends each attempt to reconnect when the next one begins. The library lets an attempt that has timed out go on. If its socket connects
+   * later and then closes, the library takes that for the loss of the working connection, and opens a second one beside it. Messages then
+   * arrive twice, and the bytes of both sockets get mixed.
+   */
+  endAbandonedAttempts(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
   /** Gives the announced brokers the name that their certificates must have. The library knows it only if it has connected by that name. */
@@ -37,7 +41,7 @@ export interface ClientInternals {
    * measured with the system clock. So it would wait for as long as the clock was set back.
    */
   ignoreClockChanges(): void;
-  /** Ends a connection whose broker doesn't answer, and connects again. */
+  /** Ends a connection whose broker doesn't answer, and connects again. It tries that broker last. */
   endStale(): void;
   /** Writes published messages to the socket now, instead of at the end of the turn. */
   flushNow(): void;
@@ -55,6 +59,13 @@ interface BrokerSocket {
   destroy(): void;
 }
 
+interface Attempt {
+  /** If it is true, the attempt doesn't report the end of its socket. */
+  done: boolean;
+  /** Set when TCP has connected, and again after the TLS handshake. */
+  socket?: BrokerSocket | undefined;
+}
+
 interface Protocol {
   readonly connected: boolean;
   disconnect(): void;
@@ -63,21 +74,18 @@ interface Protocol {
   /** A new one for each socket. */
   parser: PayloadParser;
   readonly listeners: { push(status: Status): void; stop(): void }[];
-  readonly transport:
-    | {
-        readonly connected: boolean;
-        readonly socket?: BrokerSocket | undefined;
-      }
-    | undefined;
+  /** A new one for each attempt to connect. */
+  transport: Attempt | undefined;
   readonly servers: {
     /** `lastConnect`: the time of the last attempt, in milliseconds since 1970; 0 means never. */
-    getServers(): readonly {
+    getServers(): {
       readonly src: string;
       readonly listen: string;
       readonly gossiped: boolean;
       tlsName: string;
       lastConnect: number;
     }[];
+    getCurrentServer(): unknown;
     tlsName: string;
     addServer(url: string, gossiped: boolean): void;
   };
@@ -116,8 +124,15 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       };
     },
     destroySocket: () => protocol.transport?.socket?.destroy(),
-    destroyAbandonedSocket: () => {
-      if (protocol.transport?.connected === false) protocol.transport.socket?.destroy();
+    endAbandonedAttempts: () => {
+      let { transport } = protocol;
+      Object.defineProperty(protocol, "transport", {
+        get: () => transport,
+        set: (next: Attempt) => {
+          if (transport !== undefined) abandon(transport);
+          transport = next;
+        },
+      });
     },
     get servers() {
       return protocol.servers
@@ -142,7 +157,12 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
         return delayMs();
       };
     },
-    endStale: () => protocol.disconnect(),
+    endStale: () => {
+      // The library goes through its list in turn, but begins its first reconnect with the broker that it has.
+      const servers = protocol.servers.getServers();
+      if (servers[0] === protocol.servers.getCurrentServer()) servers.push(servers.shift()!);
+      protocol.disconnect();
+    },
     flushNow: () => protocol.flushPending(),
     retryRefusedLogins: () => {
       protocol.options.ignoreAuthErrorAbort = true;
@@ -158,6 +178,16 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
   };
 }
 
+function abandon(attempt: Attempt): void {
+  let { socket } = attempt;
+  attempt.done = true;
+  socket?.destroy();
+  Object.defineProperty(attempt, "socket", {
+    get: () => socket,
+    set: (late: BrokerSocket | undefined) => (socket = late)?.destroy(),
+  });
+}
+
 function isProtocol(protocol: Partial<Protocol> | undefined): protocol is Protocol {
   return (
     typeof protocol?.connected === "boolean" &&
@@ -168,6 +198,7 @@ function isProtocol(protocol: Partial<Protocol> | undefined): protocol is Protoc
     Array.isArray(protocol.listeners) &&
     typeof protocol.transport === "object" &&
     typeof protocol.servers?.getServers === "function" &&
+    typeof protocol.servers.getCurrentServer === "function" &&
     typeof protocol.servers.addServer === "function" &&
     typeof protocol.options?.reconnectDelayHandler === "function"
   );

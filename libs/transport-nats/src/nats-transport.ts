@@ -44,6 +44,7 @@ export const NatsTransport = {
       internals.restoreServers(options.servers);
       if (options.first !== undefined) internals.nameServers(options.first);
       internals.retryRefusedLogins();
+      internals.endAbandonedAttempts();
       internals.ignoreClockChanges();
       internals.reserveSplitPayloads();
       const link = new NatsLink(

@@ -30,8 +30,6 @@ export function reportStatus(
       options.onNotice({ kind: "stale-connection", server: connection.getServer() });
       changed("disconnected");
       return internals.destroySocket();
-    case DebugEvents.Reconnecting:
-      return internals.destroyAbandonedSocket();
     case Events.LDM:
       return options.onNotice({ kind: "lame-duck", server: described(event.data) });
     case Events.Error:
