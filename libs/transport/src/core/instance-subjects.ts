@@ -20,6 +20,8 @@ export const GONE = "gone";
 
 /** A probe gets a new subject after this time. A subject works for twice as long. */
 const RENEW_MS = 10_000;
+/** A duplicate follows its original within milliseconds. */
+const REPLIES_KEPT = 4096;
 /** Stands for the dots of the group's subject, because the permissions allow only one token. */
 const DOT = "~";
 const INSTANCE_SUBJECT = /\.s\.([^.]+)~[0-9a-f]+$/;
@@ -59,6 +61,9 @@ interface Issued {
 export class InstanceSubjects {
   /** By their last two tokens. */
   readonly #issued = new Map<string, Issued>();
+  /** The reply subjects of the latest requests. Each request has its own. */
+  #replies = new Set<string>();
+  #earlierReplies = new Set<string>();
 
   constructor(
     private readonly link: BrokerLink,
@@ -98,7 +103,17 @@ export class InstanceSubjects {
     const { payload, headers, reply, isLasting } = message;
     const request = { subject: issued.groupSubject, payload, headers, reply, isLasting, noResponders: false };
     if (isEcho(headers)) this.#answerProbe(request, issued.served.options, token);
-    else issued.served.receive(request);
+    else if (!this.#isDuplicate(message)) issued.served.receive(request);
+  }
+
+  /** A broker gives a message to a queue group once, but may give it to an inbox on several ways. A write must not take effect twice. */
+  #isDuplicate({ reply }: LinkMessage): boolean {
+    if (reply === undefined) return false;
+    if (this.#replies.has(reply) || this.#earlierReplies.has(reply)) return true;
+    if (this.#replies.size === REPLIES_KEPT)
+      [this.#earlierReplies, this.#replies] = [this.#replies, new Set()];
+    this.#replies.add(reply);
+    return false;
   }
 
   #tokenFor(served: Served, groupSubject: string): string {

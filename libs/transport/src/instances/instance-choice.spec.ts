@@ -187,6 +187,13 @@ describe("InstanceChoice", () => {
     expect(write.result).toBe("not-sent");
   });
 
+  it("carries a write out once, although the broker delivers it twice", () => {
+    const { network, answerer, settle } = build(["a"]);
+    const [own] = settle();
+    network.faults.setEverywhere({ duplicateChance: 1 });
+    expect([answerer(), own!.received]).toEqual(["a", ["hello"]]);
+  });
+
   it("tells at once that no instance runs", () => {
     expect(build([]).answerer()).toBe("no-responders");
   });
