@@ -100,6 +100,19 @@ describe("Reader", () => {
     expect(readAfter(0)).toBe(3);
   });
 
+  it("tries a waiting read again when the leader has changed, and not once more for the earlier attempt", () => {
+    const { bench, reader, nodes } = start({ attemptMs: 2000 });
+    for (const node of nodes) node.read = () => undefined;
+    const sent = () => readsOf(nodes).reduce((sum, count) => sum + count);
+    reader.tell(bench.range("a").call);
+    bench.time.advance(1000);
+    reader.leaderChanged();
+    bench.time.advance(10);
+    expect(sent()).toBe(2);
+    bench.time.advance(1900);
+    expect(sent()).toBe(2);
+  });
+
   it("sends the calls of one turn to one member, and gives each its own response", () => {
     const { bench, reader, nodes } = start();
     const ranges = ["a", "b", "c"].map((key) => bench.range(key));

@@ -103,6 +103,8 @@ interface Batch<C extends RoutedCall> {
   readonly tried: Set<MemberId>;
   readonly backOff: BackOff;
   attemptMs: number;
+  /** Counts the attempts. */
+  attempts: number;
   waiting: Timer | undefined;
 }
 
@@ -127,6 +129,15 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     super.close();
   }
 
+  /** Tries all batches again now. Their attempts may wait for the former leader, and each has longer to do so than the one before. */
+  leaderChanged(): void {
+    for (const batch of [...this.inFlight]) {
+      batch.waiting?.cancel();
+      batch.tried.clear();
+      this.#attempt(batch);
+    }
+  }
+
   protected lateFailure(): RequestFailure {
     return definite("timeout");
   }
@@ -144,6 +155,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
         tried: new Set(),
         backOff: new BackOff(backOff),
         attemptMs,
+        attempts: 0,
         waiting: undefined,
       };
       this.begin(batch);
@@ -157,16 +169,17 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     const leftMs = batch.deadline - clock.now();
     if (leftMs <= 0) for (const call of batch.calls) if (!call.settled) call.fail(definite("timeout"));
     if (batch.calls.every((call) => call.settled)) return this.#finish(batch);
+    const attempt = (batch.attempts += 1);
     const member = targets.choose(batch.tried, this.inFlight.size === 1);
     if (member === undefined) return this.#attemptLater(batch);
     const subject = subjects.node(member, operation);
     this.request(batch, subject, batch.payload, Math.min(batch.attemptMs, leftMs), (result) =>
-      this.#answered(batch, member, result),
+      this.#answered(batch, member, result, attempt === batch.attempts),
     );
   }
 
-  #answered(batch: Batch<C>, member: MemberId, result: RequestResult): void {
-    if (!this.inFlight.has(batch)) return; // the reader was closed
+  #answered(batch: Batch<C>, member: MemberId, result: RequestResult, isLatest: boolean): void {
+    if (!this.inFlight.has(batch)) return; // another attempt has finished it, or the reader was closed
     const { attemptMsMax } = this.options;
     const { targets } = this.dependencies;
     const answer = result.kind === "answer" ? readableAnswer(result.payload, batch.calls.length) : undefined;
@@ -189,6 +202,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       for (const call of batch.calls) call.fail(failure);
       return this.#finish(batch);
     }
+    if (!isLatest) return;
     if (result.kind === "no-answer" && result.why === "timeout") {
       batch.attemptMs = Math.min(batch.attemptMs * 2, attemptMsMax);
     }

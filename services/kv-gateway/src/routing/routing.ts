@@ -139,6 +139,21 @@ export class Routing {
     });
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
     this.leaseLister = this.#newReader(true, "leader", { ...inSteps, attemptMs: electionTimeoutMs });
+    // Reads in steps and lists of keys are left out, because a second attempt would double much work.
+    const needLeader = [
+      this.linearizable,
+      this.users.linearizable,
+      this.long.linearizable,
+      this.leaseReader,
+      this.leaderState,
+    ];
+    let term: number | undefined;
+    tracker.onChange(() => {
+      const { leader } = tracker;
+      if (leader === undefined || leader.term === term) return;
+      term = leader.term;
+      for (const reader of needLeader) reader.leaderChanged();
+    });
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
     this.#readers = [
       ...[this, this.long, this.stepped, this.users].flatMap((pair) => [
