@@ -1,3 +1,4 @@
+import { setTimeout as pause } from "node:timers/promises";
 import { randomChance, randomPick } from "@quorate/base";
 
 import { eventually } from "../harness/eventually";
@@ -12,7 +13,7 @@ import { busiestLink } from "./installation/traffic";
 import type { Machine, Unit } from "./installation/unit";
 import { rotateCertificates, rotateNatsSecrets, rotatePasswords } from "./rotations";
 import { check, type Scenario } from "./scenario";
-import { endure } from "./single-failure";
+import { endure, FAULT_MIN_MS } from "./single-failure";
 import type { EventName } from "./table";
 
 /** A disaster waits for so many puts that the survivors don't get. Otherwise it might lose nothing, and prove nothing. */
@@ -109,7 +110,8 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     );
     await endure(scenario, {
       cause: () => broker.machine.host.shell(`nft 'add table ip routes; ${chains.join("; ")}'`),
-      meanwhile: () => checkApplicationWorks(scenario),
+      // The services' direct connections hide the cut for some seconds.
+      meanwhile: () => pause(FAULT_MIN_MS).then(() => checkApplicationWorks(scenario)),
       repair: () => broker.machine.host.shell("nft delete table ip routes"),
     });
   },

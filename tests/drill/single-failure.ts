@@ -5,7 +5,7 @@ import { note } from "./application/progress";
 import type { Scenario } from "./scenario";
 
 /** A lock, session or job whose renewals don't get through is lost 10 s after the fault at the latest. */
-const FAULT_MIN_MS = 12_000;
+export const FAULT_MIN_MS = 12_000;
 
 /** The failure of one process or machine, while it is being measured. */
 export interface SingleFailure {

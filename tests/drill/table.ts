@@ -8,8 +8,8 @@ const OF_SERVICES = [
   "silent-leader",
   "silent-home-member",
   "silent-agent",
-  "cut-routes",
 ] as const;
+const BETWEEN_BROKERS = ["cut-routes"] as const;
 const OPERATIONS = [
   "rolling-restart",
   "stop-all",
@@ -25,7 +25,13 @@ const BETWEEN_SITES = ["switch", "failover", "failback"] as const;
 export const TOPOLOGIES = ["members", "services", "witness", "standby"] as const;
 /** One process or machine crashes, freezes or is isolated. */
 export const SINGLE_FAILURES = [...MACHINE_FAILURES, ...OF_MEMBERS, "silent-broker", ...OF_SERVICES] as const;
-export const EVENTS = ["upgrade", ...SINGLE_FAILURES, ...OPERATIONS, ...BETWEEN_SITES] as const;
+export const EVENTS = [
+  "upgrade",
+  ...SINGLE_FAILURES,
+  ...BETWEEN_BROKERS,
+  ...OPERATIONS,
+  ...BETWEEN_SITES,
+] as const;
 
 export type Topology = (typeof TOPOLOGIES)[number];
 export type EventName = (typeof EVENTS)[number];
@@ -64,7 +70,7 @@ export interface Cell {
 
 export function eventsOf(topology: Topology): readonly EventName[] {
   const absent: readonly EventName[] = [
-    ...(topology === "services" ? OF_MEMBERS : OF_SERVICES),
+    ...(topology === "services" ? OF_MEMBERS : [...OF_SERVICES, ...BETWEEN_BROKERS]),
     ...(topology === "standby" ? [] : BETWEEN_SITES),
   ];
   return EVENTS.filter((event) => !absent.includes(event));
