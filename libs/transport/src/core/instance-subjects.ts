@@ -13,7 +13,7 @@ import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
 import { acceptHeaders, ECHO_ID, isEcho } from "./fragment";
 
-/** The header of an instance's answer to a probe: its state, and after a space its subject. Or {@link GONE}. */
+/** The header of an instance's answer to a probe: its state, its subject and the number of its connection. Or {@link GONE}. */
 export const INSTANCE_HEADER = "Quorate-Instance";
 /** The instance subject has expired, or its service has stopped. The request was not carried out. */
 export const GONE = "gone";
@@ -35,13 +35,15 @@ export function groupSubjectOf(subject: string): string | undefined {
 export interface ToldInstance {
   readonly state: InstanceState;
   readonly subject: string;
+  /** Changes when the instance reconnects. */
+  readonly connection: string;
 }
 
 /** @returns `undefined` for the answer of a release without instance subjects. */
 export function instanceIn(headers: Headers | undefined): ToldInstance | undefined {
-  const [state, subject = ""] = headers?.[INSTANCE_HEADER]?.split(" ") ?? [];
+  const [state, subject = "", connection = ""] = headers?.[INSTANCE_HEADER]?.split(" ") ?? [];
   if (groupSubjectOf(subject) === undefined) return undefined;
-  return { state: state === "ready" || state === "spread" ? state : "unready", subject };
+  return { state: state === "ready" || state === "spread" ? state : "unready", subject, connection };
 }
 
 interface Served {
@@ -55,6 +57,7 @@ interface Issued {
   readonly served: Served;
   readonly groupSubject: string;
   readonly at: Instant;
+  readonly connection: number;
 }
 
 /** The instance subjects of one connection. */
@@ -64,6 +67,7 @@ export class InstanceSubjects {
   /** The reply subjects of the latest requests. Each request has its own. */
   #replies = new Set<string>();
   #earlierReplies = new Set<string>();
+  #connection = 0;
 
   constructor(
     private readonly link: BrokerLink,
@@ -93,6 +97,14 @@ export class InstanceSubjects {
     };
   }
 
+  /**
+   * Called when the connection breaks. Requests and answers may be lost with it, and their clients would wait for their timeouts. So the
+   * present subjects count as unready from now on, and clients treat the next ones as those of another instance.
+   */
+  disconnected(): void {
+    this.#connection += 1;
+  }
+
   /** Handles a message to `<inbox>.<token>` that nothing else takes. */
   receive(token: string, message: LinkMessage): void {
     const issued = this.#issued.get(token);
@@ -119,16 +131,18 @@ export class InstanceSubjects {
   #tokenFor(served: Served, groupSubject: string): string {
     const at = this.clock.now();
     const [newest, expired] = served.tokens.get(groupSubject) ?? [];
-    if (newest !== undefined && at - this.#issued.get(newest)!.at < RENEW_MS) return newest;
+    const [issued, connection] = [this.#issued.get(newest ?? ""), this.#connection];
+    if (issued?.connection === connection && at - issued.at < RENEW_MS) return newest!;
     const token = `s.${groupSubject.replaceAll(".", DOT)}${DOT}${randomBytes(12).toString("hex")}`;
     if (expired !== undefined) this.#issued.delete(expired);
-    this.#issued.set(token, { served, groupSubject, at });
+    this.#issued.set(token, { served, groupSubject, at, connection });
     served.tokens.set(groupSubject, newest === undefined ? [token] : [token, newest]);
     return token;
   }
 
   #answerProbe(probe: LinkMessage, { state }: InstanceOptions, token: string): void {
-    const instance = `${state()} ${this.link.inbox}.${token}`;
+    const { connection } = this.#issued.get(token)!;
+    const instance = `${connection === this.#connection ? state() : "unready"} ${this.link.inbox}.${token} ${connection}`;
     this.#answer(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instance });
   }
 

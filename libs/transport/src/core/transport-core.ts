@@ -268,7 +268,10 @@ export class TransportCore implements Transport {
     this.#status = status;
     // The status changes first. So a callback that immediately sends again gets "not-sent" instead of the same failure
     // later.
-    if (status === "disconnected") this.#mux.failAll("disconnected");
+    if (status === "disconnected") {
+      this.#instanceSubjects.disconnected();
+      this.#mux.failAll("disconnected");
+    }
     if (status === "closed") {
       this.#mux.close();
       this.#end();

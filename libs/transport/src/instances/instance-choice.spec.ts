@@ -140,6 +140,17 @@ describe("InstanceChoice", () => {
     });
   });
 
+  it("doesn't wait for the requests that an instance has lost with its connection", () => {
+    const { time, network, send, settle, silence } = build(["a"]);
+    silence(settle()[0]!);
+    const calls = [send("read", false), send("write", true)];
+    time.advance(300);
+    network.disconnect("a");
+    network.heal();
+    time.advance(2500);
+    expect(calls.map(({ result }) => result)).toEqual(["a", "abandoned"]);
+  });
+
   it("leaves an unready instance that answers at once", () => {
     const { answerer, settle } = build();
     const [own, other] = settle();
@@ -265,7 +276,7 @@ describe("an instance subject", () => {
   it("expires within 20 s although it is used, so that a withdrawn permission ends", () => {
     const { time, ask, subject } = probed();
     time.advance(19_000);
-    expect(ask(subject, ECHO_HEADERS)).toBe(`ready ${subject}`);
+    expect(ask(subject, ECHO_HEADERS)).toBe(`ready ${subject} 0`);
     time.advance(1000);
     expect(ask(subject)).toBe("gone");
   });

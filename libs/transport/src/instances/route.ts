@@ -71,7 +71,7 @@ const TRIAL_BYTES_MAX = 512;
 const INVALID_ARGUMENT = 3;
 
 export class Route {
-  /** The current instance, and former ones that still have requests. By their ids. */
+  /** The current instance, and former ones that still have requests. By their ids and connections. */
   readonly #instances = new Map<string, Instance<Request>>();
   /** The requests that wait for an instance, with the end of their wait. */
   readonly #held = new Map<Request, Instant>();
@@ -105,7 +105,7 @@ export class Route {
 
   /** Returns false if this route has sent nothing to the instance `id`. */
   takesDenialOf(id: string): boolean {
-    const isKnown = this.#prober.isTesting(id) || this.#instances.get(id)?.isGone === false;
+    const isKnown = this.#prober.isTesting(id) || this.#withId(id).some(({ isGone }) => !isGone);
     if (isKnown) this.#prober.noteUnreachable(id);
     return isKnown;
   }
@@ -133,7 +133,7 @@ export class Route {
 
   /** The queue group stands for all instances that can't be reached singly. Its subject is its id. */
   get #group(): ToldInstance {
-    return { state: "ready", subject: this.subject };
+    return { state: "ready", subject: this.subject, connection: "" };
   }
 
   get #lastResort(): Instance<Request> {
@@ -357,8 +357,7 @@ export class Route {
       found: (id, told, sentAt) => this.#consider(this.#heardOf(id, told, sentAt)),
       foundGroup,
       unreachable: (id) => {
-        const instance = this.#instances.get(id);
-        if (instance !== undefined) instance.isGone = true;
+        for (const instance of this.#withId(id)) instance.isGone = true;
         foundGroup(this.#now);
       },
       failed: (result) => {
@@ -369,11 +368,16 @@ export class Route {
     };
   }
 
-  #heardOf(id: string, { state, subject }: ToldInstance, sentAt: Instant): Instance<Request> {
-    for (const other of this.#instances.values())
-      if (other !== this.#current && other.requests.size === 0) this.#instances.delete(other.id);
-    const instance = this.#instances.get(id) ?? new Instance<Request>(id, subject);
-    this.#instances.set(id, Object.assign(instance, { state, subject, isGone: false }));
+  #withId(id: string): Instance<Request>[] {
+    return [...this.#instances.values()].filter((instance) => instance.id === id);
+  }
+
+  #heardOf(id: string, { state, subject, connection }: ToldInstance, sentAt: Instant): Instance<Request> {
+    for (const [key, other] of this.#instances)
+      if (other !== this.#current && other.requests.size === 0) this.#instances.delete(key);
+    const key = `${id} ${connection}`;
+    const instance = this.#instances.get(key) ?? new Instance<Request>(id, subject);
+    this.#instances.set(key, Object.assign(instance, { state, subject, isGone: false }));
     instance.heard(sentAt, this.#now);
     return instance;
   }
