@@ -141,6 +141,17 @@ describe("a simulated cluster with a witness", () => {
     await cluster.expectNothingLost();
   });
 
+  it("leaves the witness to the other member if its leader has no broker", async () => {
+    const cluster = await started(1);
+    const other = followerOf(cluster);
+    cluster.network.disconnect(cluster.leader!.name);
+    await cluster.pass(3000);
+    expect([cluster.leader?.name, factsOf(other)?.state]).toEqual([other.name, "claimed"]);
+    cluster.network.heal();
+    await untilProtected(cluster);
+    await cluster.expectNothingLost();
+  });
+
   it("lets the other member wait if the one that has served alone dies too", async () => {
     const cluster = await started(2);
     const [first, second] = [followerOf(cluster), cluster.leader!];

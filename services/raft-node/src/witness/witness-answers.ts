@@ -2,6 +2,7 @@ import { hexId, maxOf, messageOf, type ActorRef, type Clock } from "@quorate/bas
 import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
 import type { Configuration, EntryId, MemberId, ObjectState, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
+import type { Transport } from "@quorate/transport";
 import {
   claimObject,
   forbiddingEntry,
@@ -35,6 +36,7 @@ export interface WitnessAnswersOptions {
 
 export interface WitnessAnswersDependencies {
   readonly stores: WitnessStores;
+  readonly transport: Pick<Transport, "status">;
   readonly raft: ActorRef<RaftMessage>;
   readonly status: () => RaftStatus;
   /** Whether the log certainly lacks an entry. */
@@ -84,7 +86,11 @@ export class WitnessAnswers {
 
   /** Carries out the effect `ask-witness`. */
   async ask(object: string, half: readonly MemberId[] | undefined): Promise<void> {
-    const { stores, raft, status } = this.dependencies;
+    const { stores, raft, status, transport } = this.dependencies;
+    // No client reaches a member without a broker, so its claim would only lock out the other half. Raft soon tries again.
+    const isNewClaim = half !== undefined && this.seen(object)?.object?.kind !== "claimed";
+    if (isNewClaim && transport.status !== "connected")
+      return raft.tell({ kind: "witness-answered", object, state: { kind: "unknown" } });
     const request = (this.#requests += 1);
     const { incoming, outgoing, outgoingObject } = status().configuration;
     const voters = object === outgoingObject ? outgoing : incoming;
