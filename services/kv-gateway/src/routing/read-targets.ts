@@ -47,10 +47,12 @@ export class ReadTargets implements Targets {
   choose(tried: ReadonlySet<MemberId>, isOnly: boolean): MemberId | undefined {
     const members = this.options.learners ? this.directory.all : this.directory.voters;
     if (members.length === 0) return undefined;
-    const fresh = members.filter((member) => !tried.has(member));
-    const candidates = fresh.length > 0 ? fresh : members;
-    const reachable = candidates.filter((member) => !this.#isAvoided(member));
-    return this.#prefer(reachable.length > 0 ? reachable : candidates, isOnly);
+    const answering = preferring(members, (member) => !this.silent.has(member));
+    const fresh = preferring(answering, (member) => !tried.has(member));
+    return this.#prefer(
+      preferring(fresh, (member) => !this.#isAvoided(member)),
+      isOnly,
+    );
   }
 
   failed(member: MemberId, failure: MemberFailure): void {
@@ -93,8 +95,17 @@ export class ReadTargets implements Targets {
 
   #isAvoided(member: MemberId): boolean {
     const until = this.#avoidedUntil.get(member);
-    return this.silent.has(member) || (until !== undefined && until > this.clock.now());
+    return until !== undefined && until > this.clock.now();
   }
+}
+
+/** Returns the better members, or all if there is none. */
+function preferring(
+  members: readonly MemberId[],
+  isBetter: (member: MemberId) => boolean,
+): readonly MemberId[] {
+  const better = members.filter(isBetter);
+  return better.length > 0 ? better : members;
 }
 
 /** Chooses the leader, for requests that no other member can answer. */

@@ -100,6 +100,18 @@ describe("Reader", () => {
     expect(readAfter(0)).toBe(3);
   });
 
+  it("prefers a member that has refused a read to a silent one", () => {
+    const { directory, tracker, time, transport, subjects, network } = start().bench;
+    const options = { preference: "spread", learners: false, avoidMs: 1000 } as const;
+    const silent = new SilentMembers(new NodeQueries(transport, subjects));
+    const targets = new ReadTargets(options, directory, tracker, time, silent);
+    network.faults.cut("gateway", `node-${memberId(1)}`);
+    targets.failed(memberId(1), { kind: "silent" });
+    time.advance(2000);
+    const tried = new Set([memberId(2), memberId(3)]);
+    expect(new Set([1, 2, 3].map(() => targets.choose(tried, true)))).toEqual(tried);
+  });
+
   it("tries a waiting read again when the leader has changed, and not once more for the earlier attempt", () => {
     const { bench, reader, nodes } = start({ attemptMs: 2000 });
     for (const node of nodes) node.read = () => undefined;
