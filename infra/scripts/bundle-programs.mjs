@@ -55,6 +55,7 @@ async function bundlePage() {
     metafile: true,
     bundle: true,
     minify: true,
+    charset: "utf8",
     target: "es2023",
     // The other files of libs/base and libs/lifecycle need Node.
     alias: {

@@ -21,8 +21,6 @@ interface ServicePart {
   readonly running: number;
 }
 
-const UNSEEN_BROKERS = "A broker that no service uses can't be seen";
-
 /** Judges a cluster that has a quorum. */
 export function faultToleranceOf({ members, serviceCounts }: Overview): FaultTolerance {
   const { spare, state } = reserveOf(members);
@@ -31,20 +29,20 @@ export function faultToleranceOf({ members, serviceCounts }: Overview): FaultTol
     return {
       failures: undefined,
       state: "warning",
-      text: `the quorum survives ${failuresText(spare)}, but a gateway of an earlier release doesn't count gateways, fan-outs and brokers`,
+      text: `the quorum survives ${failuresText(spare)}, but a gateway of an earlier release counts no services`,
     };
-  const { gateways, fanouts, brokers } = serviceCounts;
-  const failures = Math.max(0, Math.min(spare, gateways - 1, fanouts - 1, brokers - 1));
-  const weakest = partsOf(serviceCounts).filter(({ running }) => running - 1 <= failures);
+  const [parts, { isDevelopment }] = [partsOf(serviceCounts), serviceCounts];
+  const failures = Math.max(0, Math.min(spare, ...parts.map(({ running }) => running - 1)));
+  const weakest = parts.filter(({ running }) => running - 1 <= failures);
   // Unseen brokers matter only if more of them would change the answer, or remove a warning.
   const dependsOnBrokers = failures < spare && weakest.some(({ kind }) => kind === "broker");
-  const caveat = dependsOnBrokers && !serviceCounts.isDevelopment ? `. ${UNSEEN_BROKERS}` : "";
+  const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
   const counts = weakest.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);
   if (failures === 0)
     return {
       failures,
       // A development cluster has one of each on purpose, and a warning that never ends would hide other warnings.
-      state: serviceCounts.isDevelopment ? state : "warning",
+      state: isDevelopment ? state : "warning",
       text: `one more failure may stop clients: only ${listText(counts)} ${counts.length === 1 ? "is" : "are"} known to run${caveat}`,
     };
   const names = [...(spare === failures ? ["the voters"] : []), ...counts.map((count) => `the ${count}`)];
@@ -62,9 +60,9 @@ export function singleServiceProblem(overview: Overview): Problem | undefined {
     return undefined;
   const single = partsOf(serviceCounts).filter(({ running }) => running <= 1);
   if (single.length === 0) return undefined;
-  const run = `Run at least ${listText(single.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
+  const run = `Run ${listText(single.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
   const spread = single.some(({ kind }) => kind === "broker")
-    ? " Give every service all brokers in --nats-url. A service chooses one of them at random when it starts."
+    ? " Give each service all brokers in --nats-url. It picks one at random."
     : "";
   return {
     subject: FAULT_TOLERANCE,
@@ -83,9 +81,9 @@ function partsOf({ gateways, fanouts, brokers }: ServiceCounts): ServicePart[] {
 }
 
 function failuresText(count: number): string {
-  return `${count} more ${count === 1 ? "failure" : "failures"}`;
+  return `${count} more failure${count === 1 ? "" : "s"}`;
 }
 
 function listText(items: readonly string[]): string {
-  return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
+  return new Intl.ListFormat("en-GB").format(items);
 }
