@@ -8,6 +8,12 @@ const SEEDS = {
 /** Few seeds have a write in flight at the right moment, so a change of the timing may hide these from the fixed ones. */
 const SPECS_OR_SEEDS = { ...SEEDS, suites: ["unit:client/broker-choice", "client-policy"] } as const;
 
+const INSTANCES = "libs/transport/src/instances";
+const OF_INSTANCES = {
+  suites: ["unit:transport/instance-choice"],
+  unsimulated: "the simulation of the cluster has no client of the NATS API",
+} as const;
+
 /** Planted bugs in the client library's policy for connections and retries. */
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
@@ -49,6 +55,54 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     find: "if (flight.number < this.#newestAnswered) return true;",
     replace: "return true;",
     ...SEEDS,
+  },
+  {
+    name: "client-stays-with-a-silent-gateway",
+    breaks: "a client leaves a gateway that hangs",
+    file: `${INSTANCES}/instance.ts`,
+    find: "return now - (this.#silentSince ?? now) >= SILENT_MS;",
+    replace: "return false;",
+    ...SEEDS,
+  },
+  {
+    name: "watches-use-the-queue-group",
+    breaks: "a watch is opened at a fan-out that answers",
+    file: "services/watch-fanout/src/fanout.ts",
+    find: "return { subjects: [subject], state",
+    replace: "return { subjects: [], state",
+    ...SEEDS,
+  },
+  {
+    name: "cut-off-gateway-stays-ready",
+    breaks: "a client leaves a gateway that reaches its broker but no leader",
+    file: "services/kv-gateway/src/routing/leader-contact.ts",
+    find: "this.#unansweredSince ??= this.clock.now();",
+    replace: "",
+    ...SEEDS,
+  },
+  {
+    name: "writes-follow-reads-to-another-gateway",
+    breaks: "a write with an unknown outcome is not sent again",
+    file: `${INSTANCES}/route.ts`,
+    find: "options.isWrite === false && !receivers.includes(instance)",
+    replace: "!receivers.includes(instance)",
+    ...OF_INSTANCES,
+  },
+  {
+    name: "abandoned-write-counts-as-not-sent",
+    breaks: "a write at a gateway that was left has an unknown outcome",
+    file: `${INSTANCES}/route.ts`,
+    find: '{ kind: "no-answer", why: "abandoned" }',
+    replace: '{ kind: "not-sent" }',
+    ...OF_INSTANCES,
+  },
+  {
+    name: "instance-subject-never-expires",
+    breaks: "a permission that the broker withdraws ends for instance subjects too",
+    file: "libs/transport/src/core/instance-subjects.ts",
+    find: " || this.clock.now() - issued.at >= 2 * RENEW_MS",
+    replace: "",
+    ...OF_INSTANCES,
   },
   {
     name: "restore-check-ignores-the-mark",
