@@ -108,7 +108,7 @@ describe("writes through a gateway", () => {
           directory,
           tracker,
           time,
-          new SilentMembers(new NodeQueries(transport, subjects)),
+          new SilentMembers(new NodeQueries(transport, subjects), time),
         ),
       },
     );

@@ -7,7 +7,7 @@ export * from "./errors";
 export * from "./core/fragment";
 export { headerOf, NO_ROOM, serviceErrorHeaders, serviceErrorOf, TAKES_PARTS, takesParts } from "./headers";
 export * from "./instances/instance-choice";
-export { groupSubjectOf } from "./core/instance-subjects";
+export { groupSubjectOf, newProbe } from "./core/instance-subjects";
 export * from "./process-exchange";
 export * from "./core/reassembler";
 export * from "./send-payload";

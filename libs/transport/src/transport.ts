@@ -161,8 +161,8 @@ export type RequestResult =
     }
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }
-  /** The request was not sent, because there is no connection or too many requests are pending. */
-  | { readonly kind: "not-sent"; readonly reason?: string }
+  /** The request was not sent, because there is no connection or too many requests are pending. `isHeld`: it has waited for an instance. */
+  | { readonly kind: "not-sent"; readonly reason?: string; readonly isHeld?: boolean }
   /**
    * The outcome is unknown: the request may have been received and executed. "disconnected" means that the connection
    * broke meanwhile, and "abandoned" that `InstanceChoice` has left the receiver.

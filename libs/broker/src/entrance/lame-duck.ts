@@ -31,7 +31,7 @@ const RETURN_MS = 1000;
 const WITHDRAWN_MS = 60_000;
 const NEEDS_QUORUM = /^quorate\.[^.]+\.(?:kv|lease|lock|election|watch|event)\./;
 
-/** @param payload Without headers. */
+/** @param payload Without headers. A probe is an empty batch, so a client that makes only serializable reads stays at its member. */
 export function needsQuorum(sentTo: string, payload?: Buffer): boolean {
   const subject = groupSubjectOf(sentTo) ?? sentTo;
   if (!NEEDS_QUORUM.test(subject)) return false;

@@ -11,13 +11,7 @@ import { brokerUsersText, developmentUsersText } from "../config/broker-users";
 import { writeNewCredentials } from "../config/credential-files";
 import { freePort } from "@quorate/programs";
 import { parseClusterName, SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
-import {
-  answerTo,
-  ECHO_HEADERS,
-  type ServiceHandle,
-  type ShortWay,
-  type Transport,
-} from "@quorate/transport";
+import { answerTo, newProbe, type ServiceHandle, type ShortWay, type Transport } from "@quorate/transport";
 import { ApplicationInboxes } from "./application-inboxes";
 import { NatsEntrance, withLogin } from "./nats-entrance";
 
@@ -173,17 +167,12 @@ describe("NatsEntrance", () => {
       const client = await open(settings());
       needsHelp = true;
       const probe = () =>
-        new Promise<string | undefined>((resolve) =>
-          client.request(
-            "quorate.c.kv.put",
-            EMPTY_BYTES,
-            { timeoutMs: 10_000, headers: ECHO_HEADERS },
-            (result) =>
-              resolve(
-                result.kind === "answer" ? result.headers?.["Quorate-Instance"]?.split(" ")[1] : undefined,
-              ),
-          ),
-        );
+        new Promise<string | undefined>((resolve) => {
+          const { headers, read } = newProbe();
+          client.request("quorate.c.kv.put", EMPTY_BYTES, { timeoutMs: 10_000, headers }, (result) =>
+            resolve(result.kind === "answer" ? read(result.headers)?.subject : undefined),
+          );
+        });
       const subjects = new Set(await Promise.all(Array.from({ length: 50 }, probe)));
       needsHelp = false;
       const reached = await Promise.all([...subjects].map((subject) => answerers(client, subject!)));

@@ -30,6 +30,8 @@ export type AttemptResult =
       readonly cause?: unknown;
       /** The request has not left this process, so even a write may be sent again. */
       readonly isUnsent?: boolean;
+      /** It has waited in vain for a gateway. The call goes on until its timeout, as it does without a leader. */
+      readonly isHeld?: boolean | undefined;
     };
 
 type Failure = Extract<AttemptResult, { kind: "failed" }>;
@@ -147,7 +149,7 @@ export class PendingCall<T> {
     const end = this.#endOf(result);
     this.#dependencies.policy?.attemptEnded(this, this.#options, end);
     if (result.kind === "failed") {
-      if (end === "no-leader") {
+      if (end === "no-leader" || result.isHeld === true) {
         this.#sent = false;
         return this.#retryLater(result.message);
       }

@@ -67,6 +67,7 @@ export function attemptResultOf(result: RequestResult, subject?: string): Attemp
         message: result.reason ?? "not connected to the broker",
         unknownOutcome: false,
         isUnsent: true,
+        isHeld: result.isHeld,
       };
     case "no-answer":
       switch (result.why) {

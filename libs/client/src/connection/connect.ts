@@ -146,7 +146,7 @@ async function connectToBroker(
         onBroker: (info) => (greeting = info),
         onNotice: (notice) => {
           if (notice.kind === "permission-denied") {
-            const isOfCheck = connection?.checks.takesDenial(notice.subject) === true;
+            const isOfCheck = connection?.checks.handleDenial(notice.subject) === true;
             if (!isOfCheck && isCurrent()) denials.notice(notice.subject);
           }
           if (!isCurrent()) return;

@@ -1,10 +1,16 @@
 import type { Clock } from "@quorate/base";
 import type { PublicSubjects } from "@quorate/protocol";
-import { IMPORTED_HEADER, InstanceChoice, type Headers, type Transport } from "@quorate/transport";
+import {
+  IMPORTED_HEADER,
+  InstanceChoice,
+  type Headers,
+  type RequestResult,
+  type Transport,
+} from "@quorate/transport";
 import { warnOnce } from "../warnings";
 import type { Connected } from "./connect";
 
-/** After this time without a gateway, a call learns that it was not sent. It then tries again, but its timeout is definite. */
+/** After this time without a gateway, a call learns that it was not sent. It then tries again. If it times out, its outcome is definite. */
 const HOLD_MS = 1000;
 
 /**
@@ -28,17 +34,17 @@ export class ServiceRequests implements Pick<Transport, "request"> {
     clock: Clock,
   ) {
     const { transport, denials } = connected;
-    const options = { holdMs: HOLD_MS, whyHeld: this.#whyHeld, probed: this.#probed };
+    const options = { holdMs: HOLD_MS, resultOfHeld: this.#resultOfHeld, probed: this.#probed };
     this.#instances = new InstanceChoice(options, transport, clock);
     this.#requests = denials.guard(this.#instances);
-    denials.takenByProbe = (subject) => this.#instances.takesDenial(subject);
+    denials.takenByProbe = (subject) => this.#instances.handleDenial(subject);
   }
 
   /** Looks for a gateway, and gives the process a warning if none answers. */
   warnIfSilent(): Promise<void> {
     return new Promise((resolve) =>
       this.#instances.prepare(this.subjects.api("kv", "batch"), 2 * HOLD_MS, (result) => {
-        if (result.kind === "not-sent" && result.reason !== undefined)
+        if (result.kind === "not-sent" && result.reason !== undefined && !this.#isInboxProven)
           warnOnce("QUORATE_NO_ANSWERS", `Calls will fail, because ${result.reason}.`);
         resolve();
       }),
@@ -74,15 +80,14 @@ export class ServiceRequests implements Pick<Transport, "request"> {
       );
   };
 
-  readonly #whyHeld = (subject: string): string => {
+  readonly #resultOfHeld = (subject: string): RequestResult => {
     this.#hasWaitedInVain = true;
     const service = subject === this.subjects.api("watch", "create") ? "watch-fanout" : "gateway";
-    if (this.#isInboxProven)
-      return `no ${service} answers: all of them hang or are cut off, or the broker hangs`;
-    return (
-      `no ${service}'s answer arrives at the inbox ${this.#inboxPrefix}.>, although the broker takes the requests. ` +
-      "Another NATS account must import this inbox as a stream (quorate broker-config --importers), and the user of a leaf node must be " +
-      `allowed to subscribe to it. A connection of your own needs the inboxPrefix of its user. If all that holds, the ${service}s hang or are down`
-    );
+    const reason = this.#isInboxProven
+      ? `no ${service} answers: all of them hang or are cut off, or the broker hangs`
+      : `no ${service}'s answer arrives at the inbox ${this.#inboxPrefix}.>, although the broker takes the requests. ` +
+        "Another NATS account must import this inbox as a stream (quorate broker-config --importers), and the user of a leaf node must be " +
+        `allowed to subscribe to it. A connection of your own needs the inboxPrefix of its user. If all that holds, the ${service}s hang or are down`;
+    return { kind: "not-sent", reason, isHeld: this.#isInboxProven };
   };
 }

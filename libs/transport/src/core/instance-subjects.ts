@@ -5,19 +5,24 @@
  * get around a rule that forbids a user one method. So an instance subject lies in the inbox of the instance, where every application may
  * send the parts of a large request. It stands for one subject of the group, and ends with a secret. The instance tells it only in its
  * answer to a probe on that subject of the group. So the broker's permissions still decide who may call what. Secrets expire, so that a
- * permission which is withdrawn ends here too.
+ * permission which is withdrawn ends here too. Other users may hear an answer, as they do with NATS's usual inbox `_INBOX`. So a probe
+ * brings a random mask, which only the service sees, and the answer has the secret only under that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
-import { acceptHeaders, ECHO_ID, isEcho } from "./fragment";
+import { acceptHeaders, ECHO_HEADERS, ECHO_ID, isEcho } from "./fragment";
 
 /** The header of an instance's answer to a probe: its state, its subject and the number of its connection. Or {@link GONE}. */
 export const INSTANCE_HEADER = "Quorate-Instance";
 /** The instance subject has expired, or its service has stopped. The request was not carried out. */
 export const GONE = "gone";
 
+const MASK_HEADER = "Quorate-Instance-Mask";
+const SECRET_BYTES = 12;
+/** A secret or a mask, in hexadecimal, at the end of a text. */
+const SECRET = /[0-9a-f]{24}$/;
 /** A probe gets a new subject after this time. A subject works for twice as long. */
 const RENEW_MS = 10_000;
 /** A duplicate follows its original within milliseconds. */
@@ -39,11 +44,39 @@ export interface ToldInstance {
   readonly connection: string;
 }
 
-/** @returns `undefined` for the answer of a release without instance subjects. */
-export function instanceIn(headers: Headers | undefined): ToldInstance | undefined {
-  const [state, subject = "", connection = ""] = headers?.[INSTANCE_HEADER]?.split(" ") ?? [];
-  if (groupSubjectOf(subject) === undefined) return undefined;
-  return { state: state === "ready" || state === "spread" ? state : "unready", subject, connection };
+export interface Probe {
+  readonly headers: Headers;
+  /** Reads the headers of its answer. Returns `undefined` for a release without instance subjects. */
+  readonly read: (answer: Headers | undefined) => ToldInstance | undefined;
+}
+
+export function newProbe(): Probe {
+  const mask = newSecret();
+  return {
+    headers: { ...ECHO_HEADERS, [MASK_HEADER]: mask },
+    read: (answer) => {
+      const [state, masked = "", connection = ""] = answer?.[INSTANCE_HEADER]?.split(" ") ?? [];
+      if (groupSubjectOf(masked) === undefined) return undefined;
+      const subject = toggleMask(masked, mask);
+      return { state: state === "ready" || state === "spread" ? state : "unready", subject, connection };
+    },
+  };
+}
+
+/** Returns the mask of a probe, or `undefined` for any other message. The probes of earlier releases have none. */
+function maskOf({ headers }: LinkMessage): string | undefined {
+  return isEcho(headers) ? SECRET.exec(headers?.[MASK_HEADER] ?? "")?.[0] : undefined;
+}
+
+function newSecret(): string {
+  return randomBytes(SECRET_BYTES).toString("hex");
+}
+
+/** Hides the secret at the end of `subject` by XOR, or shows it again. */
+function toggleMask(subject: string, mask: string): string {
+  return subject.replace(SECRET, (secret) =>
+    (BigInt(`0x${secret}`) ^ BigInt(`0x${mask}`)).toString(16).padStart(secret.length, "0"),
+  );
 }
 
 interface Served {
@@ -86,10 +119,10 @@ export class InstanceSubjects {
     const served: Served = { options, receive, tokens: new Map() };
     return {
       receiveFromGroup: (message) => {
-        const isProbe = isEcho(message.headers) && options.subjects.includes(message.subject);
-        if (isProbe) this.#answerProbe(message, options, this.#tokenFor(served, message.subject));
-        else options.sawRequestOfGroup?.(message);
-        return isProbe;
+        const mask = options.subjects.includes(message.subject) ? maskOf(message) : undefined;
+        if (mask === undefined) options.sawRequestOfGroup?.(message);
+        else this.#answerProbe(message, mask, this.#tokenFor(served, message.subject));
+        return mask !== undefined;
       },
       unsubscribe: () => {
         for (const token of [...served.tokens.values()].flat()) this.#issued.delete(token);
@@ -107,6 +140,8 @@ export class InstanceSubjects {
 
   /** Handles a message to `<inbox>.<token>` that nothing else takes. */
   receive(token: string, message: LinkMessage): void {
+    // A duplicate must not be called gone either, or its client would send the request again.
+    if (this.#isDuplicate(message)) return;
     const issued = this.#issued.get(token);
     if (issued === undefined || this.clock.now() - issued.at >= 2 * RENEW_MS) {
       if (groupSubjectOf(message.subject) !== undefined) this.#answer(message, { [INSTANCE_HEADER]: GONE });
@@ -114,18 +149,21 @@ export class InstanceSubjects {
     }
     const { payload, headers, reply, isLasting } = message;
     const request = { subject: issued.groupSubject, payload, headers, reply, isLasting, noResponders: false };
-    if (isEcho(headers)) this.#answerProbe(request, issued.served.options, token);
-    else if (!this.#isDuplicate(message)) issued.served.receive(request);
+    const mask = maskOf(message);
+    if (mask !== undefined) return this.#answerProbe(request, mask, token);
+    if (reply !== undefined) this.#remember(reply);
+    issued.served.receive(request);
   }
 
   /** A broker gives a message to a queue group once, but may give it to an inbox on several ways. A write must not take effect twice. */
-  #isDuplicate({ reply }: LinkMessage): boolean {
-    if (reply === undefined) return false;
-    if (this.#replies.has(reply) || this.#earlierReplies.has(reply)) return true;
+  #isDuplicate({ reply = "" }: LinkMessage): boolean {
+    return this.#replies.has(reply) || this.#earlierReplies.has(reply);
+  }
+
+  #remember(reply: string): void {
     if (this.#replies.size === REPLIES_KEPT)
       [this.#earlierReplies, this.#replies] = [this.#replies, new Set()];
     this.#replies.add(reply);
-    return false;
   }
 
   #tokenFor(served: Served, groupSubject: string): string {
@@ -133,16 +171,17 @@ export class InstanceSubjects {
     const [newest, expired] = served.tokens.get(groupSubject) ?? [];
     const [issued, connection] = [this.#issued.get(newest ?? ""), this.#connection];
     if (issued?.connection === connection && at - issued.at < RENEW_MS) return newest!;
-    const token = `s.${groupSubject.replaceAll(".", DOT)}${DOT}${randomBytes(12).toString("hex")}`;
+    const token = `s.${groupSubject.replaceAll(".", DOT)}${DOT}${newSecret()}`;
     if (expired !== undefined) this.#issued.delete(expired);
     this.#issued.set(token, { served, groupSubject, at, connection });
     served.tokens.set(groupSubject, newest === undefined ? [token] : [token, newest]);
     return token;
   }
 
-  #answerProbe(probe: LinkMessage, { state }: InstanceOptions, token: string): void {
-    const { connection } = this.#issued.get(token)!;
-    const instance = `${connection === this.#connection ? state() : "unready"} ${this.link.inbox}.${token} ${connection}`;
+  #answerProbe(probe: LinkMessage, mask: string, token: string): void {
+    const { connection, served } = this.#issued.get(token)!;
+    const state = connection === this.#connection ? served.options.state() : "unready";
+    const instance = `${state} ${toggleMask(`${this.link.inbox}.${token}`, mask)} ${connection}`;
     this.#answer(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instance });
   }
 

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import { MemoryNetwork } from "../../testing/memory-network";
-import { ECHO_HEADERS, isEcho } from "../core/fragment";
+import { isEcho } from "../core/fragment";
+import { newProbe } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 import { InstanceChoice } from "./instance-choice";
 
@@ -34,9 +35,10 @@ function build(names = ["a", "b"]) {
   const servers = names.map((name) => serve(name));
   const connect = (name = "client") => {
     const transport = network.connect(name);
-    const sent = { probes: 0, isInboxDropped: false };
+    const sent = { probes: 0, isInboxDropped: false, isClosed: false };
     const request = transport.request.bind(transport);
     transport.request = (subject, payload, options, callback) => {
+      if (sent.isClosed) return;
       if (isEcho(options.headers)) sent.probes += 1;
       if (!sent.isInboxDropped || subject === SUBJECT) request(subject, payload, options, callback);
     };
@@ -205,6 +207,18 @@ describe("InstanceChoice", () => {
     expect([answerer(), own!.received]).toEqual(["a", ["hello"]]);
   });
 
+  it("doesn't send a write again if its instance stops between two deliveries of it", () => {
+    const { time, network, send, settle } = build();
+    const [own, other] = settle();
+    own!.delayMs = 100;
+    network.faults.setOneWay("client", own!.name, { duplicateChance: 1 });
+    const write = send("write", true);
+    while (own!.received.length === 0) time.step();
+    own!.stop();
+    time.advance(200);
+    expect([write.result, other!.received]).toEqual([own!.name, []]);
+  });
+
   it("tells at once that no instance runs", () => {
     expect(build([]).answerer()).toBe("no-responders");
   });
@@ -224,17 +238,21 @@ describe("InstanceChoice", () => {
     expect(write.result).toBe("not-sent");
   });
 
-  it("sends the requests that wait when it is stopped", () => {
-    const { time, choice, send, settle, sent } = build(["a"]);
-    const [own] = settle();
-    time.advance(2000);
-    send("held", true);
-    choice.stop();
-    const probes = sent.probes;
-    send("later", true);
-    time.advance(10);
-    expect([own!.received, sent.probes]).toEqual([["held", "later"], probes]);
-  });
+  it.each([2000, 21_000])(
+    "sends the requests that wait when it is stopped, after a pause of %i ms",
+    (pauseMs) => {
+      const { time, choice, send, settle, sent } = build(["a"]);
+      const [own] = settle();
+      time.advance(pauseMs);
+      send("held", true);
+      choice.stop();
+      const probes = sent.probes;
+      send("later", true);
+      sent.isClosed = true;
+      time.advance(10);
+      expect([own!.received, sent.probes]).toEqual([["held", "later"], probes]);
+    },
+  );
 
   it("uses the queue group for instances of earlier releases", () => {
     const { serve, answerer } = build([]);
@@ -264,7 +282,14 @@ describe("an instance subject", () => {
       time.advance(10);
       return told;
     };
-    return { time, ask, subject: ask(SUBJECT, ECHO_HEADERS).split(" ")[1]! };
+    const { headers, read } = newProbe();
+    const answer = ask(SUBJECT, headers);
+    return {
+      time,
+      ask,
+      overheard: answer.split(" ")[1]!,
+      subject: read({ "Quorate-Instance": answer })!.subject,
+    };
   }
 
   it("works only with its secret, and only for its own subject of the group", () => {
@@ -273,10 +298,15 @@ describe("an instance subject", () => {
     expect([subject, ...guesses].map((one) => ask(one))).toEqual(["a", "gone", "gone"]);
   });
 
+  it("is of no use to somebody who only hears the answer to the probe", () => {
+    const { ask, overheard } = probed();
+    expect(ask(overheard)).toBe("gone");
+  });
+
   it("expires within 20 s although it is used, so that a withdrawn permission ends", () => {
     const { time, ask, subject } = probed();
     time.advance(19_000);
-    expect(ask(subject, ECHO_HEADERS)).toBe(`ready ${subject} 0`);
+    expect(ask(subject, newProbe().headers)).toMatch(/^ready /);
     time.advance(1000);
     expect(ask(subject)).toBe("gone");
   });

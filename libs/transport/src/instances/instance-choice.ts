@@ -60,11 +60,11 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     else route.request(undefined, { timeoutMs, isWrite: false }, done);
   }
 
-  /** Called when the broker has refused a message to `subject`. Returns true if the caller of `request` hasn't asked for that message. */
-  takesDenial(subject: string): boolean {
+  /** Called when the broker has refused a message to `subject`. Returns true if that was a probe, or went to an instance subject. */
+  handleDenial(subject: string): boolean {
     const groupSubject = groupSubjectOf(subject);
-    if (groupSubject === undefined) return this.#routes.get(subject)?.takesDenialOfGroup() === true;
-    return this.#routes.get(groupSubject)?.takesDenialOf(inboxOf(subject)) === true;
+    if (groupSubject === undefined) return this.#routes.get(subject)?.handleDenialOfGroup() === true;
+    return this.#routes.get(groupSubject)?.handleDenialOf(inboxOf(subject)) === true;
   }
 
   /** Sends the requests that wait and all later ones without a probe. Its answer would come after the connection was closed. */

@@ -1,6 +1,5 @@
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
-import { ECHO_HEADERS } from "../core/fragment";
-import { instanceIn, type ToldInstance } from "../core/instance-subjects";
+import { newProbe, type ToldInstance } from "../core/instance-subjects";
 import { inboxOf } from "../subject";
 import type { Headers, RequestResult, Transport } from "../transport";
 
@@ -16,7 +15,7 @@ export interface ProberDependencies {
 /** Gets the results of draws. An instance's id is its inbox. */
 export interface DrawListener {
   readonly found: (id: string, told: ToldInstance, sentAt: Instant) => void;
-  /** An instance has answered that only the subject of the group leads to. */
+  /** The instance that has answered can be reached only through the queue group. */
   readonly foundGroup: (sentAt: Instant) => void;
   readonly unreachable: (id: string) => void;
   /** A request would have met the same end, so it needn't wait. */
@@ -25,7 +24,7 @@ export interface DrawListener {
 
 /** On a slow link, even a late answer counts. */
 const TIMEOUT_MS = 30_000;
-/** After this time, the client tests again whether an inbox can be reached. */
+/** After this time without an answer from there, the client tests again whether an inbox can be reached. */
 const REACHABLE_MS = 60_000;
 
 /**
@@ -51,26 +50,30 @@ export class Prober {
   draw(): void {
     const [number, sentAt] = [(this.#draws += 1), this.dependencies.clock.now()];
     this.#openDraws += 1;
-    this.probe(this.groupSubject, (result) => {
+    this.probe(this.groupSubject, (result, told) => {
       this.#openDraws = Math.max(0, this.#openDraws - 1);
-      if (result.kind === "answer") this.#drawn(instanceIn(result.headers), number, sentAt);
+      if (result.kind === "answer") this.#drawn(told, number, sentAt);
       else if (result.kind === "no-responders") this.listener.failed(result);
       else if (result.kind === "not-sent" || result.why !== "timeout")
         this.listener.failed({ kind: "not-sent" });
     });
   }
 
-  probe(subject: string, done: (result: RequestResult) => void): void {
-    const { transport, probed } = this.dependencies;
-    transport.request(subject, EMPTY_BYTES, { timeoutMs: TIMEOUT_MS, headers: ECHO_HEADERS }, (result) => {
+  probe(subject: string, done: (result: RequestResult, told: ToldInstance | undefined) => void): void {
+    const { transport, probed, reachable, clock } = this.dependencies;
+    const { headers, read } = newProbe();
+    transport.request(subject, EMPTY_BYTES, { timeoutMs: TIMEOUT_MS, headers }, (result) => {
       if (this.#isClosed) return;
-      if (result.kind === "answer") probed?.(result.headers);
-      done(result);
+      if (result.kind !== "answer") return done(result, undefined);
+      probed?.(result.headers);
+      if (subject !== this.groupSubject)
+        reachable.set(inboxOf(subject), { isReachable: true, at: clock.now() });
+      done(result, read(result.headers));
     });
   }
 
   /** Called when the broker has denied the subject of the group. Returns true if a draw may have caused that. */
-  takesDenial(): boolean {
+  handleDenial(): boolean {
     if (this.#openDraws === 0) return false;
     this.#openDraws -= 1;
     this.dependencies.probed?.(undefined);
@@ -107,16 +110,12 @@ export class Prober {
   }
 
   #test(id: string, subject: string): void {
-    const { reachable, clock } = this.dependencies;
-    const sentAt = clock.now();
+    const sentAt = this.dependencies.clock.now();
     this.#tested.set(id, this.#draws);
-    this.probe(subject, (result) => {
+    this.probe(subject, (result, told) => {
       this.#tested.delete(id);
-      if (result.kind === "no-responders") return this.noteUnreachable(id);
-      const told = result.kind === "answer" ? instanceIn(result.headers) : undefined;
-      if (told === undefined) return;
-      reachable.set(id, { isReachable: true, at: clock.now() });
-      this.listener.found(id, told, sentAt);
+      if (result.kind === "no-responders") this.noteUnreachable(id);
+      else if (told !== undefined) this.listener.found(id, told, sentAt);
     });
   }
 }

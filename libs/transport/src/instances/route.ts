@@ -8,13 +8,13 @@
  * | the instance is silent or unready          | It draws others, until one is ready.                                      |
  * | another one is ready                       | It moves there, and sends one small open read there too.                  |
  * | the new instance has answered a read       | It sends the other open reads there too. Their first answer counts.       |
- * | for 1.5 s, only the former instance fails  | It does that too. The open writes end with an unknown outcome.            |
+ * | the former instance still fails after 1.5 s | It copies all open reads, and ends the open writes as unknown.           |
  * | some seconds have passed                   | It draws again, so that a new instance gets clients.                      |
  *
  * A write is sent again only if it certainly has not arrived. The number of probes doesn't depend on the number of requests.
  */
 import { backOffMs, DeadlineTimer, EMPTY_BYTES, messageOf, type Instant } from "@quorate/base";
-import { GONE, INSTANCE_HEADER, instanceIn, type ToldInstance } from "../core/instance-subjects";
+import { GONE, INSTANCE_HEADER, type ToldInstance } from "../core/instance-subjects";
 import { serviceErrorHeaders, serviceErrorOf } from "../headers";
 import type { Headers, InstanceState, RequestOptions, RequestResult } from "../transport";
 import { Instance } from "./instance";
@@ -28,8 +28,8 @@ export interface InstanceRequestOptions extends RequestOptions {
 export interface RouteOptions {
   /** A request that has found no instance for this time, or for half of its timeout, ends as "not-sent". Default: at its timeout. */
   readonly holdMs?: number;
-  /** Returns the reason for that result. */
-  readonly whyHeld?: (subject: string) => string;
+  /** Returns that result, with its reason. */
+  readonly resultOfHeld?: (subject: string) => RequestResult;
 }
 
 interface Request {
@@ -60,7 +60,7 @@ const ROUNDS = { firstMs: 100, maxMs: 1000 };
 /** With one of two instances failing, the draws of so many rounds all miss the other in one of 4,000 cases. */
 const QUICK_ROUNDS = 4;
 const DRAWS_OF_A_ROUND = 3;
-/** So long a write waits for a better instance than an unready one. */
+/** How long a write waits for a ready instance before it goes to an unready one. */
 const UNREADY_HOLD_MS = 400;
 /** The time after which a client draws again, by the state of its instance. An instance subject lasts longer. */
 const STAY_MS: Readonly<Record<InstanceState, number>> = { ready: 5000, spread: 20, unready: 5000 };
@@ -96,15 +96,15 @@ export class Route {
     this.#place({ payload, options, callback, deadline: this.#now + options.timeoutMs, receivers: [] });
   }
 
-  /** Requests then go to the group, so that their callers hear of the same denial. */
-  takesDenialOfGroup(): boolean {
-    if (!this.#prober.takesDenial()) return false;
+  /** Returns true if a draw has caused the denial. Later requests go to the group, so that the broker denies them too, and their callers hear of it. */
+  handleDenialOfGroup(): boolean {
+    if (!this.#prober.handleDenial()) return false;
     this.#moveTo(this.#heardOf(this.subject, this.#group, this.#now));
     return true;
   }
 
   /** Returns false if this route has sent nothing to the instance `id`. */
-  takesDenialOf(id: string): boolean {
+  handleDenialOf(id: string): boolean {
     const isKnown = this.#prober.isTesting(id) || this.#withId(id).some(({ isGone }) => !isGone);
     if (isKnown) this.#prober.noteUnreachable(id);
     return isKnown;
@@ -137,7 +137,9 @@ export class Route {
   }
 
   get #lastResort(): Instance<Request> {
-    return this.#usable ?? new Instance(this.subject, this.subject);
+    // An older subject may have expired, and there is no time to learn that.
+    const isRecent = this.#now - this.#chosenAt < STAY_MS.ready;
+    return (isRecent ? this.#usable : undefined) ?? new Instance(this.subject, this.subject);
   }
 
   #end(phase: "stopped" | "closed"): void {
@@ -251,8 +253,7 @@ export class Route {
     const now = this.#now;
     for (const [request, until] of [...this.#held]) {
       if (until > now || !this.#held.delete(request)) continue;
-      const reason = this.options.whyHeld?.(this.subject);
-      request.callback({ kind: "not-sent", ...(reason !== undefined && { reason }) });
+      request.callback(this.options.resultOfHeld?.(this.subject) ?? { kind: "not-sent" });
     }
     for (const instance of [...this.#instances.values()]) this.#watch(instance, now);
     if (this.#phase !== "choosing") return;
@@ -306,11 +307,11 @@ export class Route {
     if (this.#phase !== "choosing" || sentAt - instance.checkedAt < CHECK_EVERY_MS) return;
     instance.checked(sentAt);
     if (subject === this.subject) return this.#draw();
-    this.#prober.probe(subject, (result) => {
+    this.#prober.probe(subject, (result, told) => {
       if (isUndelivered(result)) instance.isGone ||= subject === instance.subject;
       if (result.kind === "answer") {
         instance.heard(sentAt, this.#now);
-        instance.state = instanceIn(result.headers)?.state ?? instance.state;
+        instance.state = told?.state ?? instance.state;
         this.#release(instance);
       }
       this.#searchIfNeeded();

@@ -129,7 +129,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     super.close();
   }
 
-  /** Tries all batches again now. Their attempts may wait for the former leader, and each has longer to do so than the one before. */
+  /** Tries all batches again now. An attempt may be stuck at the former leader, and its timeout doubles with each retry. */
   leaderChanged(): void {
     for (const batch of [...this.inFlight]) {
       batch.waiting?.cancel();

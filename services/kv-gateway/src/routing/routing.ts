@@ -114,7 +114,7 @@ export class Routing {
     this.timeoutCause = new TimeoutCause(electionTimeoutMs, tracker, transport, clock);
     this.queries = new NodeQueries(transport, subjects);
     this.leaderContact = new LeaderContact(tracker, this.queries, clock);
-    this.#silentMembers = new SilentMembers(this.queries);
+    this.#silentMembers = new SilentMembers(this.queries, clock);
     this.directory = new MemberDirectory(homeMember, this.queries, tracker, clock);
     this.proposer = this.#newProposer();
     const { readPreference } = options;

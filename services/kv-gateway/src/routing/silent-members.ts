@@ -1,3 +1,4 @@
+import type { Clock, Instant } from "@quorate/base";
 import type { MemberId } from "./leader-view";
 import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
 
@@ -6,26 +7,29 @@ import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
  * each would find out with a client's read, again and again, that a member hangs.
  */
 export class SilentMembers {
-  /** True while a question is under way. */
-  readonly #isAsked = new Map<MemberId, boolean>();
+  /** When each was last asked. */
+  readonly #askedAt = new Map<MemberId, Instant>();
 
-  constructor(private readonly queries: Pick<NodeQueries, "status">) {}
+  constructor(
+    private readonly queries: Pick<NodeQueries, "status">,
+    private readonly clock: Clock,
+  ) {}
 
   add(member: MemberId): void {
-    if (!this.#isAsked.has(member)) this.#ask(member);
+    if (!this.#askedAt.has(member)) this.#ask(member);
   }
 
   /** Also asks a silent member again. */
   has(member: MemberId): boolean {
-    if (this.#isAsked.get(member) === false) this.#ask(member);
-    return this.#isAsked.has(member);
+    const askedAt = this.#askedAt.get(member);
+    if (askedAt !== undefined && this.clock.now() - askedAt >= NODE_ANSWER_MS) this.#ask(member);
+    return askedAt !== undefined;
   }
 
   #ask(member: MemberId): void {
-    this.#isAsked.set(member, true);
+    this.#askedAt.set(member, this.clock.now());
     this.queries.status(member, NODE_ANSWER_MS, (status) => {
-      if (status === undefined) this.#isAsked.set(member, false);
-      else this.#isAsked.delete(member);
+      if (status !== undefined) this.#askedAt.delete(member);
     });
   }
 }
