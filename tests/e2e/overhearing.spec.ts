@@ -137,7 +137,10 @@ describe("a client of the broker without a secret", () => {
     await expect(anybody.auth.addUser("u", "p")).rejects.toMatchObject(refusal);
     await expect(anybody.auth.changePassword("u", "p")).rejects.toMatchObject(refusal);
     await nats.flush();
-    // Each `connect` asks the broker whether the cluster is there. The last client may call, so it also probes four times for an answer.
-    expect(heard).toEqual(Array(5 + 4).fill(`quorate.c.kv.batch with 0 bytes and ${FRAGMENT_HEADER}`));
+    // Each `connect` asks the broker whether the cluster is there. The last client may call, so it also probes for a gateway for a second.
+    const empty = `quorate.c.kv.batch with 0 bytes and ${FRAGMENT_HEADER}`;
+    expect(heard.slice(0, 5)).toEqual(Array(5).fill(empty));
+    expect(new Set(heard.slice(5))).toEqual(new Set([`${empty},Quorate-Instance-Mask`]));
+    expect(heard.length).toBeLessThanOrEqual(5 + 10);
   });
 });

@@ -1,4 +1,5 @@
 import { QuorateClient } from "@quorate/client";
+import { connect, headers } from "nats";
 
 import { run } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
@@ -28,6 +29,34 @@ describe("a cluster whose services run apart", () => {
     expect(stdout).toContain('{"subject":"n1","state":"warning"');
     expect(stdout).toContain('{"subject":"majority","state":"warning","text":"2 of 3 voters answer');
     expect(stdout).toMatch(/"subject":"n2","state":"ok","text":"(leads|follows)/);
+  }, 180_000);
+
+  it("names an application that can't choose a gateway, and no other", async () => {
+    await using cluster = await QuorateCluster.start({ members: 1, gateways: 2, fanouts: 2 });
+    await using client = await QuorateClient.connect({
+      servers: cluster.brokerUrl,
+      cluster: cluster.name,
+      name: "new",
+    });
+    await client.put("a", "1");
+    // An earlier library sends its batches to the queue group.
+    const nats = await connect({ servers: cluster.brokerUrl });
+    await using _connection = { [Symbol.asyncDispose]: () => nats.close() };
+    const named = headers();
+    named.set("Quorate-Service", "old");
+    for (let sent = 0; sent < 30; sent += 1)
+      await nats.request(`quorate.${cluster.name}.kv.batch`, "x", { timeout: withinMs, headers: named });
+    await eventually("both gateways to name it", { withinMs, everyMs: 200 }, async () => {
+      const words = [serviceMain("quorate"), "top", "--endpoints", cluster.address(), "-w", "json"];
+      const { stdout } = await run(nodeExecutable, words, { timeoutMs: withinMs });
+      expect(JSON.parse(stdout)).toMatchObject({
+        details: {
+          gateways: [{ queueGroupClients: ["old"] }, { queueGroupClients: ["old"] }],
+          earlierFanouts: [],
+        },
+      });
+      return true;
+    });
   }, 180_000);
 
   it("stops counting a frozen gateway and a frozen fan-out", async () => {

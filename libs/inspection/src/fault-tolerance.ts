@@ -29,10 +29,13 @@ export function faultToleranceOf({ members, serviceCounts }: Overview): FaultTol
     return {
       failures: undefined,
       state: "warning",
-      text: `the quorum survives ${failuresText(spare)}, but a gateway of an earlier release counts no services`,
+      text: `the quorum survives ${failuresText(spare)}, but an earlier release counts no services`,
     };
   const [parts, { isDevelopment }] = [partsOf(serviceCounts), serviceCounts];
-  const failures = Math.max(0, Math.min(spare, ...parts.map(({ running }) => running - 1)));
+  const failures = Math.max(
+    0,
+    parts.reduce((least, { running }) => Math.min(least, running - 1), spare),
+  );
   const weakest = parts.filter(({ running }) => running - 1 <= failures);
   // Unseen brokers matter only if more of them would change the answer, or remove a warning.
   const dependsOnBrokers = failures < spare && weakest.some(({ kind }) => kind === "broker");
@@ -62,7 +65,7 @@ export function singleServiceProblem(overview: Overview): Problem | undefined {
   if (single.length === 0) return undefined;
   const run = `Run ${listText(single.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
   const spread = single.some(({ kind }) => kind === "broker")
-    ? " Give each service all brokers in --nats-url. It picks one at random."
+    ? " Give each service all brokers in --nats-url. It picks any one."
     : "";
   return {
     subject: FAULT_TOLERANCE,

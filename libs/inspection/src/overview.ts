@@ -36,6 +36,8 @@ export interface OverviewDetails {
   readonly gateways: readonly GatewayFacts[];
   /** The watchers of NATS clients, which no gateway counts. Missing from earlier builds. */
   readonly natsWatchers?: readonly NamedWatchers[] | undefined;
+  /** The names of the fan-outs that clients can't choose, because they are of an earlier release. Missing from earlier builds. */
+  readonly earlierFanouts?: readonly string[] | undefined;
   /** Gateways, fan-outs, brokers and backup agents. Missing from earlier builds. */
   readonly services?: readonly ServiceOverview[] | undefined;
   /** The credentials of members and services that have an expiry. Missing from earlier builds. */
@@ -285,6 +287,8 @@ export interface NoteContents {
     readonly name: string;
     readonly streams: number;
     readonly natsWatchers?: readonly NamedWatchers[];
+    /** Set if clients can choose it, past its queue group. Missing from earlier builds. */
+    readonly canBeChosen?: true;
   };
   /** Each separate service leaves this small note with all members, which keep it long after the service has ended. */
   readonly presence: {

@@ -123,6 +123,7 @@ export async function startFanout(
           name: options.name,
           streams,
           natsWatchers,
+          canBeChosen: true,
           process: processFacts(transport),
         } satisfies NoteContents["fanout"]),
     },

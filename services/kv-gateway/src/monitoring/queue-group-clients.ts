@@ -21,8 +21,9 @@ export class QueueGroupClients {
   }
 
   /** Called for each request that has come through the queue group. */
-  readonly saw = ({ subject, headers, reply }: InboundMessage): void => {
-    if (reply === undefined || !subject.endsWith(".kv.batch")) return;
+  readonly saw = ({ subject, payload, headers, reply }: InboundMessage): void => {
+    // Every library sends an empty message there when it looks for the cluster.
+    if (reply === undefined || payload.length === 0 || !subject.endsWith(".kv.batch")) return;
     const name = serviceOf(headerOf(headers, "quorate-service")) ?? inboxOf(reply);
     if (this.#seenAt.has(name) || this.#seenAt.size < NAMES_MAX) this.#seenAt.set(name, this.clock.now());
   };

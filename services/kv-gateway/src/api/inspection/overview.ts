@@ -106,6 +106,7 @@ function detailsOf(notes: readonly AgedNote[]): Omit<OverviewDetails, "activity"
   return {
     gateways: gateways.map(({ activity: _, process: _listedInServices, ...facts }) => facts).sort(byName),
     natsWatchers: natsWatchersIn(notes),
+    earlierFanouts: contentsOf("fanout", notes).flatMap(({ name, canBeChosen }) => (canBeChosen ? [] : name)),
     growingPrefix: contentsOf("machine", notes).find((each) => each.growingPrefix)?.growingPrefix,
     backups: contentsOf("backups", notes)[0],
   };

@@ -8,11 +8,14 @@ export function gatewayChoiceFindings({ details }: Overview): Finding[] {
   // The clients of a member's own broker use that member's gateway, and leave both together.
   const gateways = (details?.gateways ?? []).filter(({ ownBrokerUrls }) => ownBrokerUrls === undefined);
   if (gateways.length < 2) return [];
-  const earlier = gateways.flatMap(({ name, queueGroupClients }) => (queueGroupClients ? [] : name));
+  const earlier = [
+    ...gateways.flatMap(({ name, queueGroupClients }) => (queueGroupClients ? [] : `gateway ${name}`)),
+    ...(details?.earlierFanouts ?? []).map((name) => `fan-out ${name}`),
+  ];
   if (earlier.length > 0)
     return [
       warning(SUBJECT, {
-        text: `applications can't choose a gateway of an earlier release, nor leave one that hangs: ${earlier.join(", ")}`,
+        text: `applications can't leave these services of an earlier release while they hang: ${earlier.join(", ")}`,
         remedy: "Upgrade all gateways and fan-outs.",
       }),
     ];
