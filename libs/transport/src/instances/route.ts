@@ -8,7 +8,7 @@
  * | the instance is silent or unready          | It draws others, until one is ready.                                      |
  * | another one is ready                       | It moves there, and sends one small open read there too.                  |
  * | the new instance has answered a read       | It sends the other open reads there too. Their first answer counts.       |
- * | the former instance still fails after 1.5 s | It copies all open reads, and ends the open writes as unknown.           |
+ * | the former one still fails after 1.5 s     | It copies all open reads. The open writes end with an unknown outcome.    |
  * | some seconds have passed                   | It draws again, so that a new instance gets clients.                      |
  *
  * A write is sent again only if it certainly has not arrived. The number of probes doesn't depend on the number of requests.
