@@ -264,6 +264,21 @@ describe("Proposer", () => {
     expect(other.proposals).toHaveLength(0);
   });
 
+  it.each([
+    ["hangs", { code: "timeout-leader-failed", unknown: true }],
+    ["answers questions", undefined],
+  ])("with an overdue batch, waits briefly only for a deposed leader that hangs: it %s", (fault, seen) => {
+    const { bench, proposer, nodes, leader, other } = start();
+    leader.propose = () => undefined;
+    const put = bench.put("a");
+    proposer.tell(put.call);
+    bench.time.advance(1500);
+    if (fault === "hangs") bench.network.faults.cut("gateway", "node-1");
+    elect(nodes, other, 6);
+    bench.time.advance(300);
+    expect([put.seen, other.proposals]).toEqual([seen, []]);
+  });
+
   it("doesn't wait for a deposed leader whose process is gone, and never repeats its calls", () => {
     const { bench, proposer, nodes, leader, other } = start();
     leader.propose = () => undefined;

@@ -50,7 +50,7 @@ export interface ProposerOptions {
   readonly queue: CallQueueOptions;
   /**
    * The time for a deposed leader to answer after the next one was elected, in milliseconds. It ends early if the process of
-   * the old leader is gone.
+   * the old leader is gone, or hangs.
    */
   readonly deposedGraceMs: number;
   /** The delay between a refusal and the next attempt. A new leader ends it. */
@@ -304,12 +304,17 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.postTurn();
   }
 
-  /** Fails the batches of a deposed leader at once if the broker reports that its process is gone. */
+  /** Fails the batches of a deposed leader early if the broker reports that its process is gone, or if it has long been silent and still is. */
   #giveUpIfGone(member: MemberId): void {
-    const { transport, subjects } = this.dependencies;
-    const timeoutMs = this.options.deposedGraceMs;
+    const { transport, subjects, clock } = this.dependencies;
+    const { deposedGraceMs } = this.options;
+    const isOverdue = [...this.inFlight].some(
+      ({ leader, calls }) =>
+        leader.member === member && clock.now() - calls[0]!.attempt!.sentAt >= deposedGraceMs,
+    );
+    const timeoutMs = isOverdue ? deposedGraceMs / 4 : deposedGraceMs;
     transport.request(subjects.node(member, "status"), EMPTY_BYTES, { timeoutMs }, ({ kind }) => {
-      if (kind === "no-responders") this.#giveUpDeposed(member);
+      if (kind === "no-responders" || (isOverdue && kind === "no-answer")) this.#giveUpDeposed(member);
     });
   }
 

@@ -7,7 +7,7 @@ import { LeaderContact } from "./leader-contact";
 import { LeaderRequests } from "./leader-requests";
 import { LeaderTarget, ReadTargets, type ReadPreference, type ReadTargetsOptions } from "./read-targets";
 import { LeaderTracker } from "./leader-tracker";
-import type { MemberId } from "./leader-view";
+import type { LeaderAt, MemberId } from "./leader-view";
 import { MemberDirectory } from "./member-directory";
 import { NewestRevision } from "./newest-revision";
 import { NodeQueries } from "./node-queries";
@@ -147,11 +147,13 @@ export class Routing {
       this.leaseReader,
       this.leaderState,
     ];
-    let term: number | undefined;
+    let former: LeaderAt | undefined;
     tracker.onChange(() => {
       const { leader } = tracker;
-      if (leader === undefined || leader.term === term) return;
-      term = leader.term;
+      if (leader === undefined || leader.term === former?.term) return;
+      // The others have just refused reads, so the readers would prefer the former leader, which may hang.
+      if (former !== undefined && former.member !== leader.member) this.#silentMembers.add(former.member);
+      former = leader;
       for (const reader of needLeader) reader.leaderChanged();
     });
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);

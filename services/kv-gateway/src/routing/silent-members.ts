@@ -3,7 +3,7 @@ import type { MemberId } from "./leader-view";
 import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
 
 /**
- * The members that have left a read unanswered, and have not answered a question for their status since. All readers share it. Otherwise
+ * The members that have left a read unanswered or lost their leadership, and have not answered a question for their status since. All readers share it. Otherwise
  * each would find out with a client's read, again and again, that a member hangs.
  */
 export class SilentMembers {
