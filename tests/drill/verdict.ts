@@ -170,9 +170,7 @@ async function checkData(scenario: Scenario, revision: number): Promise<number> 
     check(scenario, "informer", () => checkInformers(application, store)),
     check(scenario, "watch", () => untilWatched(application, first)),
     check(scenario, "session", () =>
-      eventually("the session to hold its lock", WAIT, async () =>
-        (await readContents(store)).has(etcd.sessionKey ?? ""),
-      ),
+      eventually("the session to hold its lock", WAIT, () => isRenewable(store, etcd.sessionKey)),
     ),
     check(scenario, "backup", () => checkNewestBackup(installation, store, revision)),
     check(scenario, "telemetry", () => untilAuditedAndTraced(scenario)),
@@ -192,6 +190,15 @@ async function checkData(scenario: Scenario, revision: number): Promise<number> 
   );
   scenario.findings.push(...brokenInvariants(contents));
   return ledger.settle(stored, at);
+}
+
+/** After a restore or a recovery, an earlier session keeps its key for a while, but can't be renewed. Its end belongs to this event. */
+async function isRenewable(store: EtcdClient, key: string | undefined): Promise<boolean> {
+  if (key === undefined) return false;
+  const [held] = (await store.range({ key: Buffer.from(key) })).kvs;
+  if (held === undefined) return false;
+  const [renewed] = await store.leaseKeepAlive([{ ID: held.lease! }]);
+  return Number(renewed?.TTL ?? 0) > 0;
 }
 
 export function brokenInvariants(contents: Contents): string[] {
