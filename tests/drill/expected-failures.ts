@@ -10,7 +10,17 @@ export interface ExpectedFailure {
   readonly dependsOn?: string;
 }
 
-export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [];
+export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
+  {
+    fault:
+      "A leader needs up to 2 s to notice that its own nats-server hangs, and the election begins only then.",
+    topologies: ["members", "witness", "standby"],
+    events: ["silent-broker"],
+    // The longest wait comes first. One of 5 s or more is not excused.
+    findings: /^wait: more than 4 s after the fault: [^,]* 4\.\d s/,
+    dependsOn: "the moment of the freeze between two pings, and the random election timeout",
+  },
+];
 
 /** Returns the findings that no entry explains, and the entries whose fault has not shown. */
 export function surprisesIn(cell: Cell, list = EXPECTED_FAILURES): string[] {
