@@ -2,7 +2,6 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import type { ExtraClients } from "./application/extra-clients";
 import { note } from "./application/progress";
-import type { Scenario } from "./scenario";
 
 /** A lock, session or job whose renewals don't get through is lost 10 s after the fault at the latest. */
 export const FAULT_MIN_MS = 12_000;
@@ -22,7 +21,10 @@ export interface Fault {
 }
 
 /** Plays one fault. If it is measured as a single failure, it lasts longer than a lock's TTL, however soon the application works again. */
-export async function endure({ failure }: Scenario, { cause, meanwhile, repair }: Fault): Promise<void> {
+export async function endure(
+  { failure }: { readonly failure?: SingleFailure | undefined },
+  { cause, meanwhile, repair }: Fault,
+): Promise<void> {
   note("The fault begins.");
   const from = performance.now();
   await cause();
