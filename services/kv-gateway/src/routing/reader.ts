@@ -101,7 +101,7 @@ interface Batch<C extends RoutedCall> {
   readonly payload: Uint8Array;
   readonly deadline: number;
   readonly tried: Set<MemberId>;
-  backOff: BackOff;
+  readonly backOff: BackOff;
   attemptMs: number;
   /** Counts the attempts. */
   attempts: number;
@@ -134,7 +134,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     for (const batch of [...this.inFlight]) {
       batch.waiting?.cancel();
       batch.tried.clear();
-      batch.backOff = new BackOff(this.options.backOff);
+      batch.backOff.reset();
       this.#attempt(batch);
     }
   }

@@ -3,8 +3,8 @@ import type { MemberId } from "./leader-view";
 import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
 
 /**
- * The members that have left a read unanswered or lost their leadership, and have not answered a question for their status since. All readers share it. Otherwise
- * each would find out with a client's read, again and again, that a member hangs.
+ * The members that may hang. A member gets on this list when it leaves a read unanswered or loses its leadership. It stays there until it
+ * answers a request for its status. All readers share the list, so that each needn't find out with a client's read.
  */
 export class SilentMembers {
   /** When each was last asked. */
