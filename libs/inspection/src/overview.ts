@@ -259,6 +259,14 @@ export interface BackupFacts {
       }
     | undefined;
   readonly lastFailure?: { readonly reason: string } | undefined;
+  /** Why the agent has no evidence that a restore would give the cluster's writes. Missing from earlier builds, like the next three. */
+  readonly unconfirmed?: string | undefined;
+  /** The last verification since the agent's start, with its time in milliseconds since 1970. */
+  readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
+  /** The ids of this cluster's history, and of those of other clusters that have backups in the same target. */
+  readonly histories?: { readonly own: string; readonly foreign: readonly string[] } | undefined;
+  /** The backups in the target that are corrupt, incomplete or unreadable, and the id of the newest of them. */
+  readonly unusable?: { readonly count: number; readonly newest: string } | undefined;
 }
 
 /** What processes tell each other for overviews, by the kind of the note. A change that isn't an addition needs a new kind. */

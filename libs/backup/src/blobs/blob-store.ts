@@ -1,4 +1,4 @@
-import { BlobNameError } from "./errors";
+import { BlobNameError, type BlobUnreadableError } from "./errors";
 
 /** The attributes of a blob. */
 export interface BlobInfo {
@@ -6,6 +6,15 @@ export interface BlobInfo {
   readonly bytes: number;
   /** When the blob was completed, in milliseconds since 1970 by the store's clock. */
   readonly modifiedAt: number;
+  /** This process lacks the permission for it, or it is in an archive class. Only a read tells for certain. */
+  readonly mayBeUnreadable?: boolean;
+}
+
+export interface WriteOptions {
+  /**
+   * The name is random, and every round trip counts. A remote store then doesn't check whether the blob exists, and may send a request twice.
+   */
+  readonly isUrgent?: boolean;
 }
 
 /**
@@ -17,6 +26,9 @@ export interface BlobStore extends AsyncDisposable {
   /** The location for messages, without credentials. */
   readonly place: string;
 
+  /** Why a request has failed that the store is still retrying; `undefined` if there is none. */
+  readonly trouble?: string | undefined;
+
   /**
    * Writes a new blob. It exists only after all its content is safe. If the writer dies or `content` throws, `list` and `read` show
    * nothing of it.
@@ -24,18 +36,24 @@ export interface BlobStore extends AsyncDisposable {
    * @throws {BlobExistsError} There is already a blob with this name.
    * @throws {BlobStoreError} The blob can't be written. Errors of `content` are passed on.
    */
-  write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo>;
+  write(name: string, content: AsyncIterable<Uint8Array>, options?: WriteOptions): Promise<BlobInfo>;
 
   /**
    * Reads a blob in pieces that the caller may keep. Leaving the loop ends the read.
    *
    * @throws {BlobMissingError} There is no blob with this name.
+   * @throws {BlobUnreadableError} The store refuses this blob, and may well give others.
    * @throws {BlobStoreError} The blob can't be read.
    */
   read(name: string): AsyncIterable<Uint8Array>;
 
-  /** All complete blobs with this prefix, ordered by the bytes of their names. */
-  list(prefix: string): AsyncIterable<BlobInfo>;
+  /**
+   * All complete blobs with this prefix, ordered by the bytes of their names.
+   *
+   * @param skipped Is told of each folder below the prefix that can't be listed. Without it, such a folder fails the listing.
+   * @throws {BlobStoreError} The listing would be incomplete.
+   */
+  list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncIterable<BlobInfo>;
 
   /** Succeeds also if there is no such blob. */
   delete(name: string): Promise<void>;

@@ -28,10 +28,25 @@ export class BlobMissingError extends Error {
 
 /** The store can't be reached or refuses a request. The text holds no credentials. */
 export class BlobStoreError extends Error {
-  override readonly name = "BlobStoreError";
+  override readonly name: string = "BlobStoreError";
   readonly code = "blob-store";
 
   constructor(place: string, why: string, cause?: unknown) {
     super(`Cannot use ${place}: ${why}`, { cause });
+  }
+}
+
+/** The store works, but refuses one blob or folder: for its permissions, its storage class or a fault of the disk. */
+export class BlobUnreadableError extends BlobStoreError {
+  override readonly name = "BlobUnreadableError";
+
+  /** @param blob The name of the blob, or of the folder without a slash at its end. */
+  constructor(
+    place: string,
+    readonly blob: string,
+    readonly why: string,
+    cause?: unknown,
+  ) {
+    super(`${blob} in ${place}`, why, cause);
   }
 }
