@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { BackupRepository, chainTo, openBlobStore, type RestorePoint } from "@quorate/backup";
+import { BackupRepository, openBlobStore, planRestore, type RestorePoint } from "@quorate/backup";
 
 import { clientTls } from "../harness/certificate-folder";
 import { succeed } from "../harness/child-process";
@@ -18,8 +18,8 @@ const RESTORED_ADDRESS = "127.0.0.1:2379";
 /** The backup that `quorate restore` takes. */
 export async function newestBackup({ profile, cluster }: Installation): Promise<RestorePoint> {
   await using store = await openBlobStore(profile.path("backups"));
-  const { manifests, lineages } = await new BackupRepository({ cluster, key: undefined }, { store }).list();
-  return chainTo(manifests, "newest", lineages);
+  const contents = await new BackupRepository({ cluster, key: undefined }, { store }).list();
+  return planRestore(contents, { target: "newest" }).point;
 }
 
 export async function untilBackedUp(installation: Installation, revision: number): Promise<void> {

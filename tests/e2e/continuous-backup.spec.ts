@@ -72,9 +72,8 @@ describe("a continuous backup", () => {
         const chunk = chunks.find((one) => one.includes(from));
         if (chunk === undefined) continue;
         chunk.write(to, chunk.indexOf(from));
-        const lineage = await repository.lineageOf(manifest);
         await repository.remove(manifest);
-        await repository.write({ ...manifest, lineage }, ReadableStream.from(chunks), () => manifest);
+        await repository.write(manifest, ReadableStream.from(chunks), () => manifest);
       }
     });
   }

@@ -74,7 +74,7 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-lineage.")))(
       const [cluster] = await clustersIn(store);
       const repository = new BackupRepository({ cluster: cluster!, key: undefined }, { store });
       const { manifests } = await repository.list();
-      expect(await repository.lineageOf(manifests[0]!)).toMatchObject({
+      expect(manifests[0]!.lineage).toMatchObject({
         ancestors: [{ clusterId: BigInt(clusterId), fork: { revision } }],
       });
     });

@@ -1,6 +1,7 @@
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { BackupCatalog } from "./backup-catalog";
 import { BackupRepository } from "./backup-repository";
+import { FIRST_BRANCH } from "./histories";
 import type { Manifest } from "./manifest";
 import { endOf, headOf, NOON } from "../testing/sample-backups";
 
@@ -45,23 +46,13 @@ describe("BackupCatalog", () => {
     expect([scene.reads, scene.ids]).toEqual([1, made.slice(1).map(({ id }) => id)]);
   });
 
-  it("has the newest backup last, also after the cluster was restored to an earlier revision", async () => {
-    const scene = new Scene();
-    await scene.make(100, NOON);
-    await scene.catalog.refresh();
-    const back = await scene.make(80, NOON + 1);
-    scene.catalog.add(back);
-    await scene.catalog.refresh();
-    expect(scene.ids.at(-1)).toBe(back.id);
-  });
-
-  it("has the backups of the running cluster last, whatever their times are", async () => {
+  it("has the backups that a restore would take, until it knows the running cluster", async () => {
     const scene = new Scene();
     const former = await scene.make(100, NOON);
     const running = await scene.make(5, 0, 0xddn);
     await scene.catalog.refresh();
-    expect(scene.ids).toEqual([running.id, former.id]);
-    scene.catalog.follow({ clusterId: 0xddn, ancestors: [] });
-    expect(scene.ids).toEqual([former.id, running.id]);
+    expect(scene.ids).toEqual([former.id]);
+    scene.catalog.follow({ lineage: { clusterId: 0xddn, ancestors: [] }, branch: FIRST_BRANCH });
+    expect(scene.ids).toEqual([running.id]);
   });
 });

@@ -1,27 +1,41 @@
-import type { Lineage } from "@quorate/lifecycle";
+import { isComplete, signatureOf, type ListedBackup } from "./backup-listing";
 import type { BackupRepository, RepositoryProblem } from "./backup-repository";
-import { inOrder } from "./backup-order";
 import { linksOf } from "./chain";
+import { branchesOf, historiesOf, type History, type RunningCluster } from "./histories";
 import type { BackupRecord, Manifest } from "./manifest";
-import { coveredIn, isSameStream } from "./stream";
+import { spoiledIn } from "./removal-plan";
+import { coveredIn } from "./stream";
+
+type Problem = RepositoryProblem<BackupRecord>;
+
+interface Entry {
+  /** `undefined` if the manifest can't be read. */
+  readonly record: BackupRecord | undefined;
+  readonly problem?: Problem | undefined;
+  /** What the listing showed of its blobs; `undefined` until the first listing after this process has made it. */
+  signature?: string | undefined;
+}
+
+/** All that is derived from the entries. */
+interface Sorted {
+  readonly histories: readonly History<BackupRecord>[];
+  readonly own: History<BackupRecord> | undefined;
+  readonly backups: readonly BackupRecord[];
+  readonly newestRestorable: BackupRecord | undefined;
+  readonly covered: ReadonlySet<BackupRecord>;
+  readonly problems: readonly Problem[];
+}
 
 /**
- * The manifests of all backups in a repository. A backup never changes, so each manifest is read once. One more backup takes as many
- * requests with a thousand others as with none.
+ * What an agent knows of its target. A backup is read once, and again only if the listing shows a change of its blobs. So one more backup
+ * takes as many requests with a thousand others as with none.
  */
 export class BackupCatalog {
-  readonly #records = new Map<string, BackupRecord>();
-  /** The backups of other keys. There may be hundreds, and they stay until somebody deletes them. */
-  readonly #foreign = new Map<string, RepositoryProblem>();
-  #ordered: readonly BackupRecord[] = [];
-  #covered: ReadonlySet<BackupRecord> = new Set();
-  /** The last backup that this process made. It or its stream is the newest, whatever its time is, until another process makes one. */
-  #last: BackupRecord | undefined;
-  #running: Lineage | undefined;
-  #lineages: readonly Lineage[] = [];
+  readonly #entries = new Map<string, Entry>();
+  #running: RunningCluster | undefined;
   #isLoaded = false;
-  #restorable:
-    { readonly backups: readonly BackupRecord[]; readonly newest: BackupRecord | undefined } | undefined;
+  #cached: Sorted | undefined;
+  #refreshing: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly dependencies: { readonly repository: BackupRepository }) {}
 
@@ -30,83 +44,80 @@ export class BackupCatalog {
     return this.#isLoaded;
   }
 
-  /** Oldest first. Without the backups of clusters that have replaced the running one: see {@link inOrder}. */
+  get running(): RunningCluster | undefined {
+    return this.#running;
+  }
+
+  get histories(): readonly History<BackupRecord>[] {
+    return this.#sorted.histories;
+  }
+
+  /** The history of the running cluster. Until `follow` has named that, the one that a restore would take. */
+  get own(): History<BackupRecord> | undefined {
+    return this.#sorted.own;
+  }
+
+  /** The backups that were made of the own history and have their data, oldest first. */
   get backups(): readonly BackupRecord[] {
-    return this.#ordered;
+    return this.#sorted.backups;
   }
 
-  /** The newest backup that has a complete chain. */
+  /** The newest of `backups` that has a complete chain. */
   get newestRestorable(): BackupRecord | undefined {
-    const backups = this.#ordered;
-    if (this.#restorable?.backups !== backups)
-      this.#restorable = { backups, newest: [...linksOf(backups).values()].at(-1)?.backup };
-    return this.#restorable.newest;
+    return this.#sorted.newestRestorable;
   }
 
-  /** Pieces that a merged backup has replaced. `backups` leaves them out. */
+  /** Pieces of the own history that a merged backup has replaced. `backups` and `histories` leave them out. */
   get covered(): ReadonlySet<BackupRecord> {
-    return this.#covered;
+    return this.#sorted.covered;
+  }
+
+  /** The backups that can't be used, by id. */
+  get problems(): readonly Problem[] {
+    return this.#sorted.problems;
   }
 
   /**
-   * Finds backups that others have added or removed.
+   * Finds backups that others have added, changed or removed.
    *
-   * @returns The backups that can't be used.
+   * @param retriesUnreadable Also reads those again that the store has refused. A listing may not show that the cause is gone.
+   * @returns The problems that are new.
    * @throws {BlobStoreError}
    */
-  async refresh(): Promise<readonly RepositoryProblem[]> {
-    const { repository } = this.dependencies;
-    // Backups that this process adds meanwhile may be missing from the listing.
-    const before = [...this.#records.keys()];
-    const { ids, manifests, problems } = await repository.loadAll(
-      (id) => this.#records.has(id) || this.#foreign.has(id),
-    );
-    for (const id of this.#foreign.keys()) if (!ids.has(id)) this.#foreign.delete(id);
-    const unusable = [...this.#foreign.values(), ...problems];
-    for (const problem of problems)
-      if (problem.error.code === "backup-key") this.#foreign.set(problem.id, problem);
-    const known = [...this.#records.values()].filter(({ id }) => ids.has(id));
-    this.#lineages = await repository.lineagesOf([...known, ...manifests]);
-    for (const id of before) if (!ids.has(id)) this.#records.delete(id);
-    if (manifests.some(({ id }) => !this.#records.has(id))) this.#last = undefined;
-    for (const manifest of manifests) this.#records.set(manifest.id, recordOf(manifest));
-    this.#isLoaded = true;
-    this.#sort();
-    return unusable;
+  refresh(retriesUnreadable = false): Promise<readonly Problem[]> {
+    // One at a time, or an older listing could undo a newer one.
+    const refreshed = this.#refreshing.then(() => this.#refresh(retriesUnreadable));
+    this.#refreshing = refreshed.catch(() => undefined);
+    return refreshed;
   }
 
-  /** Sets the running cluster. Its backups count as the newest, whatever the times of others are. */
-  follow(running: Lineage): void {
+  /** @param running `undefined`: it is unknown again, because another agent looks after it. */
+  follow(running: RunningCluster | undefined): void {
     this.#running = running;
-    this.#sort();
+    this.#cached = undefined;
   }
 
   /** Adds a backup that was just made. */
   add(manifest: Manifest): void {
-    this.#last = recordOf(manifest);
-    this.#records.set(manifest.id, this.#last);
-    this.#sort();
+    this.#set(manifest.id, { record: recordOf(manifest) });
   }
 
-  /** Adds a backup that replaces others, and so is not the newest. */
-  addMerged(manifest: Manifest): void {
-    this.#records.set(manifest.id, recordOf(manifest));
-    this.#sort();
+  /** Notes that reading a backup has shown damage which no listing shows. */
+  distrust(record: BackupRecord, error: Problem["error"]): void {
+    const entry = this.#entries.get(record.id);
+    if (entry !== undefined)
+      this.#set(record.id, { ...entry, problem: { id: record.id, error, manifest: record } });
   }
 
   /** Makes the next `refresh` read the backup again. */
   forget({ id }: BackupRecord): void {
-    this.#records.delete(id);
-    this.#ordered = this.#ordered.filter((backup) => backup.id !== id);
-    this.#covered = new Set([...this.#covered].filter((backup) => backup.id !== id));
+    this.#set(id, undefined);
   }
 
-  /** Makes the next `refresh` read all backups again, also those that `backups` leaves out. */
+  /** Makes the next `refresh` read all backups again. */
   forgetAll(): void {
-    this.#records.clear();
-    this.#foreign.clear();
-    this.#ordered = [];
-    this.#covered = new Set();
+    this.#entries.clear();
+    this.#cached = undefined;
   }
 
   async remove(backup: BackupRecord): Promise<void> {
@@ -114,24 +125,73 @@ export class BackupCatalog {
     this.forget(backup);
   }
 
-  #sort(): void {
-    const last = this.#last;
-    const records = [...this.#records.values()];
-    this.#covered = coveredIn(records);
-    const isLast = (record: BackupRecord): boolean =>
-      last !== undefined && (record.id === last.id || isSameStream(record, last));
-    const listed = records.filter((record) => !this.#covered.has(record));
-    this.#ordered = [
-      ...inOrder(
-        listed.filter((record) => !isLast(record)),
-        this.#lineages,
-        this.#running,
-      ),
-      ...inOrder(listed.filter(isLast)),
-    ];
+  async #refresh(retriesUnreadable: boolean): Promise<readonly Problem[]> {
+    // Backups that this process adds meanwhile may be missing from the listing.
+    const before = [...this.#entries.keys()];
+    const isKnown = (id: string, listed: ListedBackup): boolean => {
+      const entry = this.#entries.get(id);
+      if (entry === undefined) return false;
+      if (retriesUnreadable && entry.problem?.error.code === "backup-unreadable") return false;
+      if (entry.signature === undefined && entry.record !== undefined && isComplete(entry.record, listed))
+        entry.signature = signatureOf(listed);
+      return entry.signature === signatureOf(listed);
+    };
+    const { listing, manifests, problems } = await this.dependencies.repository.loadAll(isKnown);
+    const fresh = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
+    for (const id of before) if (!listing.has(id)) this.#set(id, undefined);
+    const read = new Map<string, Entry>(manifests.map((one) => [one.id, { record: recordOf(one) }]));
+    for (const { id, error, manifest } of problems) {
+      const record = read.get(id)?.record;
+      read.set(id, { record, problem: { id, error, manifest: manifest && record } });
+    }
+    for (const [id, entry] of read) this.#set(id, { ...entry, signature: signatureOf(listing.get(id)!) });
+    this.#isLoaded = true;
+    return fresh;
+  }
+
+  #set(id: string, entry: Entry | undefined): void {
+    if (entry === undefined) this.#entries.delete(id);
+    else this.#entries.set(id, entry);
+    this.#cached = undefined;
+  }
+
+  get #sorted(): Sorted {
+    return (this.#cached ??= sorted([...this.#entries.values()], this.#running));
   }
 }
 
-function recordOf({ marks: _marks, members: _members, ...record }: Manifest): BackupRecord {
+function sorted(entries: readonly Entry[], running: RunningCluster | undefined): Sorted {
+  const records = entries.flatMap(({ record }) => record ?? []);
+  const all = entries.flatMap(({ problem }) => problem ?? []);
+  const spoiled = spoiledIn({ problems: all });
+  const covered = coveredIn(records, spoiled);
+  const histories = historiesOf(
+    records.filter((record) => !covered.has(record)),
+    running,
+  );
+  const own =
+    running === undefined
+      ? histories.at(-1)
+      : branchesOf(histories, running.lineage).findLast(
+          ({ branch }) => branch.rollbacks === running.branch.rollbacks,
+        );
+  const backups = (own?.made ?? []).filter(({ id }) => !spoiled.has(id));
+  const streams = new Set(own?.backups.map(({ stream }) => stream?.id));
+  return {
+    ...{ histories, own, backups },
+    newestRestorable: [...linksOf(backups).values()].at(-1)?.backup,
+    covered: new Set([...covered].filter(({ stream }) => streams.has(stream?.id))),
+    problems: all
+      .filter(({ manifest }) => manifest === undefined || !covered.has(manifest))
+      .sort((one, other) => (one.id < other.id ? -1 : 1)),
+  };
+}
+
+function recordOf({
+  marks: _marks,
+  members: _members,
+  lineageText: _text,
+  ...record
+}: Manifest): BackupRecord {
   return record;
 }

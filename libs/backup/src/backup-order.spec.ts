@@ -3,7 +3,8 @@ import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { endOf, headOf, NOON } from "../testing/sample-backups";
 import { BackupKey } from "./backup-key";
 import { BackupRepository } from "./backup-repository";
-import { chainTo, type RestoreTarget } from "./chain";
+import type { RestoreTarget } from "./chain";
+import { planRestore } from "./restore-plan";
 
 const minutes = (count: number): number => NOON + count * 60_000;
 const MAIN: Lineage = { clusterId: 0xan, ancestors: [] };
@@ -24,8 +25,7 @@ async function afterFailover(key?: BackupKey) {
   await make(STANDBY, 1000, 20);
   await make(MAIN, 30, 30);
   const restored = async (target: RestoreTarget): Promise<string> => {
-    const { manifests, lineages } = await repository.list();
-    const { chain, revision } = chainTo(manifests, target, lineages);
+    const { chain, revision } = planRestore(await repository.list(), { target }).point;
     return `${chain[0]!.clusterId.toString(16)} ${revision}`;
   };
   return { store, make, restored };

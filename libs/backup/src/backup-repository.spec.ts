@@ -44,7 +44,7 @@ describe.each([
       CHUNKS.map(({ length }) => length),
     );
     expect(Buffer.concat(await readAll(repository, manifest)).equals(Buffer.concat(CHUNKS))).toBe(true);
-    expect(await repository.list()).toEqual({ manifests: [manifest], problems: [], lineages: [] });
+    expect(await repository.list()).toMatchObject({ manifests: [manifest], problems: [] });
     expect(await repository.find(manifest.id)).toEqual(manifest);
   });
 
@@ -65,11 +65,13 @@ describe.each([
       chunksOf([]),
       () => endOf(),
     );
-    expect(await repository.lineageOf(manifest)).toEqual({ clusterId, ancestors });
-    expect(await repository.lineageOf(marked)).toEqual({ clusterId, mark: 5, ancestors: [] });
-    expect(await repository.lineageOf(plain)).toEqual({ clusterId, ancestors: [] });
+    const lineageOf = async ({ id }: Manifest) =>
+      (await repository.list()).manifests.find((one) => one.id === id)!.lineage;
+    expect(await lineageOf(manifest)).toEqual({ clusterId, ancestors });
+    expect(await lineageOf(marked)).toEqual({ clusterId, mark: 5, ancestors: [] });
+    expect(await lineageOf(plain)).toBeUndefined();
     await store.write(`north/${plain.id}/lineage`, store.read(`north/${manifest.id}/lineage`));
-    expect(await repository.lineageOf(plain)).toEqual({ clusterId, ancestors: [] });
+    expect(await lineageOf(plain)).toBeUndefined();
 
     for (const one of [plain, manifest, marked]) await repository.remove(one);
     const left = [];
@@ -163,7 +165,7 @@ describe.each([
     await repository.verify(manifest);
     await repository.remove(next);
     await repository.remove(manifest);
-    expect(await repository.list()).toEqual({ manifests: [], problems: [], lineages: [] });
+    expect(await repository.list()).toEqual({ manifests: [], problems: [], histories: [], covered: [] });
     const names: string[] = [];
     for await (const { name } of store.list("")) names.push(name);
     expect(names).toEqual([]);
@@ -236,14 +238,14 @@ describe("BackupRepository", () => {
       await store.delete(name);
       yield* read(name);
     };
-    expect(await repository.list()).toEqual({ manifests: [], problems: [], lineages: [] });
+    expect(await repository.list()).toEqual({ manifests: [], problems: [], histories: [], covered: [] });
     await expect(repository.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
   });
 
   it("holds the backups of one cluster", async () => {
     const { store, manifest } = await build();
     const other = new BackupRepository({ cluster: "south", key: undefined }, { store });
-    expect(await other.list()).toEqual({ manifests: [], problems: [], lineages: [] });
+    expect(await other.list()).toEqual({ manifests: [], problems: [], histories: [], covered: [] });
     await expect(other.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
     await expect(other.find("../north")).rejects.toThrow(NoSuchBackupError);
   });

@@ -1,19 +1,21 @@
 import { createHash } from "node:crypto";
-import { pushAll, textOf, utf8 } from "@quorate/base";
-import type { Lineage } from "@quorate/lifecycle";
+import { maxOf, pushAll, textOf, utf8 } from "@quorate/base";
 import type { BlobStore } from "./blobs/blob-store";
-import { BlobMissingError } from "./blobs/errors";
+import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
-import { inOrder, newestOfEachCluster } from "./backup-order";
+import { listBackups, partsOfName, type ListedBackup, type Part } from "./backup-listing";
 import { decodeData, encodeData } from "./data-file";
 import {
   BackupDamagedError,
   BackupFormatError,
   BackupKeyError,
   BackupRemovedError,
+  BackupUnreadableError,
   NoSuchBackupError,
 } from "./errors";
-import { decodeLineage, encodeLineage } from "./lineage";
+import { historiesOf, type History } from "./histories";
+import { inParallel, REQUESTS_AT_ONCE } from "./in-parallel";
+import { decodeLineage, encodeLineage, type BackupLineage } from "./lineage";
 import {
   decodeManifest,
   encodeManifest,
@@ -25,7 +27,8 @@ import {
   type BackupRecord,
   type Manifest,
 } from "./manifest";
-import { withoutCovered } from "./stream";
+import { spoiledIn } from "./removal-plan";
+import { coveredIn } from "./stream";
 
 export interface BackupRepositoryOptions {
   /** The cluster whose backups are stored. */
@@ -41,29 +44,28 @@ export interface RepositoryProgress {
   readonly bytes: number;
 }
 
-/** A backup that can't be used. Only its name is known. */
-export interface RepositoryProblem {
+/** A backup of which a part can't be used. */
+export interface RepositoryProblem<B extends BackupRecord = Manifest> {
   readonly id: string;
-  readonly error: BackupDamagedError | BackupFormatError | BackupKeyError;
+  readonly error: BackupDamagedError | BackupFormatError | BackupKeyError | BackupUnreadableError;
+  /** Set if its data are at fault. */
+  readonly manifest?: B | undefined;
 }
 
 export interface RepositoryContents {
-  /** `list` sorts them with {@link inOrder}. */
+  /** All that could be read, also of backups with a problem. */
   readonly manifests: readonly Manifest[];
   readonly problems: readonly RepositoryProblem[];
 }
 
-const PARTS = ["data", "lineage", "manifest"] as const;
-type Part = (typeof PARTS)[number];
-
-interface StoredPart {
-  readonly id: string;
-  readonly name: string;
-  readonly modifiedAt: number;
+/** Nothing is set for a backup that was removed meanwhile. */
+interface Loaded {
+  readonly manifest?: Manifest;
+  readonly problem?: RepositoryProblem | undefined;
 }
 
-/** Manifests that are read at the same time, because a remote store needs time for each. */
-const READS_AT_ONCE = 16;
+/** An urgent backup of more stored bytes is read back all the same: it is late anyway. */
+const URGENT_BYTES_MAX = 16 * 1024 * 1024;
 /** Unfinished data is deleted after this many milliseconds. */
 const ORPHAN_MS = 24 * 60 * 60 * 1000;
 
@@ -87,11 +89,12 @@ export class BackupRepository {
    *
    * @param chunks Encoded rows. They are stored unchanged.
    * @param end Called after the last chunk.
+   * @param head With `isUrgent` a small backup is not read back, so it takes only two requests. The caller must read it later.
    * @throws The errors of `chunks`, `end` and the store.
    * @throws {BackupDamagedError} The data that was read back differs.
    */
   async write(
-    { lineage, ...head }: BackupHead & { readonly lineage?: Lineage | undefined },
+    { isUrgent = false, ...head }: BackupHead & { readonly isUrgent?: boolean },
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void = () => undefined,
@@ -102,13 +105,11 @@ export class BackupRepository {
     const counted = new CountedBytes(encodeData({ id, key }, chunks), (bytes) =>
       progress({ phase: "write", bytes }),
     );
-    await store.write(this.#name(id, "data"), counted);
-    const saysMore =
-      lineage && (lineage.mark !== undefined || lineage.ancestors.length > 0 || lineage.outlived?.length);
-    const lineageBlob = saysMore ? encodeLineage(id, lineage, key) : undefined;
+    await store.write(this.#name(id, "data"), counted, { isUrgent });
+    const facts = { ...head, ...(await end()) };
+    const lineageBlob = encodeLineage(id, facts, key);
     const manifest: Manifest = {
-      ...head,
-      ...(await end()),
+      ...facts,
       ...(head.stream && { lineageText: lineageBlob && textOf(lineageBlob) }),
       data: { bytes: counted.bytes, sha256: counted.sha256 },
       encryption: key && { algorithm: "aes-256-gcm", keyId: key.id },
@@ -117,81 +118,73 @@ export class BackupRepository {
     const encoded = encodeManifest(manifest, key);
     if (encoded.length > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, "its manifest is too large");
     decodeManifest(id, encoded, key);
-    await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
+    if (!isUrgent || counted.bytes > URGENT_BYTES_MAX)
+      await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
     if (lineageBlob && !head.stream) await store.write(this.#name(id, "lineage"), once(lineageBlob));
-    await store.write(this.#name(id, "manifest"), once(encoded));
+    await store.write(this.#name(id, "manifest"), once(encoded), { isUrgent });
     return manifest;
   }
 
-  /** All backups, without pieces that were merged and wait for their removal. @throws {BlobStoreError} */
-  async list(): Promise<RepositoryContents & { readonly lineages: readonly Lineage[] }> {
-    const { manifests, problems } = await this.loadAll();
-    const lineages = await this.lineagesOf(manifests);
-    return { manifests: inOrder(withoutCovered(manifests), lineages), problems, lineages };
+  /**
+   * All backups in the order of their histories. `covered` has the pieces that were merged and wait for their removal, which the other
+   * fields leave out.
+   *
+   * @throws {BlobStoreError}
+   */
+  async list(): Promise<
+    RepositoryContents & {
+      readonly histories: readonly History<Manifest>[];
+      readonly covered: readonly Manifest[];
+    }
+  > {
+    const all = await this.loadAll();
+    const covered = coveredIn(all.manifests, spoiledIn(all));
+    const histories = historiesOf(all.manifests.filter((manifest) => !covered.has(manifest)));
+    const problems = all.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
+    return { manifests: histories.flatMap(({ made }) => made), problems, histories, covered: [...covered] };
   }
 
   /**
-   * Lists the store, and reads the manifests that the caller doesn't know. If one has vanished meanwhile, a backup that the listing lacks may
+   * Lists the store, and reads the backups that the caller doesn't know. If one has vanished meanwhile, a backup that the listing lacks may
    * have replaced it. So the store is then listed again. Otherwise a chain would seem to end there.
    *
-   * @returns `ids` has all backups, the known ones too.
+   * @returns `listing` has all backups, the known ones too.
    * @throws {BlobStoreError}
    */
   async loadAll(
-    isKnown: (id: string) => boolean = () => false,
-  ): Promise<RepositoryContents & { readonly ids: ReadonlySet<string> }> {
-    const [manifests, problems]: [Manifest[], RepositoryProblem[]] = [[], []];
-    const tried = new Set<string>();
+    isKnown: (id: string, listed: ListedBackup) => boolean = () => false,
+  ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
+    const [loaded, tried] = [new Array<Loaded>(), new Set<string>()];
     for (;;) {
-      const ids = new Set(await this.ids());
-      const wanted = [...ids].filter((id) => !isKnown(id) && !tried.has(id));
-      for (const id of wanted) tried.add(id);
-      const loaded = await this.load(wanted);
-      pushAll(manifests, loaded.manifests);
-      pushAll(problems, loaded.problems);
-      if (loaded.manifests.length + loaded.problems.length === wanted.length)
-        return { ids, manifests: manifests.filter(({ id }) => ids.has(id)), problems };
+      const listing = await this.#listed();
+      for (const [id, { manifest, refusal }] of listing) if (!manifest && !refusal) listing.delete(id);
+      const wanted = [...listing].filter(([id, listed]) => !tried.has(id) && !isKnown(id, listed));
+      for (const [id] of wanted) tried.add(id);
+      let failures = 0;
+      const round = await inParallel(wanted, ([id, listed]) =>
+        this.#load(id, listed).catch((error: unknown): Loaded => {
+          // A server may fail for a single object. The next listing shows whether it works otherwise.
+          if (!(error instanceof BlobStoreError) || (failures += 1) >= REQUESTS_AT_ONCE) throw error;
+          return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
+        }),
+      );
+      pushAll(loaded, round);
+      if (failures > 0 || round.some(({ manifest, problem }) => !manifest && !problem)) continue;
+      const manifests = loaded.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
+      const problems = loaded.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
+      return { listing, manifests, problems };
     }
   }
 
-  /** Reads the lineages that rank the clusters of these backups. A single cluster needs none. @throws {BlobStoreError} */
-  async lineagesOf(backups: readonly BackupRecord[]): Promise<readonly Lineage[]> {
-    const newest = newestOfEachCluster(backups);
-    return newest.length > 1 ? await Promise.all(newest.map((backup) => this.lineageOf(backup))) : [];
-  }
-
-  /** The ids of all backups. @throws {BlobStoreError} */
-  async ids(): Promise<readonly string[]> {
-    return [...(await this.#survey()).manifests];
-  }
-
-  /**
-   * Reads the manifests of some backups, in no particular order. Omits backups that were removed meanwhile.
-   *
-   * @throws {BlobStoreError}
-   */
-  async load(ids: readonly string[]): Promise<RepositoryContents> {
-    const manifests: Manifest[] = [];
-    const problems: RepositoryProblem[] = [];
-    const waiting = ids.values();
-    let hasFailed = false;
-    const readSome = async (): Promise<void> => {
-      for (const id of waiting) {
-        if (hasFailed) return;
-        try {
-          manifests.push(await this.#manifest(id));
-        } catch (error) {
-          if (error instanceof BlobMissingError) continue;
-          if (!isAboutBackup(error)) {
-            hasFailed = true;
-            throw error;
-          }
-          problems.push({ id, error });
-        }
-      }
-    };
-    await Promise.all(Array.from({ length: READS_AT_ONCE }, readSome));
-    return { manifests, problems };
+  /** Whether a backup has a manifest that can be used. @throws {BlobStoreError} */
+  async has(id: string): Promise<boolean> {
+    try {
+      await this.#manifest(id);
+      return true;
+    } catch (error) {
+      if (error instanceof BlobMissingError || isAboutBackup(error)) return false;
+      throw error;
+    }
   }
 
   /** @throws {NoSuchBackupError} Also throws the errors of a damaged or unreadable manifest. */
@@ -215,6 +208,7 @@ export class BackupRepository {
    * @throws {BackupDamagedError}
    * @throws {BackupKeyError}
    * @throws {BackupRemovedError}
+   * @throws {BackupUnreadableError}
    */
   async *read(
     manifest: BackupRecord,
@@ -231,18 +225,6 @@ export class BackupRepository {
       throw new BackupDamagedError(id, "its data doesn't match its manifest");
   }
 
-  /** A backup of an earlier build tells only its cluster id. @throws {BlobStoreError} */
-  async lineageOf(backup: BackupRecord): Promise<Lineage> {
-    const unknown = { clusterId: backup.clusterId, ancestors: [] };
-    try {
-      const blob = backup.stream ? utf8(backup.lineageText ?? "") : await this.#small(backup.id, "lineage");
-      return decodeLineage(backup, blob, this.key) ?? unknown;
-    } catch (error) {
-      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return unknown;
-      throw error;
-    }
-  }
-
   /** Reads and checks the whole backup. @throws As {@link read}. */
   async verify(manifest: BackupRecord, progress?: (bytes: number) => void): Promise<void> {
     for await (const _chunk of this.read(manifest, progress));
@@ -255,9 +237,8 @@ export class BackupRepository {
     await store.delete(this.#name(id, "data"));
     if (stream !== undefined) return;
     // On a store with versions, each deletion would leave a marker, and not every backup has this blob.
-    const name = this.#name(id, "lineage");
-    for await (const blob of store.list(`${this.#folder}/${id}/`))
-      if (blob.name === name) await store.delete(name);
+    const blob = (await this.#listed(id)).get(id)?.lineage;
+    if (blob !== undefined) await store.delete(blob.name);
   }
 
   /**
@@ -268,57 +249,80 @@ export class BackupRepository {
    */
   async sweep(now: number): Promise<number> {
     const { store } = this.dependencies;
-    const { parts, manifests, newestAt } = await this.#survey();
+    const { cluster } = this.options;
+    const listing = [...(await this.#listed()).values()];
+    const blobsOf = ({ data, lineage, manifest }: ListedBackup) =>
+      [data ?? [], lineage ?? [], manifest ?? []].flat();
     // The clocks of the store and this process may differ. Data is old only if both say so.
-    const today = Math.min(now, newestAt);
-    let swept = await store.sweep(ORPHAN_MS, this.#folder, (name) => this.#isOwn(name));
-    for (const { id, name, modifiedAt } of parts) {
-      if (manifests.has(id) || today - modifiedAt < ORPHAN_MS) continue;
+    const today = Math.min(now, maxOf([0, ...listing.flatMap(blobsOf).map(({ modifiedAt }) => modifiedAt)]));
+    let swept = await store.sweep(ORPHAN_MS, cluster, (name) => partsOfName(name)?.cluster === cluster);
+    for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(blobsOf)) {
+      if (today - modifiedAt < ORPHAN_MS) continue;
       await store.delete(name);
       swept += 1;
     }
     return swept;
   }
 
-  /** Finds all backups and unfinished data with one listing of the store. */
-  async #survey(): Promise<{
-    readonly manifests: ReadonlySet<string>;
-    /** The other blobs, each with the time at which it was completed. */
-    readonly parts: readonly StoredPart[];
-    readonly newestAt: number;
-  }> {
-    const parts: StoredPart[] = [];
-    const manifests = new Set<string>();
-    let newestAt = 0;
-    for await (const { name, modifiedAt } of this.dependencies.store.list(`${this.#folder}/`)) {
-      const [id = "", part, ...rest] = name.slice(this.#folder.length + 1).split("/");
-      if (rest.length > 0 || !isBackupId(id)) continue;
-      newestAt = Math.max(newestAt, modifiedAt);
-      if (part === "manifest") manifests.add(id);
-      else if (part !== undefined && this.#isOwn(name)) parts.push({ id, name, modifiedAt });
+  /** @param id Lists only this backup. */
+  #listed(id = ""): Promise<Map<string, ListedBackup>> {
+    return listBackups(this.dependencies.store, `${this.options.cluster}/${id}`);
+  }
+
+  async #load(id: string, listed: ListedBackup): Promise<Loaded> {
+    const { refusal } = listed;
+    if (refusal) return { problem: { id, error: new BackupUnreadableError(id, refusal.why, refusal) } };
+    let manifest: Manifest | undefined;
+    try {
+      manifest = await this.#manifest(id);
+      // A listing is no snapshot, so it may have missed the blobs that were written just before the manifest.
+      const sure = listed.data?.bytes === manifest.data.bytes ? listed : (await this.#listed(id)).get(id);
+      if (sure?.manifest === undefined) return {};
+      const lineage = await this.#lineageBeside(manifest, sure);
+      manifest = { ...manifest, ...lineage.found };
+      await this.#checkData(manifest, sure);
+      return { manifest, problem: lineage.problem };
+    } catch (error) {
+      if (error instanceof BlobMissingError || error instanceof BackupRemovedError) return {};
+      if (!isAboutBackup(error)) throw error;
+      return { ...(manifest && { manifest }), problem: { id, error, manifest } };
     }
-    return { manifests, parts, newestAt };
   }
 
-  get #folder(): string {
-    return this.options.cluster;
+  /** A backup can be restored without this blob. */
+  async #lineageBeside(
+    manifest: Manifest,
+    listed: ListedBackup,
+  ): Promise<{ readonly found?: BackupLineage; readonly problem?: RepositoryProblem }> {
+    const { id } = manifest;
+    try {
+      return listed.lineage
+        ? { found: decodeLineage(manifest, await this.#small(id, "lineage"), this.key) }
+        : {};
+    } catch (error) {
+      if (error instanceof BackupUnreadableError) return { problem: { id, error } };
+      if (error instanceof BlobMissingError || error instanceof BackupDamagedError) return {};
+      throw error;
+    }
   }
 
-  /** True for the blobs of a backup and their folder. */
-  #isOwn(name: string): boolean {
-    const [folder, id = "", part, ...rest] = name.split("/");
-    const isPart = part === undefined || PARTS.includes(part as Part);
-    return folder === this.#folder && isBackupId(id) && isPart && rest.length === 0;
+  /** Checks what a listing can show. @throws As {@link read}. */
+  async #checkData(manifest: Manifest, { data }: ListedBackup): Promise<void> {
+    const { id, data: written } = manifest;
+    if (data === undefined) throw new BackupDamagedError(id, "its data are missing");
+    if (data.bytes !== written.bytes)
+      throw new BackupDamagedError(id, `its data have ${data.bytes} bytes instead of ${written.bytes}`);
+    if (data.mayBeUnreadable === true) for await (const _bytes of this.#stored(manifest)) return;
   }
 
   #name(id: string, part: Part): string {
-    return `${this.#folder}/${id}/${part}`;
+    return `${this.options.cluster}/${id}/${part}`;
   }
 
   async #small(id: string, part: Exclude<Part, "data">): Promise<Uint8Array> {
     const pieces: Uint8Array[] = [];
     let bytes = 0;
-    for await (const piece of this.dependencies.store.read(this.#name(id, part))) {
+    for await (const piece of this.#blob(id, part)) {
       bytes += piece.length;
       if (bytes > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, `its ${part} is too large`);
       pieces.push(piece);
@@ -330,28 +334,27 @@ export class BackupRepository {
     const manifest = decodeManifest(id, await this.#small(id, "manifest"), this.key);
     if (manifest.cluster !== this.options.cluster)
       throw new BackupDamagedError(id, `it is of the cluster "${manifest.cluster}"`);
-    return manifest;
+    const { lineageText } = manifest;
+    return lineageText ? { ...manifest, ...decodeLineage(manifest, utf8(lineageText), this.key) } : manifest;
   }
 
   async *#stored({ id, stream }: BackupRecord): AsyncGenerator<Uint8Array> {
     try {
-      yield* this.dependencies.store.read(this.#name(id, "data"));
+      yield* this.#blob(id, "data");
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
-      if (stream && (await this.load([id])).manifests.length === 0) throw new BackupRemovedError(id);
+      if (stream && !(await this.has(id))) throw new BackupRemovedError(id);
       throw new BackupDamagedError(id, "its data are missing", error);
     }
   }
-}
 
-/** Names the clusters that have backups in a store, in order. @throws {BlobStoreError} */
-export async function clustersIn(store: BlobStore): Promise<readonly string[]> {
-  const clusters = new Set<string>();
-  for await (const { name } of store.list("")) {
-    const [cluster = "", id = "", part, ...rest] = name.split("/");
-    if (part === "manifest" && rest.length === 0 && isBackupId(id)) clusters.add(cluster);
+  async *#blob(id: string, part: Part): AsyncGenerator<Uint8Array> {
+    try {
+      yield* this.dependencies.store.read(this.#name(id, part));
+    } catch (error) {
+      throw error instanceof BlobUnreadableError ? new BackupUnreadableError(id, error.why, error) : error;
+    }
   }
-  return [...clusters].toSorted();
 }
 
 /** Counts and hashes the bytes that pass through. */
@@ -387,7 +390,8 @@ function isAboutBackup(error: unknown): error is RepositoryProblem["error"] {
   return (
     error instanceof BackupDamagedError ||
     error instanceof BackupFormatError ||
-    error instanceof BackupKeyError
+    error instanceof BackupKeyError ||
+    error instanceof BackupUnreadableError
   );
 }
 

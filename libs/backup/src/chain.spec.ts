@@ -1,4 +1,4 @@
-import { clockJumps, inOrder } from "./backup-order";
+import { clockJumps, byAge } from "./backup-order";
 import { chainOf, chainTo } from "./chain";
 import { NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
@@ -25,7 +25,7 @@ const second = manifestOf({
   ],
 });
 const again = manifestOf({ revision: 210, compactRevision: 160, createdAt: minutes(9), random: "0000000d" });
-const all = inOrder([again, second, full, first]);
+const all = [again, second, full, first].toSorted(byAge);
 const ids = (chain: readonly Manifest[]): string[] =>
   chain.map(({ random: _, ...manifest }: Manifest & { random?: string }) => manifest.id);
 
@@ -84,7 +84,7 @@ describe("chainTo", () => {
     const role = at(25, 41, keys, 110);
     const nightly = at(30, 60, undefined, 120);
     const user = at(35, 61, nightly, 120);
-    const manifests = inOrder([user, nightly, role, keys, sameAsLease, lease, password, base]);
+    const manifests = [user, nightly, role, keys, sameAsLease, lease, password, base].toSorted(byAge);
 
     it.each<[string, Parameters<typeof chainTo>[1], readonly Manifest[]]>([
       ["the last one as the newest", "newest", [nightly, user]],
@@ -137,19 +137,11 @@ describe("chainTo", () => {
   it("uses the highest revision as the newest, even if another clock was ahead", () => {
     const ahead = manifestOf({ on: full, revision: 110, createdAt: minutes(1440), random: "00000020" });
     const newest = manifestOf({ on: ahead, revision: 120, createdAt: minutes(10), random: "00000021" });
-    const manifests = inOrder([newest, ahead, full]);
+    const manifests = [newest, ahead, full].toSorted(byAge);
     expect(chainTo(manifests, "newest").revision).toBe(120);
     expect(chainTo(manifests, { time: minutes(11) }).revision).toBe(120);
     expect(chainTo(manifests, { time: minutes(5) }).revision).toBe(100);
     expect(clockJumps(manifests)).toEqual([{ before: ahead, after: newest }]);
-  });
-
-  it("doesn't mix the revisions of two clusters", () => {
-    const other = manifestOf({ clusterId: 0xddn, revision: 30, createdAt: minutes(60), random: "00000030" });
-    const manifests = inOrder([other, full, first]);
-    expect(chainTo(manifests, "newest").chain).toEqual([other]);
-    expect(chainTo(manifests, { time: minutes(6) }).chain).toEqual([full, first]);
-    expect(inOrder([other, full], [], { clusterId: full.clusterId, ancestors: [] })).toEqual([other, full]);
   });
 
   it("finds a time in a year of backups with hundreds of thousands of marks", () => {

@@ -1,6 +1,4 @@
-import { ancestorIn, rankedBy, supersedes, type Lineage } from "@quorate/lifecycle";
 import { NoSuchBackupError } from "./errors";
-import { lineageIn } from "./lineage";
 import { partsOfId, type BackupRecord, type Manifest, type RevisionMark } from "./manifest";
 import {
   chainInStream,
@@ -61,27 +59,20 @@ const SPANS_SHOWN_MAX = 8;
  * Finds the backups for a target. Users, roles and leases have no history, so the chain ends with the backup that is nearest to the
  * target.
  *
- * @param manifests As `BackupRepository.list` returns them, with its `lineages`.
+ * @param manifests Of one history, oldest first. `planRestore` chooses it.
  * @throws {NoSuchBackupError} There is no such chain. The text lists the available revisions.
  */
-export function chainTo(
-  manifests: readonly Manifest[],
-  target: RestoreTarget,
-  lineages: readonly Lineage[] = [],
-): RestorePoint {
+export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): RestorePoint {
   const links = [...linksOf(manifests).values()];
   const newest = links.at(-1)?.backup;
   if (newest === undefined) throw new NoSuchBackupError(noneAtAll(manifests));
   if (target !== "newest" && "time" in target) {
-    const { clusterId, ...moment } = markBefore(links, target.time, lineages);
-    return { ...nearestChain(links, moment.revision, clusterId, target.time), ...moment };
+    const moment = timelineIn(links).at(target.time);
+    if (moment === undefined) throw new NoSuchBackupError(noneBefore(links, target.time));
+    return { ...nearestChain(links, moment.revision, target.time), ...moment };
   }
-  const way =
-    target === "newest"
-      ? nearestChain(links, newest.revision, newest.clusterId)
-      : nearestChain(links, target.revision, undefined);
-  const time = timelineOf(links, way.chain[0]!.clusterId).writtenBy(way.revision);
-  return { ...way, time: time ?? way.createdAt, next: undefined };
+  const way = nearestChain(links, target === "newest" ? newest.revision : target.revision);
+  return { ...way, time: timelineIn(links).writtenBy(way.revision) ?? way.createdAt, next: undefined };
 }
 
 /** The chain that ends with this backup. @throws {NoSuchBackupError} The backup or a part of its chain is missing. */
@@ -118,7 +109,7 @@ function chainToPiece<B extends BackupRecord>(
   id: string,
 ): BackupChain<B> | undefined {
   const { time, revision } = partsOfId(id) ?? {};
-  if (time === undefined || revision === undefined) return undefined;
+  if (time === undefined || revision === undefined || id.includes("-full-")) return undefined;
   const distance = (end: PieceEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
   const near = endsAround(
     links.filter(({ oldestBase }) => oldestBase !== undefined),
@@ -208,19 +199,14 @@ function chainIn<B extends BackupRecord>(last: BackupLink<B>): readonly B[] {
 /**
  * Of the backups that end at the revision, takes the last one that was made by `time`. Without one, takes the first that has the
  * revision. Of backups with the same state, takes that with the shortest chain.
- *
- * @param clusterId `undefined`: the newest cluster with this revision.
  */
 function nearestChain(
   links: readonly BackupLink<Manifest>[],
   revision: number,
-  clusterId: bigint | undefined,
   time = Infinity,
 ): BackupChain {
-  const ways = endsAround(
-    links.filter(({ backup }) => clusterId === undefined || backup.clusterId === clusterId),
-    revision,
-  );
+  const ways = endsAround(links, revision);
+  // A cluster has the revisions of its source too, but other users and leases.
   const cluster = ways.at(-1)?.link.backup.clusterId;
   const own = ways
     .filter(({ link }) => link.backup.clusterId === cluster)
@@ -239,42 +225,15 @@ function nearestChain(
   );
 }
 
-/** Of the clusters with a mark before `time`, takes one that none of the others supersedes, and then the one with the latest mark. */
-function markBefore(
-  links: readonly BackupLink<Manifest>[],
-  time: number,
-  lineages: readonly Lineage[],
-): Pick<RestorePoint, "revision" | "time" | "next"> & { readonly clusterId: bigint } {
-  const clusters = [...new Set(links.map(({ backup }) => backup.clusterId))];
-  const moments = clusters.flatMap((clusterId) => {
-    const moment = timelineOf(links, clusterId).at(time);
-    return moment === undefined ? [] : [{ ...moment, clusterId }];
-  });
-  const [best] = rankedBy(
-    moments.toSorted((one, other) => one.time - other.time).toReversed(),
-    (one, other) => supersedes(lineageIn(lineages, one.clusterId), lineageIn(lineages, other.clusterId)),
-  );
-  if (best !== undefined) {
-    // A successor may have begun by then, but have no mark yet. Its data were those of the fork, without the later writes of this cluster.
-    const own = lineageIn(lineages, best.clusterId);
-    const fork = lineages
-      .flatMap((lineage) => (supersedes(lineage, own) ? (ancestorIn(lineage, own) ?? []) : []))
-      .find(({ replacedAt = Infinity }) => replacedAt <= time)?.fork;
-    if (fork === undefined || fork.revision > best.revision) return best;
-    const writtenBy = timelineOf(links, best.clusterId).writtenBy(fork.revision)!;
-    return { ...best, revision: fork.revision, time: writtenBy, next: undefined };
-  }
-  const first = links.reduce((least, { backup }) => Math.min(least, backup.createdAt), Infinity);
-  throw new NoSuchBackupError(
-    `No backup covers ${new Date(time).toISOString()}: the first one was made at ${new Date(first).toISOString()}`,
-  );
+/** The times of the revisions that these backups of one history can restore. */
+export function timelineOf(manifests: readonly Manifest[]): Timeline {
+  return timelineIn([...linksOf(manifests).values()]);
 }
 
-function timelineOf(links: readonly BackupLink<Manifest>[], clusterId: bigint): Timeline {
-  const own = links.filter(({ backup }) => backup.clusterId === clusterId);
+function timelineIn(links: readonly BackupLink<Manifest>[]): Timeline {
   // The first pieces of a merged backup may have lost their full backup.
   return new Timeline(
-    own.map(({ backup, oldestBase }) =>
+    links.map(({ backup, oldestBase }) =>
       oldestBase
         ? { ...backup, marks: backup.marks.filter(({ revision }) => revision >= oldestBase.revision) }
         : backup,
@@ -303,6 +262,11 @@ function availableRevisions(links: readonly BackupLink<Manifest>[]): string {
     .slice(-SPANS_SHOWN_MAX)
     .map(({ from, to }) => (from === to ? `${to}` : `${from} to ${to}`));
   return `Available: ${spans.length > SPANS_SHOWN_MAX ? "…, " : ""}${texts.join(", ")}`;
+}
+
+function noneBefore(links: readonly BackupLink<Manifest>[], time: number): string {
+  const first = links.reduce((least, { backup }) => Math.min(least, backup.createdAt), Infinity);
+  return `No backup covers ${new Date(time).toISOString()}: the first one was made at ${new Date(first).toISOString()}`;
 }
 
 function noneAtAll(manifests: readonly Manifest[]): string {

@@ -12,6 +12,20 @@ export class BackupDamagedError extends Error {
   }
 }
 
+/** The store refuses a part of a backup. It may be whole all the same. */
+export class BackupUnreadableError extends Error {
+  override readonly name = "BackupUnreadableError";
+  readonly code = "backup-unreadable";
+
+  constructor(
+    readonly backup: string,
+    readonly why: string,
+    cause?: unknown,
+  ) {
+    super(`Cannot read backup ${backup}: ${why}`, { cause });
+  }
+}
+
 /** The key is missing or wrong. */
 export class BackupKeyError extends Error {
   override readonly name = "BackupKeyError";

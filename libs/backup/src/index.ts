@@ -1,7 +1,8 @@
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
-export { clockJumps, inOrder } from "./backup-order";
-export { BackupRepository, clustersIn, type RepositoryProgress } from "./backup-repository";
+export { clustersIn } from "./backup-listing";
+export { clockJumps } from "./backup-order";
+export { BackupRepository, type RepositoryProblem, type RepositoryProgress } from "./backup-repository";
 export {
   chainOf,
   chainTo,
@@ -17,14 +18,19 @@ export {
   BackupFormatError,
   BackupKeyError,
   BackupRemovedError,
+  BackupUnreadableError,
   KeyFileError,
   NoSuchBackupError,
 } from "./errors";
+export { branchesOf, FIRST_BRANCH, historiesOf, lastTimeOf, type History } from "./histories";
+export { inParallel } from "./in-parallel";
+export type { Branch } from "./lineage";
 export {
   backupId,
   decodeManifest,
   formatOf,
   isBackupId,
+  partsOfId,
   STREAM_FORMAT,
   type BackupEnd,
   type BackupHead,
@@ -37,7 +43,18 @@ export {
 export { planMerge } from "./merge-plan";
 export { mergeBackups, readChain, readEnd } from "./pieces";
 export { chainInStream, isSameStream, type BackupLink } from "./stream";
-export { planRetention, type RetentionPolicy } from "./retention";
+export { planDiscard, planExpiry, spoiledIn } from "./removal-plan";
+export {
+  findHistory,
+  HistoryChoiceError,
+  historyOfCluster,
+  originOf,
+  planRestore,
+  PointUnavailableError,
+  type RestorePlan,
+  type RestoreWish,
+} from "./restore-plan";
+export type { RetentionPolicy } from "./retention";
 export type { BlobInfo, BlobStore } from "./blobs/blob-store";
 export { DeferredBlobStore } from "./blobs/deferred-blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";

@@ -2,13 +2,38 @@ import { hexId, parseHexId } from "@quorate/base";
 import type { Lineage } from "@quorate/lifecycle";
 import * as z from "zod";
 import type { BackupKey } from "./backup-key";
-import { isSealed, sealed, type BackupRecord } from "./manifest";
+import { isSealed, sealed } from "./seal";
 
 /*
- * A backup says which cluster it is of, as far as the cluster id doesn't. A recovery then knows that it is newer than any disk of a cluster
- * that `quorate recover` has replaced, and doesn't take it for the future of a cluster that a restore has made with the same id. Earlier
- * builds refuse a manifest with an unknown field, so this has a blob of its own. In this blob they ignore unknown fields.
+ * A backup says which history it is of, as far as the cluster id doesn't: see `histories.ts`. Earlier builds refuse a manifest with an unknown
+ * field, so this has a blob of its own. In this blob they ignore unknown fields.
  */
+
+/** The last state that a branch is known to share with an earlier branch of its cluster. */
+export interface ForkPoint {
+  /** Names the earlier branch. */
+  readonly rollbacks: number;
+  readonly index: number;
+  readonly revision: number;
+}
+
+/** The life of a cluster between two rollbacks. */
+export interface Branch {
+  /** How often agents have found the cluster rolled back before. */
+  readonly rollbacks: number;
+  /** The time of its first backup, in milliseconds since 1970. It stays known after that backup was removed. */
+  readonly since: number;
+  /** Its own fork, then those of the branches that it continues. Empty if no backup could be proven to be shared. */
+  readonly forks: readonly ForkPoint[];
+}
+
+/** The contents of the blob. Each part is missing in the backups of some earlier build. */
+export interface BackupLineage {
+  readonly lineage?: Lineage | undefined;
+  readonly branch?: Branch | undefined;
+  /** A hash of the events of its last revision. A cluster with other events at that revision doesn't continue this backup. */
+  readonly endDigest?: string | undefined;
+}
 
 const FORMAT = 1;
 const count = z.int().nonnegative();
@@ -16,6 +41,7 @@ const id = z
   .string()
   .regex(/^[0-9a-f]{1,16}$/)
   .transform((text) => parseHexId(text));
+const fork = z.object({ rollbacks: count, index: count, revision: count });
 const schema = z.object({
   format: z.literal(FORMAT),
   backup: z.string(),
@@ -32,23 +58,24 @@ const schema = z.object({
     }),
   ),
   outlived: z.array(z.object({ clusterId: id, orderedAt: count })).optional(),
+  origin: fork.extend({ clusterId: id, mark: count.optional(), rollbacks: count.optional() }).optional(),
+  branch: z.object({ rollbacks: count, since: count, forks: z.array(fork) }).optional(),
+  endDigest: z.string().optional(),
 });
 
-/** Returns the lineage of a cluster, or one that has only its id. */
-export function lineageIn(lineages: readonly Lineage[], clusterId: bigint): Lineage {
-  return lineages.find((lineage) => lineage.clusterId === clusterId) ?? { clusterId, ancestors: [] };
-}
-
-/** The manifest has the cluster id. */
+/** The manifest has the cluster id. @returns `undefined` if there is nothing else to say. */
 export function encodeLineage(
   backup: string,
-  { mark, ancestors, outlived }: Lineage,
+  { lineage, branch, endDigest }: BackupLineage,
   key: BackupKey | undefined,
-): Uint8Array {
-  const body = JSON.stringify({ format: FORMAT, backup, mark, ancestors, outlived }, (_, value: unknown) =>
-    typeof value === "bigint" ? hexId(value) : value,
+): Uint8Array | undefined {
+  if (lineage === undefined) return undefined;
+  const { mark, ancestors, outlived, origin } = lineage;
+  const fields = { format: FORMAT, backup, mark, ancestors, outlived, origin, branch, endDigest };
+  return sealed(
+    JSON.stringify(fields, (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value)),
+    key,
   );
-  return sealed(body, key);
 }
 
 /**
@@ -58,15 +85,16 @@ export function encodeLineage(
  *   and without the key.
  */
 export function decodeLineage(
-  { id: backup, clusterId, encryption }: BackupRecord,
+  of: { readonly id: string; readonly clusterId: bigint; readonly encryption: object | undefined },
   bytes: Uint8Array,
   key: BackupKey | undefined,
-): Lineage | undefined {
+): BackupLineage {
   const [body = "", seal = ""] = Buffer.from(bytes).toString("utf8").split("\n");
-  if ((encryption === undefined || key !== undefined) && !isSealed(body, seal, key)) return undefined;
+  if ((of.encryption === undefined || key !== undefined) && !isSealed(body, seal, key)) return {};
   const found = schema.safeParse(jsonIn(body)).data;
-  if (found?.backup !== backup) return undefined;
-  return { clusterId, mark: found.mark, ancestors: found.ancestors, outlived: found.outlived };
+  if (found?.backup !== of.id) return {};
+  const { mark, ancestors, outlived, origin, branch, endDigest } = found;
+  return { lineage: { clusterId: of.clusterId, mark, ancestors, outlived, origin }, branch, endDigest };
 }
 
 function jsonIn(text: string): unknown {

@@ -1,9 +1,10 @@
-import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
 import type { BackupKey } from "./backup-key";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
+import type { BackupLineage } from "./lineage";
 import { PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
+import { isSealed, sealed } from "./seal";
 
 export type BackupKind = "full" | "incremental";
 
@@ -20,7 +21,7 @@ export interface StreamPlace {
 }
 
 /** The facts known before the first row of a backup. */
-export interface BackupHead {
+export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch"> {
   readonly formatVersion: BackupFormat;
   readonly id: string;
   readonly kind: BackupKind;
@@ -41,7 +42,7 @@ export interface BackupHead {
 }
 
 /** The facts known after the last row. */
-export interface BackupEnd {
+export interface BackupEnd extends Pick<BackupLineage, "endDigest"> {
   readonly revision: number;
   /** -1: never compacted. */
   readonly compactRevision: number;
@@ -65,7 +66,7 @@ export type { RevisionMark };
 export interface Manifest extends BackupHead, BackupEnd {
   readonly data: { readonly bytes: number; readonly sha256: string };
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
-  /** In a stream, the contents of the blob `lineage` stand here. That saves a third of the requests. */
+  /** In a stream, the contents of the blob `lineage` stand here. That saves a request. */
   readonly lineageText?: string | undefined;
 }
 
@@ -140,10 +141,10 @@ export function backupId(kind: BackupKind, createdAt: number, revision: number, 
   return `${time}-${revision}-${kind === "full" ? "full" : "incr"}-${random}`;
 }
 
-/** The second and the revision in the id of an incremental backup. */
+/** The second and the revision in the id of a backup. */
 export function partsOfId(text: string): { readonly time: number; readonly revision: number } | undefined {
-  const [time = "", revision, kind] = text.split("-");
-  if (!isBackupId(text) || kind !== "incr") return undefined;
+  const [time = "", revision] = text.split("-");
+  if (!isBackupId(text)) return undefined;
   return {
     time: Date.parse(time.replace(/(....)(..)(..)t(..)(..)(..)z/, "$1-$2-$3T$4:$5:$6Z")),
     revision: Number(revision),
@@ -161,7 +162,16 @@ export function isBackupId(text: string): boolean {
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
 export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): Uint8Array {
-  const { clusterId, memberId, members, ...rest } = manifest;
+  // The blob `lineage` has the first three.
+  const {
+    lineage: _lineage,
+    branch: _branch,
+    endDigest: _digest,
+    clusterId,
+    memberId,
+    members,
+    ...rest
+  } = manifest;
   const body = JSON.stringify({
     ...rest,
     ...(rest.stream && { marks: packMarks(rest.marks) }),
@@ -170,15 +180,6 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
     members: members.map((member) => ({ ...member, id: hexId(member.id) })),
   });
   return sealed(body, key);
-}
-
-export function sealed(body: string, key: BackupKey | undefined): Uint8Array {
-  return Buffer.from(`${body}\n${seal(body, key)}\n`);
-}
-
-export function isSealed(body: string, line: string, key: BackupKey | undefined): boolean {
-  const [found, expected] = [Buffer.from(line), Buffer.from(seal(body, key))];
-  return found.length === expected.length && timingSafeEqual(found, expected);
 }
 
 /**
@@ -245,9 +246,4 @@ function parse(name: string, body: string): Manifest {
     memberId: parseHexId(memberId),
     members: members.map((member) => ({ ...member, id: parseHexId(member.id) })),
   };
-}
-
-function seal(body: string, key: BackupKey | undefined): string {
-  if (key === undefined) return `sha256 ${createHash("sha256").update(body).digest("hex")}`;
-  return `hmac-sha256 ${createHmac("sha256", key.derive("manifest")).update(body).digest("hex")}`;
 }

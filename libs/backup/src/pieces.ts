@@ -6,6 +6,7 @@ import { EMPTY_BYTES, readUint64, writeUint64 } from "@quorate/base";
 import type { BackupRepository } from "./backup-repository";
 import type { BackupChain } from "./chain";
 import { BackupDamagedError, BackupRemovedError } from "./errors";
+import { inParallel } from "./in-parallel";
 import {
   backupId,
   MARKS_MAX,
@@ -41,8 +42,7 @@ export async function mergeBackups(
   random: string,
   reading: Reading = (chunks) => chunks,
 ): Promise<Manifest> {
-  const manifests: Manifest[] = [];
-  for (const { id } of parts) manifests.push(await repository.find(id));
+  const manifests = await inParallel(parts, ({ id }) => repository.find(id));
   const [first, last] = [parts[0]!, manifests.at(-1)!];
   const marks = marksOf(manifests);
   const pieces = marks.filter(({ index }) => index !== undefined).length;
@@ -54,8 +54,7 @@ export async function mergeBackups(
     stream: { ...first.stream, pieces },
     ...{ marks, rows: sum("rows"), rowBytes: sum("rowBytes") },
   };
-  const lineage = await repository.lineageOf(last);
-  return await repository.write({ ...merged, lineage }, reading(framed(repository, parts)), () => merged);
+  return await repository.write(merged, reading(framed(repository, parts)), () => merged);
 }
 
 function marksOf(manifests: readonly Manifest[]): RevisionMark[] {

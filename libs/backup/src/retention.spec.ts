@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import type { Manifest } from "./manifest";
-import { inOrder } from "./backup-order";
+import { byAge } from "./backup-order";
 import { planRetention, type RetentionPlan, type RetentionPolicy } from "./retention";
 import { manifestOf, NOON } from "../testing/sample-backups";
 
@@ -17,7 +17,7 @@ function aged(hours: number): Manifest {
 }
 
 const plan = (backups: readonly Manifest[], policy: RetentionPolicy, now = NOON): RetentionPlan<Manifest> =>
-  planRetention(inOrder(backups), policy, now);
+  planRetention(backups.toSorted(byAge), policy, now);
 
 function keptHours({ keep }: RetentionPlan<Manifest>): number[] {
   return keep.map(({ backup }) => (NOON - backup.createdAt) / HOUR);
@@ -37,15 +37,6 @@ describe("planRetention", () => {
     [{ last: 1, daily: 2 }, [13, 0]],
   ])("keeps by %j the backups made these hours ago: %j", (policy, hours) => {
     expect(keptHours(plan(backups, { ...NONE, ...policy }))).toEqual(hours);
-  });
-
-  it("keeps all backups of another cluster until the running one has reached their revision", () => {
-    const keptBeside = (revision: number): number[] => {
-      const running = manifestOf({ createdAt: NOON, revision, clusterId: 0xeen });
-      return keptHours(plan([aged(2), aged(1), running], { ...NONE, last: 1 }));
-    };
-    expect(keptBeside(5)).toEqual([2, 1, 0]);
-    expect(keptBeside(aged(1).revision)).toEqual([0]);
   });
 
   it("keeps the parents of kept backups", () => {

@@ -17,8 +17,7 @@ export interface RetentionPolicy {
   readonly monthly: number;
 }
 
-export type RetentionReason =
-  keyof RetentionPolicy | "newest" | "needed" | "future" | "other-cluster" | "continuous";
+export type RetentionReason = keyof RetentionPolicy | "newest" | "needed" | "future" | "continuous";
 
 export interface RetentionPlan<B extends BackupRecord> {
   readonly keep: readonly { readonly backup: B; readonly because: readonly RetentionReason[] }[];
@@ -43,12 +42,9 @@ const PERIODS: Record<Exclude<keyof RetentionPolicy, "last">, (time: number) => 
  * stay. A backup with a gap in its chain doesn't count for the policy. If all backups have gaps, none is removed, so that an
  * operator can look at them.
  *
- * Another cluster of the same name keeps all its backups while it is at a later revision than the newest backup. The running cluster
- * may have begun by accident, on an empty disk.
- *
  * A backup with a time after `now` stays but doesn't count either: its clock was ahead, or this one is behind.
  *
- * @param backups In the order in which they were made, oldest first.
+ * @param backups Of one history, oldest first.
  * @param now Milliseconds since 1970.
  */
 export function planRetention<B extends BackupRecord>(
@@ -72,7 +68,6 @@ export function planRetention<B extends BackupRecord>(
     candidates.find(({ kind }) => kind === "full"),
     "newest",
   );
-  for (const backup of ofClustersAhead(backups)) keep(backup, "other-cluster");
   for (const backup of candidates.filter(({ createdAt }) => createdAt > now)) keep(backup, "future");
   const dated = candidates.filter(({ createdAt }) => createdAt <= now);
   let pieces = 0;
@@ -123,13 +118,4 @@ function streamedSince<B extends BackupRecord>(backups: readonly B[], start: num
     if (base === undefined) return stream.some(({ id }) => id === backups.at(-1)?.id) ? stream : [];
     return stream.filter((backup) => backup === base || backup.appliedIndex > base.appliedIndex);
   });
-}
-
-function ofClustersAhead<B extends BackupRecord>(backups: readonly B[]): B[] {
-  const newest = backups.at(-1);
-  if (newest === undefined) return [];
-  const ahead = new Set(
-    backups.filter(({ revision }) => revision > newest.revision).map(({ clusterId }) => clusterId),
-  );
-  return backups.filter(({ clusterId }) => clusterId !== newest.clusterId && ahead.has(clusterId));
 }

@@ -40,8 +40,13 @@ export function streamsOf<B extends BackupRecord>(backups: readonly B[]): InStre
 /**
  * Returns the incremental backups whose entries another one has, too: mostly pieces that were merged. Nothing needs them. Of two with the same
  * entries, the id decides, so two agents never each remove the other's.
+ *
+ * @param spoiled The ids of backups whose data can't be used. They cover nothing.
  */
-export function coveredIn<B extends BackupRecord>(backups: readonly B[]): ReadonlySet<B> {
+export function coveredIn<B extends BackupRecord>(
+  backups: readonly B[],
+  spoiled: ReadonlySet<string> = new Set(),
+): ReadonlySet<B> {
   const covered = new Set<B>();
   for (const stream of streamsOf(backups)) {
     let reach = 0;
@@ -53,15 +58,10 @@ export function coveredIn<B extends BackupRecord>(backups: readonly B[]): Readon
     );
     for (const backup of widestFirst) {
       if (backup.appliedIndex <= reach) covered.add(backup);
-      else reach = backup.appliedIndex;
+      else if (!spoiled.has(backup.id)) reach = backup.appliedIndex;
     }
   }
   return covered;
-}
-
-export function withoutCovered<B extends BackupRecord>(backups: readonly B[]): B[] {
-  const covered = coveredIn(backups);
-  return backups.filter((backup) => !covered.has(backup));
 }
 
 export function changesIn<B extends BackupRecord>(stream: readonly B[]): B[] {

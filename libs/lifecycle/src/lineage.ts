@@ -47,6 +47,14 @@ export interface Successor {
   readonly orderedAt: number;
 }
 
+/** The state from which a restore or `--force-new-cluster` has made a cluster. Unlike an ancestor, its cluster may live on. */
+export interface Origin extends ClusterIdentity {
+  readonly index: number;
+  readonly revision: number;
+  /** The branch of the backup: see `Branch` in libs/backup. `undefined`: the cluster's last one. */
+  readonly rollbacks?: number | undefined;
+}
+
 /** A cluster with those that it replaces. */
 export interface Lineage extends ClusterIdentity {
   /** The source of its data comes first. */
@@ -55,6 +63,8 @@ export interface Lineage extends ClusterIdentity {
   readonly outlived?: readonly Successor[] | undefined;
   /** Set if a restore or `--force-new-cluster` has made it from a copy that may lack writes: the last log index of that copy. */
   readonly restoredIndex?: number | undefined;
+  /** Only backups need it, to tell the cluster's past from the backups of strangers. Earlier builds note none. */
+  readonly origin?: Origin | undefined;
 }
 
 /** The mark of an ancestor of which only the id was known, as from a backup of an earlier build. It matches every mark. */

@@ -21,7 +21,7 @@ export type { MvccError, RangeTooLargeError } from "./model/errors";
 export { firstEventRow, previousKeyValue, previousKeyValues, readEvents } from "./history/event-log";
 export { CountedView } from "./counts/counted-view";
 export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./history/event-recorder";
-export { decodeEventRow, EventFormatError } from "./rows/event-row";
+export { decodeEventRow, EventFormatError, mainOfEventRowKey } from "./rows/event-row";
 export { KeyValueHash, workOf, type HashRun } from "./history/hash-kv";
 export { leaseOfLatest, liveBytesOf } from "./rows/latest-row";
 export { forgetKey, LoadingSession, type LoadedChange } from "./sessions/loading-session";

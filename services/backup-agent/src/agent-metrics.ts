@@ -1,5 +1,6 @@
 import type { BackupKind, BackupRecord } from "@quorate/backup";
 import { Histogram, type Counter, type MetricRegistry } from "@quorate/service";
+import { DOUBT_REASONS, type Doubt } from "./actors/backup-evidence";
 
 const DURATION_SECONDS = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600];
 
@@ -16,6 +17,7 @@ export interface AgentGauges {
   readonly isContinuous: boolean;
   /** `undefined` on a standby agent. */
   readonly lagMs: number | undefined;
+  readonly doubt: Doubt | undefined;
 }
 
 /** The metrics of an agent: `quorate_backup_*`. */
@@ -83,6 +85,18 @@ export class AgentMetrics {
       "quorate_backup_lag_seconds",
       "The current RPO: age of the oldest write that no restorable backup has; 0 if there is none. Only on the active agent.",
       ({ lagMs }) => (lagMs === undefined ? undefined : lagMs / 1000),
+    );
+    registry.observe(
+      "gauge",
+      "quorate_backup_unconfirmed",
+      "1 for the reason why the agent has no evidence that a restore gives the cluster's writes, else 0.",
+      () => {
+        const { doubt } = read();
+        return DOUBT_REASONS.map((reason) => ({
+          labels: { reason },
+          value: Number(doubt?.reason === reason),
+        }));
+      },
     );
   }
 

@@ -1,4 +1,5 @@
 import type { BackupKind, BackupRecord } from "@quorate/backup";
+import type { BackupFacts } from "@quorate/inspection";
 
 /** A backup as messages and the command line show it. */
 export interface BackupSummary {
@@ -19,7 +20,10 @@ interface Agent {
 }
 
 /** The answer to `quorate.<cluster>.backup.status`. Times are milliseconds since 1970. */
-export interface AgentStatus {
+export interface AgentStatus extends Pick<
+  BackupFacts,
+  "unconfirmed" | "lastVerification" | "histories" | "unusable"
+> {
   readonly active: Agent;
   readonly standby: readonly Agent[];
   /** The store of the backups, without credentials. */

@@ -1,7 +1,6 @@
 import {
   BackupCatalog,
   type BackupKey,
-  type BackupRecord,
   BackupRepository,
   type BlobStore,
   type RetentionPolicy,
@@ -12,15 +11,18 @@ import { contained, processFacts, type Logger, type MetricRegistry, type Tracer 
 import type { Transport } from "@quorate/transport";
 import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
+import { BackupEvidence, type Doubt } from "./actors/backup-evidence";
 import { BackupHealth, type BackupHealthDependencies } from "./actors/backup-health";
-import { BackupLag } from "./actors/backup-lag";
 import { BackupScheduler } from "./actors/backup-scheduler";
 import { BackupRun } from "./actors/backup-run";
 import { BackupWriter } from "./actors/backup-writer";
 import { ContinuousBackup } from "./actors/continuous-backup";
 import { DueRuns, type DueRunsOptions } from "./actors/due-runs";
+import { HistoryTracker } from "./actors/history-tracker";
+import { OldBackups } from "./actors/old-backups";
 import { PieceMerger } from "./actors/piece-merger";
 import { RevisionMarks } from "./actors/revision-marks";
+import { TargetWatch } from "./actors/target-watch";
 import { Verification } from "./actors/verification";
 
 import { AgentServer } from "./agent-server";
@@ -28,7 +30,7 @@ import { AgentMetrics, type AgentGauges } from "./agent-metrics";
 import { summaryOf, type AgentStatus } from "./agent-status";
 import { BackupEvents } from "./backup-events";
 import { MemberSource } from "./source/member-source";
-import { SourceError } from "./source/backup-source";
+import { SourceError, type ClusterView } from "./source/backup-source";
 import { ClockJumpDetector, type WallClock } from "./wall-clock";
 
 export interface AgentOptions {
@@ -70,6 +72,8 @@ const MARK_MS = 1000;
 const STANDSTILL_MS = 60 * 60 * 1000;
 const RETRY_MS = 60_000;
 const STORE_RETRY_MS = 10_000;
+/** A piece without progress for this long is stuck in the store. A silent member would have failed it before. */
+const PIECE_STUCK_MS = 20_000;
 
 /** Backs up a cluster while it is the active agent. */
 export class BackupAgent {
@@ -78,7 +82,10 @@ export class BackupAgent {
   readonly #continuous: ContinuousBackup | undefined;
   readonly #merger: PieceMerger;
   readonly #health: BackupHealth;
-  readonly #lag: BackupLag;
+  readonly #catalog: BackupCatalog;
+  readonly #watch: TargetWatch;
+  readonly #evidence: BackupEvidence;
+  readonly #metrics: AgentMetrics;
   readonly #due: DueRuns;
   readonly #server: AgentServer;
   readonly #source: MemberSource;
@@ -104,10 +111,9 @@ export class BackupAgent {
     this.#election = new AgentElection({ self, intervalMs: ANNOUNCE_MS }, dependencies);
     this.#source = new MemberSource(bytesPerSecondMax, dependencies);
     const repository = new BackupRepository({ cluster, key }, { store });
-    const catalog = new BackupCatalog({ repository });
+    const catalog = (this.#catalog = new BackupCatalog({ repository }));
     this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
-    this.#lag = new BackupLag(this.#startedAt, () => catalog.newestRestorable);
-    const agentMetrics = new AgentMetrics(registry, () => this.#gauges());
+    this.#metrics = new AgentMetrics(registry, () => this.#gauges());
     const events = new BackupEvents(self.id, store.place, () => wall.wallNow());
     const abort = new AbortController();
     const publish: BackupHealthDependencies["publish"] = (event, facts) =>
@@ -120,24 +126,41 @@ export class BackupAgent {
     this.#health = new BackupHealth(lateAfterMs, { ...basics, failed });
     const shared = {
       ...{ ...basics, source: this.#source, health: this.#health, marks: this.#marks },
-      metrics: () => agentMetrics,
+      metrics: () => this.#metrics,
       drawName: () => drawHex(4),
-      foundDamage: (backup: BackupRecord) => this.#continuous?.distrust(backup),
     };
+    const tracker = new HistoryTracker({ ...shared, foundRollback: () => this.#marks.clear() });
+    const merger = (this.#merger = new PieceMerger(shared));
+    const watch = (this.#watch = new TargetWatch({ ...shared, tracker, merger }));
+    const evidence = (this.#evidence = new BackupEvidence({
+      ...shared,
+      listingFault: () => watch.fault,
+      targetFault: () => this.targetFault,
+    }));
     const writer = new BackupWriter(cluster, {
       ...shared,
       marksUpTo: (revision) => this.#marks.upTo(revision),
     });
     const continuous = (this.#continuous =
       options.isContinuous === true
-        ? new ContinuousBackup({ ...shared, writer, drawStream: () => drawHex(8) })
+        ? new ContinuousBackup({
+            ...shared,
+            writer,
+            drawStream: () => drawHex(8),
+            chainFault: () => evidence.chainFault,
+          })
         : undefined);
-    this.#merger = new PieceMerger(shared);
     this.#scheduler = new BackupScheduler(
-      { retention, retryMs: STORE_RETRY_MS },
+      { retryMs: STORE_RETRY_MS },
       {
-        ...{ ...shared, abort, continuous, merger: this.#merger, due: this.#due },
-        run: new BackupRun(options, { ...shared, writer, joining: continuous?.joining.bind(continuous) }),
+        ...{ ...shared, abort, continuous, merger, watch, evidence, due: this.#due },
+        old: new OldBackups(retention, { ...shared, watch }),
+        run: new BackupRun(options, {
+          ...shared,
+          writer,
+          tracker,
+          joining: continuous?.joining.bind(continuous),
+        }),
         verification: new Verification(scratchDirectory, {
           ...shared,
           mustYield: () => continuous?.lacksBase === true,
@@ -161,7 +184,7 @@ export class BackupAgent {
 
   /** Says why the store can't be used; `undefined` if the last run could use it, and on a standby agent. */
   get targetFault(): string | undefined {
-    return this.#health.targetFault;
+    return this.#health.targetTrouble;
   }
 
   /** Says why this process should be restarted; `undefined` if it works. */
@@ -179,7 +202,12 @@ export class BackupAgent {
 
   /** The kind of the current run, or else of the work on a continuous backup. */
   get running(): string | undefined {
-    return this.#scheduler.running ?? (this.#continuous?.work && "piece") ?? (this.#merger.work && "merge");
+    return (
+      this.#scheduler.running ??
+      (this.#continuous?.work && "piece") ??
+      (this.#merger.work && "merge") ??
+      (this.#watch.work && "check")
+    );
   }
 
   /** Encrypts with this key from the next run on. */
@@ -216,12 +244,21 @@ export class BackupAgent {
     switch (this.#election.role) {
       case "active":
         this.#serve();
+        this.#noteStall();
         return this.#scheduler.tick();
       case "standby":
         return this.#standBy();
       default:
         return this.#scheduler.tickUndecided();
     }
+  }
+
+  #noteStall(): void {
+    const { place, trouble } = this.dependencies.store;
+    const stillMs = this.#continuous?.stillMs ?? 0;
+    const why =
+      trouble ?? (stillMs > PIECE_STUCK_MS ? `no progress for ${Math.floor(stillMs / 1000)} s` : undefined);
+    if (this.#health.stalled(why && `Cannot use ${place}: ${why}`)) this.#metrics.runs.failed.value += 1;
   }
 
   #serve(): void {
@@ -232,7 +269,7 @@ export class BackupAgent {
 
   #standBy(): void {
     this.#scheduler.tickStandby();
-    this.#lag.reset(this.dependencies.wall.wallNow());
+    this.#evidence.reset();
     if (!this.#server.isOpen) return;
     const { logger } = this.dependencies;
     const others = this.#election.others.map(({ name }) => name);
@@ -245,10 +282,12 @@ export class BackupAgent {
     if (this.#election.role !== "active" || this.#isMarking) return;
     this.#isMarking = true;
     try {
+      const last = this.#catalog.own?.made.at(-1);
       const view = await this.#source.survey();
-      const now = this.dependencies.wall.wallNow();
-      this.#marks.add(now, view.revision);
-      this.#lag.saw(view, now);
+      if (isAtRest(view)) this.#marks.limitTo(view.revision);
+      // Without a leader the revision may be old, and a restore to this time would take it for exact.
+      if (view.hasLeader) this.#marks.add(this.dependencies.wall.wallNow(), view.revision);
+      this.#evidence.saw(view, last);
       if (this.#scheduler.isOpen) this.#continuous?.step(view);
       contained("metrics", () => this.#report(view.members));
     } catch (error) {
@@ -269,7 +308,11 @@ export class BackupAgent {
   }
 
   get #lagMs(): number | undefined {
-    return this.#election.role === "standby" ? undefined : this.#lag.ms(this.dependencies.wall.wallNow());
+    return this.#election.role === "standby" ? undefined : this.#evidence.lagMs;
+  }
+
+  get #doubt(): Doubt | undefined {
+    return this.#election.role === "standby" ? undefined : this.#evidence.doubt;
   }
 
   #gauges(): AgentGauges {
@@ -284,12 +327,16 @@ export class BackupAgent {
       backups: count,
       isContinuous: this.#continuous !== undefined,
       lagMs: this.#lagMs,
+      doubt: this.#doubt,
     };
   }
 
   #status(): AgentStatus {
     const { last, running } = this.#scheduler;
-    const { lateness, successAt, failure } = this.#health;
+    const { lateness, successAt, failure, verification } = this.#health;
+    const { own, running: cluster, problems } = this.#catalog;
+    // Backups of a former key are whole, and are meant to stay.
+    const unusable = problems.filter(({ error }) => error.code !== "backup-key");
     return {
       active: this.#self,
       standby: this.#election.others,
@@ -301,8 +348,17 @@ export class BackupAgent {
       lagMs: this.#lagMs,
       lastSuccessAt: successAt,
       lastFailure: failure,
+      unconfirmed: this.#doubt?.text,
+      lastVerification: verification,
+      histories: cluster && own && { own: own.id, foreign: this.#watch.foreign.map(({ id }) => id) },
+      unusable: unusable.at(-1) && { count: unusable.length, newest: unusable.at(-1)!.id },
       last: last && summaryOf(last),
       next: this.#due.next(),
     };
   }
+}
+
+/** True if all members answer, and have applied all that they have. */
+function isAtRest({ statuses, members }: ClusterView): boolean {
+  return statuses.length === members.length && statuses.every((one) => one.appliedIndex === one.lastIndex);
 }

@@ -88,21 +88,21 @@ describe("a continuous backup", () => {
     await bed.pass(3 * MINUTE);
     const pieces = (await bed.manifests()).map(({ stream }) => stream!.pieces);
     expect(pieces.filter((count) => count > 1)).toEqual([60, 60, 60]);
-    expect(await new BackupRepository({ cluster: CLUSTER, key: undefined }, bed).ids()).toHaveLength(
-      pieces.length,
+    expect((await new BackupRepository({ cluster: CLUSTER, key: undefined }, bed).list()).covered).toEqual(
+      [],
     );
     expect(bed.timeline).toEqual([expect.stringMatching(/^full backup/)]);
     expect(bed.events).toEqual(["started", "finished"]);
     expect(await bed.status()).toMatchObject({ continuous: true, lagMs: 0, late: false });
   });
 
-  it("needs two writes and a read for a piece, and asks no member for a hash", async () => {
+  it("needs two writes for a piece, and asks no member for a hash", async () => {
     const bed = new ContinuousBed();
     await bed.begin();
     const counts = bed.countRequests();
     await bed.write(10);
     await bed.pass(2 * SECOND);
-    expect(counts).toEqual({ write: 20, read: 10, list: 0, delete: 0 });
+    expect(counts).toEqual({ write: 20, read: 0, list: 0, delete: 0 });
     expect(bed.spans.filter((span) => span.endsWith("hash"))).toEqual(["backup/hash"]);
   });
 

@@ -14,6 +14,7 @@ import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
 import { BackupRun, type BackupOutcome } from "./actors/backup-run";
 import { BackupWriter } from "./actors/backup-writer";
+import { HistoryTracker } from "./actors/history-tracker";
 import { BackupEvents } from "./backup-events";
 import { SourceError } from "./source/backup-source";
 import { MemberSource } from "./source/member-source";
@@ -52,7 +53,9 @@ export async function makeBackup(
     drawName,
     marksUpTo: () => [],
   });
-  const run = new BackupRun({}, { ...shared, writer, catalog: new BackupCatalog({ repository }) });
+  const catalog = new BackupCatalog({ repository });
+  const tracker = new HistoryTracker({ ...shared, catalog, clock: systemClock });
+  const run = new BackupRun({}, { ...shared, writer, catalog, tracker });
   const outcome = await run.run(kind, { signal, progress }).catch(async (error: unknown) => {
     // Without a member that answers, nobody can be told.
     if (!signal.aborted && !(error instanceof SourceError))

@@ -1,3 +1,4 @@
+import type { RetentionPolicy } from "@quorate/backup";
 import {
   checkProbeOptions,
   checkLogOutputs,
@@ -15,6 +16,13 @@ import { cronFault, NEVER } from "./cron-schedule";
 const KEPT_MAX = 100_000;
 /** Reads 8 GiB, the default quota, in 17 minutes. A higher rate raises the p99 latency of writes. */
 export const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
+export const RETENTION_DEFAULT: RetentionPolicy = {
+  last: 300,
+  hourly: 48,
+  daily: 14,
+  weekly: 8,
+  monthly: 12,
+};
 const pattern = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${NEVER}`);
 const kept = () => integer(0, KEPT_MAX);
 const keptFor = (period: string, count: number) => ({
@@ -74,12 +82,12 @@ export const parseAgentOptions = defineOptions({
     keepLast: {
       schema: kept(),
       description: "Number of newest backups that are kept, whatever their age",
-      default: 300,
+      default: RETENTION_DEFAULT.last,
     },
-    keepHourly: keptFor("hour", 48),
-    keepDaily: keptFor("day", 14),
-    keepWeekly: keptFor("week", 8),
-    keepMonthly: keptFor("month", 12),
+    keepHourly: keptFor("hour", RETENTION_DEFAULT.hourly),
+    keepDaily: keptFor("day", RETENTION_DEFAULT.daily),
+    keepWeekly: keptFor("week", RETENTION_DEFAULT.weekly),
+    keepMonthly: keptFor("month", RETENTION_DEFAULT.monthly),
     encryptionKeyFile: {
       schema: text().optional(),
       description:

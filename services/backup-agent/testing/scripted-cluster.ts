@@ -30,7 +30,7 @@ const IDLE_MS = 30_000;
 export const HASH = 77;
 
 type OpenState = Pick<ScriptedCluster, "appliedIndex" | "rows" | "revision" | "compactRevision"> & {
-  readonly since: number;
+  readonly events: ColumnRows;
 };
 
 /** A cluster of three fake members with the same rows. Member 1 is the leader. */
@@ -39,7 +39,11 @@ export class ScriptedCluster {
   compactRevision = -1;
   clusterId = 0xc1n;
   ancestors: Lineage["ancestors"] = [];
+  origin: Lineage["origin"];
   appliedIndex = 10;
+  hasLeader = true;
+  /** The revisions to which the cluster has gone back. Each rollback changes the events after it. */
+  readonly rollbacks: number[] = [];
   /** Rows of `meta` and `lease`, beside the position. */
   rows: readonly ColumnRows[] = [];
   /** Members that stay at an earlier state. */
@@ -73,7 +77,7 @@ export class ScriptedCluster {
   #serve(member: MemberId, transport: Transport): void {
     const isSilent = (): boolean => this.silent.has(member);
     transport.subscribe(SUBJECTS.leader, ({ payload }) => {
-      const lineage: Lineage = { clusterId: this.clusterId, ancestors: this.ancestors };
+      const lineage: Lineage = { clusterId: this.clusterId, ancestors: this.ancestors, origin: this.origin };
       const notice = { sender: member, term: 1, leader: MEMBERS[0], member: undefined, lineage };
       if (payload.length === 0 && !isSilent())
         transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
@@ -98,7 +102,13 @@ export class ScriptedCluster {
         this.opened.push({ member, since });
         const { appliedIndex, rows } = this.lagging.get(member) ?? this;
         const { revision, compactRevision } = this;
-        this.#states.set(transfer, { since, appliedIndex, rows, revision, compactRevision });
+        this.#states.set(transfer, {
+          appliedIndex,
+          rows,
+          revision,
+          compactRevision,
+          events: this.#events(since),
+        });
       }
       const idleMs = this.clock.now() - (this.#readAt.get(transfer) ?? this.clock.now());
       this.#readAt.set(transfer, idleMs > IDLE_MS ? -Infinity : this.clock.now());
@@ -109,9 +119,27 @@ export class ScriptedCluster {
     });
   }
 
+  /** Only the first and the last revision that are asked for have an event: a put of the key `k`. */
+  #events(since: number): ColumnRows {
+    const revisions = [...new Set([since === 0 ? this.revision : since + 1, this.revision])];
+    const wanted = revisions.filter(
+      (revision) => revision > since && revision <= this.revision && revision > 1,
+    );
+    const keys = wanted.map((revision) => {
+      const key = new Uint8Array(8);
+      writeUint64(key, 0, revision);
+      return key;
+    });
+    const valueOf = (revision: number): number => this.rollbacks.filter((to) => to < revision).length;
+    return {
+      column: "event",
+      keys,
+      values: wanted.map((one) => Uint8Array.of(2, 10, 1, 107, 1, 1, valueOf(one))),
+    };
+  }
+
   #chunk(transfer: number, sequence: number): Uint8Array {
-    const { since, appliedIndex, rows: others, revision, compactRevision } = this.#states.get(transfer)!;
-    const isWhole = since === 0;
+    const { appliedIndex, rows: others, revision, compactRevision, events } = this.#states.get(transfer)!;
     const applied = new Uint8Array(APPLIED_BYTES);
     [appliedIndex, 1, revision, compactRevision + 1].forEach((value, at) =>
       writeUint64(applied, at * 8, value),
@@ -120,7 +148,8 @@ export class ScriptedCluster {
       encodeSnapshotRows([{ column: "meta", keys: [utf8("applied")], values: [applied] }, ...others]),
       ...this.values.map((bytes, at) =>
         encodeSnapshotRows([
-          { column: isWhole ? "latest" : "event", keys: [utf8(`k${at}`)], values: [new Uint8Array(bytes)] },
+          { column: "latest", keys: [utf8(`k${at}`)], values: [new Uint8Array(bytes)] },
+          ...(at === this.values.length - 1 ? [events] : []),
         ]),
       ),
     ];
@@ -130,7 +159,7 @@ export class ScriptedCluster {
       .slice(0, sequence + 1)
       .reduce((before, each) => chainChunk(before, each), EMPTY_BYTES);
     const summary = {
-      rows: parts.length + others.flatMap(({ keys }) => keys).length,
+      rows: parts.length + [...others, events].flatMap(({ keys }) => keys).length,
       bytes: this.rowBytes,
       index: appliedIndex,
       term: 1,
@@ -147,7 +176,7 @@ export class ScriptedCluster {
     const { clusterId, revision, compactRevision } = this;
     const { appliedIndex } = this.lagging.get(memberId) ?? this;
     return {
-      ...{ clusterId, memberId, revision, compactRevision, leader: MEMBERS[0] },
+      ...{ clusterId, memberId, revision, compactRevision, leader: this.hasLeader ? MEMBERS[0] : undefined },
       ...{
         term: 1,
         lastIndex: appliedIndex,

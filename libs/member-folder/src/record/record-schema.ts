@@ -15,6 +15,7 @@ const LINEAGE = CLUSTER_IDENTITY.extend({
   ancestors: z.array(ANCESTOR),
   outlived: z.array(SUCCESSOR).optional(),
   restoredIndex: COUNT,
+  origin: CLUSTER_IDENTITY.extend({ index: z.int(), revision: z.int(), rollbacks: COUNT }).optional(),
 });
 export const SUCCESSION = z.object({
   ...{ lineage: LINEAGE, isSource: z.boolean(), mayBeUnlisted: FLAG },

@@ -1,4 +1,11 @@
-import { CLAIM_KINDS, type Ancestor, type Claim, type Lineage, type Surroundings } from "@quorate/lifecycle";
+import {
+  CLAIM_KINDS,
+  type Ancestor,
+  type Claim,
+  type Lineage,
+  type Origin,
+  type Surroundings,
+} from "@quorate/lifecycle";
 import { counterOf, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { knownMember, termOf } from "../raft-numbers";
@@ -42,6 +49,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
         wireIdentity({ clusterId, replacedAt: orderedAt }),
       ) ?? [],
     restoredIndex: lineage?.restoredIndex ?? null,
+    origin: lineage?.origin === undefined ? null : wireOrigin(lineage.origin),
   }).finish();
 }
 
@@ -70,7 +78,7 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   };
 }
 
-function lineageIn({ lineage, outlived, restoredIndex }: quorate.internal.v1.LeaderNotice): Lineage {
+function lineageIn({ lineage, outlived, restoredIndex, origin }: quorate.internal.v1.LeaderNotice): Lineage {
   const [own, ...ancestors] = lineage.map(identityOf);
   const successors = outlived
     .map(identityOf)
@@ -80,6 +88,32 @@ function lineageIn({ lineage, outlived, restoredIndex }: quorate.internal.v1.Lea
     ancestors,
     ...(successors.length > 0 && { outlived: successors }),
     ...(restoredIndex != null && { restoredIndex: counterOf(restoredIndex, "restored_index") }),
+    ...(origin && { origin: originOf(origin) }),
+  };
+}
+
+function wireOrigin({
+  clusterId,
+  mark = 0,
+  rollbacks,
+  ...state
+}: Origin): quorate.internal.v1.Origin.$Properties {
+  return { ...state, clusterId: wireId(clusterId), mark, rollbacks: rollbacks ?? null };
+}
+
+function originOf({
+  clusterId,
+  mark,
+  index,
+  revision,
+  rollbacks,
+}: quorate.internal.v1.Origin.$Properties): Origin {
+  return {
+    clusterId: unsignedId(clusterId ?? 0),
+    ...(mark ? { mark } : {}),
+    index: counterOf(index ?? 0, "index"),
+    revision: revisionOf(revision ?? 0),
+    ...(rollbacks != null && { rollbacks }),
   };
 }
 

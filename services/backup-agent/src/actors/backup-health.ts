@@ -16,6 +16,10 @@ export interface BackupHealthDependencies {
   readonly failed: (text: string) => void;
 }
 
+/** A request or a piece may fail once, as when a member restarts. Only failures that last are reported, and then each minute. */
+export const PATIENCE_MS = 10_000;
+export const REPORT_MS = 60_000;
+
 /** Knows whether backups succeed, and reports when they fail or are late. */
 export class BackupHealth {
   /** Time of the last backup, in milliseconds since 1970. */
@@ -23,6 +27,10 @@ export class BackupHealth {
   failure: { readonly at: number; readonly reason: string } | undefined;
   /** Why the store can't be used, until it could be again. */
   targetFault: string | undefined;
+  /** The last verification since the start. */
+  verification: { readonly at: number; readonly hasPassed: boolean } | undefined;
+  /** Requests to the store that neither succeed nor end. The times are monotonic. */
+  #stall: { readonly since: number; reportAt: number; readonly reason: string } | undefined;
   /** Monotonic time of the last backup, or of the moment at which this agent became active. */
   #lastGoodAt: number;
   /**
@@ -48,9 +56,32 @@ export class BackupHealth {
     return `no backup for ${Math.floor(lateMs / 1000)} s${why}`;
   }
 
+  /** Says why the store can't be used now; `undefined` if nothing is known against it. */
+  get targetTrouble(): string | undefined {
+    const stall = this.#stall;
+    const hasLasted = stall !== undefined && this.dependencies.clock.now() - stall.since >= PATIENCE_MS;
+    return hasLasted ? stall.reason : this.targetFault;
+  }
+
+  /**
+   * Called regularly. A store retries for a minute before it fails, and a share may hang for ever.
+   *
+   * @param reason Why a request is stuck; `undefined` if none is.
+   * @returns True if it has reported a failure.
+   */
+  stalled(reason: string | undefined): boolean {
+    const now = this.dependencies.clock.now();
+    if (reason === undefined) this.#stall = undefined;
+    else this.#stall = { since: now, reportAt: now + PATIENCE_MS, ...this.#stall, reason };
+    if (this.#stall === undefined || now < this.#stall.reportAt) return false;
+    this.#stall.reportAt = now + REPORT_MS;
+    this.fail("the target doesn't answer", new Error(reason));
+    return true;
+  }
+
   /** Another agent answers for the backups. */
   standBy(): void {
-    this.targetFault = undefined;
+    this.targetFault = this.#stall = undefined;
     this.#isLateReported = false;
     this.#lastGoodAt = this.dependencies.clock.now();
   }

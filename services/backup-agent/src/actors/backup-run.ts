@@ -1,11 +1,13 @@
 import {
   BackupDamagedError,
+  BackupUnreadableError,
   chainOf,
   linksOf,
   type BackupCatalog,
   type BackupKind,
   type BackupRecord,
   type BackupRepository,
+  type Branch,
   type Manifest,
 } from "@quorate/backup";
 import { hexId } from "@quorate/base";
@@ -21,6 +23,7 @@ import {
   type BackupWriter,
   type RunControl,
 } from "./backup-writer";
+import type { HistoryTracker } from "./history-tracker";
 import { inSpan } from "./in-span";
 import { hasOutgrownBase, KEPT_IN_PLACE, lastOrderIn } from "./stream-rules";
 
@@ -37,6 +40,7 @@ export interface BackupRunDependencies {
   /** Lists the backups of `repository`. */
   readonly catalog: BackupCatalog;
   readonly source: MemberSource;
+  readonly tracker: HistoryTracker;
   readonly writer: BackupWriter;
   readonly logger: Logger;
   readonly tracer: Tracer;
@@ -46,10 +50,12 @@ export interface BackupRunDependencies {
 
 type Join = (view: ClusterView, reading: MemberReading) => string;
 
-export type BackupOutcome =
-  | { readonly kind: "made"; readonly manifest: Manifest }
-  /** The cluster has not changed since the backup `since`. */
-  | { readonly kind: "nothing-new"; readonly since: BackupRecord };
+export type BackupOutcome = Pick<ClusterView, "hasLeader"> &
+  (
+    | { readonly kind: "made"; readonly manifest: Manifest }
+    /** The cluster has not changed since the backup `since`. */
+    | { readonly kind: "nothing-new"; readonly since: BackupRecord }
+  );
 
 /** Largest number of attempts, each with another member. */
 const ATTEMPTS_MAX = 3;
@@ -81,7 +87,7 @@ export class BackupRun {
    * @throws As {@link BackupRepository} does.
    */
   async run(wanted: BackupKind, control: RunControl): Promise<BackupOutcome> {
-    const { catalog, source, writer, logger } = this.dependencies;
+    const { catalog, source, tracker, writer, logger } = this.dependencies;
     const { signal, trace } = control;
     if (!catalog.isLoaded) await catalog.refresh();
     let isFullWanted = wanted === "full";
@@ -89,18 +95,16 @@ export class BackupRun {
       if (signal.aborted) throw new BackupAbortedError();
       try {
         const [known, join] = [new Set(catalog.backups), this.dependencies.joining?.()];
-        const view = await this.#step("survey", trace, () => source.survey());
+        const view = await this.#step("survey", trace, () => tracker.track());
+        const [{ hasLeader }, { branch }] = [view, catalog.own!];
         this.#refuseReplacement(view);
-        catalog.follow(view.lineage);
         const last = isFullWanted ? undefined : await this.#parentFor(view, known);
         const needed = last === undefined ? "full" : await this.#kindAfter(last, view, trace);
-        if (last !== undefined && needed === undefined) return { kind: "nothing-new", since: last };
+        if (last !== undefined && needed === undefined)
+          return { kind: "nothing-new", since: last, hasLeader };
         const parent = needed === "incremental" ? last : undefined;
         using reading = await this.#step("open", trace, () =>
-          source.open(view, {
-            since: parent?.revision ?? 0,
-            sinceIndex: parent?.stream && parent.appliedIndex,
-          }),
+          source.open(view, parent, parent?.stream && parent.appliedIndex),
         );
         const usable = parent === undefined || reading.compactRevision <= parent.revision;
         if (!usable) {
@@ -111,11 +115,11 @@ export class BackupRun {
         const manifest = await writer.write(
           view,
           reading,
-          placeOf(reading, parent, () => join?.(view, reading)),
+          placeOf(reading, parent, branch, () => join?.(view, reading)),
           control,
         );
         catalog.add(manifest);
-        return { kind: "made", manifest };
+        return { kind: "made", manifest, hasLeader };
       } catch (error) {
         if (!(error instanceof SourceError) || attempt >= ATTEMPTS_MAX) throw error;
         logger.warn("reading from a member failed, so the backup starts again", {
@@ -132,7 +136,7 @@ export class BackupRun {
 
   /** @throws {OtherClusterError} */
   #refuseReplacement({ clusterId, revision }: ClusterView): void {
-    const { backups } = this.dependencies.catalog;
+    const backups = this.dependencies.catalog.histories.flatMap(({ made }) => made);
     const last = backups.at(-1);
     // A cluster that was restored or forced is no older than the oldest backup.
     const isOlder = backups.every((backup) => backup.clusterId !== clusterId && backup.revision > revision);
@@ -149,21 +153,18 @@ export class BackupRun {
     const { catalog } = this.dependencies;
     // A piece that was written meanwhile would make the cluster seem older than its backups.
     let parent = catalog.backups.findLast((backup) => backup.stream === undefined || known.has(backup));
-    if (parent !== undefined && !(await this.#exists(parent))) {
+    if (parent !== undefined && !(await this.dependencies.repository.has(parent.id))) {
+      // Another program has removed or damaged it.
       catalog.forget(parent);
       await catalog.refresh();
       parent = catalog.backups.at(-1);
     }
-    if (parent === undefined) return this.#makeFullInstead("there is no backup yet");
-    if (parent.clusterId !== view.clusterId)
-      return this.#makeFullInstead("the last backup is of another cluster");
+    if (parent === undefined) return this.#makeFullInstead("this history has no backup yet");
     if (view.revision < parent.revision)
       return this.#makeFullInstead("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#makeFullInstead("the last backup has another encryption key");
-    const lastOrder = lastOrderIn(view.lineage);
-    if (lastOrder > 0 && lastOrder > lastOrderIn(await this.dependencies.repository.lineageOf(parent)))
-      return this.#makeFullInstead(KEPT_IN_PLACE);
+    if (lastOrderIn(view.lineage) > lastOrderIn(parent.lineage)) return this.#makeFullInstead(KEPT_IN_PLACE);
     const link = linksOf(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
     const isLong = parent.stream
@@ -193,9 +194,7 @@ export class BackupRun {
       this.#makeFullInstead("the last backup is damaged");
       return "full";
     }
-    using reading = await this.#step("open", trace, () =>
-      this.dependencies.source.open(view, { since: last.revision }),
-    );
+    using reading = await this.#step("open", trace, () => this.dependencies.source.open(view, last));
     if (reading.revision > last.revision) return "incremental";
     const digest = await this.#step("transfer", trace, () => reading.digest());
     if (reading.total.appliedIndex < view.appliedIndex) throw behind("the others");
@@ -210,15 +209,9 @@ export class BackupRun {
     try {
       return await stateDigest(this.dependencies.repository.read(backup));
     } catch (error) {
-      if (error instanceof BackupDamagedError) return undefined;
+      if (error instanceof BackupDamagedError || error instanceof BackupUnreadableError) return undefined;
       throw error;
     }
-  }
-
-  /** Another program may have removed or damaged the backup. */
-  async #exists({ id }: BackupRecord): Promise<boolean> {
-    const { manifests } = await this.dependencies.repository.load([id]);
-    return manifests.length > 0;
   }
 
   #makeFullInstead(because: string): undefined {
@@ -230,8 +223,15 @@ export class BackupRun {
 function placeOf(
   { storedBytes }: MemberReading,
   parent: BackupRecord | undefined,
+  branch: Branch,
   streamOfFull: () => string | undefined,
 ): BackupPlace {
-  if (parent === undefined) return { since: undefined, stream: streamOfFull(), isHashed: true };
-  return { since: parent, parent, stream: parent.stream?.id, isHashed: storedBytes <= HASHED_BYTES_MAX };
+  if (parent === undefined) return { since: undefined, stream: streamOfFull(), branch, isHashed: true };
+  return {
+    since: parent,
+    parent,
+    stream: parent.stream?.id,
+    branch,
+    isHashed: storedBytes <= HASHED_BYTES_MAX,
+  };
 }

@@ -1,31 +1,29 @@
-import { messageOf } from "@quorate/base";
-import {
-  planRetention,
-  type BackupCatalog,
-  type BackupKind,
-  type BackupRecord,
-  type BackupRepository,
-  type RetentionPolicy,
-  type RepositoryProgress,
-  type BackupKey,
+import type {
+  BackupCatalog,
+  BackupKind,
+  BackupRecord,
+  BackupRepository,
+  RepositoryProgress,
+  BackupKey,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import type { Logger, Span, TraceContext, Tracer } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
 import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
+import type { BackupEvidence } from "./backup-evidence";
 import type { BackupHealth, BackupHealthDependencies } from "./backup-health";
 import type { BackupRun } from "./backup-run";
 import type { ContinuousBackup } from "./continuous-backup";
 import type { DueRun, DueRuns } from "./due-runs";
-import { inSpan } from "./in-span";
+import type { OldBackups } from "./old-backups";
 import type { MadeBackup } from "../backup-events";
 import type { PieceMerger } from "./piece-merger";
 import type { RevisionMarks } from "./revision-marks";
+import type { TargetWatch } from "./target-watch";
 import type { Verification } from "./verification";
 
 export interface BackupSchedulerOptions {
-  readonly retention: RetentionPolicy;
   /** Time between attempts to list the backups in the store, in milliseconds. */
   readonly retryMs: number;
 }
@@ -36,6 +34,9 @@ export interface BackupSchedulerDependencies {
   /** `undefined` without continuous backup. */
   readonly continuous: ContinuousBackup | undefined;
   readonly merger: PieceMerger;
+  readonly watch: TargetWatch;
+  readonly old: OldBackups;
+  readonly evidence: BackupEvidence;
   readonly health: BackupHealth;
   readonly repository: BackupRepository;
   /** Lists the backups of `repository`. */
@@ -70,19 +71,21 @@ const WAITING: BackupNotice = { kind: "progress", phase: "wait", bytes: 0 };
 const STOP_MS = 3000;
 /** Time between two notices to clients that wait, in milliseconds. */
 const WAITING_MS = 30_000;
-/** The store is listed again after this time, in milliseconds, because other programs may add or remove backups. */
-const REFRESH_MS = 60 * 60 * 1000;
+/** The shortest time between two repairs of a chain, and between two attempts to make room in a failing target, in milliseconds. */
+const EXTRA_RUN_MS = 60_000;
+
+type Run = DueRun | "opening" | "remove";
 
 /** Makes the backups of the active agent, one at a time: scheduled and requested ones. After each it removes old backups. */
 export class BackupScheduler {
   /** Replaces the encryption key before the next run. One run must write and verify with one key. */
   nextKey: BackupKey | undefined;
   readonly #requests: BackupRequest[] = [];
-  #running: DueRun | "opening" | undefined;
+  #running: Run | undefined;
   #work: Promise<void> = Promise.resolve();
   #isOpen = false;
   #openAt = -Infinity;
-  #refreshedAt = -Infinity;
+  #extraRunAt = { repair: -Infinity, remove: -Infinity };
   #progressAt = 0;
   #waitingNoticeAt = 0;
 
@@ -106,21 +109,18 @@ export class BackupScheduler {
   }
 
   get last(): BackupRecord | undefined {
-    const { catalog } = this.dependencies;
-    const last = catalog.backups.at(-1);
-    // The first pieces of a stream are written before its full backup is complete.
-    return last?.stream === undefined ? last : catalog.newestRestorable;
+    return this.dependencies.catalog.newestRestorable;
   }
 
   get count(): number {
-    return this.dependencies.catalog.backups.length;
+    return this.dependencies.catalog.own?.backups.length ?? 0;
   }
 
   /** Called regularly while this agent is active. Starts the next run that is due. */
   tick(): void {
-    const { health, merger, abort, clock } = this.dependencies;
+    const { health, watch, evidence, old, abort, clock } = this.dependencies;
     health.reportLateness();
-    if (this.isOpen) merger.tick();
+    if (this.isOpen) watch.tick(evidence.isMisfit);
     if (this.#running !== undefined) return this.#notifyWaiting();
     if (abort.signal.aborted || !this.#changeKey()) return;
     if (!this.#isOpen) {
@@ -128,7 +128,10 @@ export class BackupScheduler {
       return this.#begin("opening", () => this.#open());
     }
     const request = this.#requests.shift();
-    if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request));
+    if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request, true));
+    // A full target takes no backup, after which old ones would be removed.
+    if (health.targetFault !== undefined && this.#takeExtraRun("remove") && old.expired.length > 0)
+      return this.#begin("remove", () => this.#removeOld());
     const run = this.#nextRun();
     if (run === "verify") this.#begin(run, () => this.#verify());
     else if (run !== undefined) this.#begin(run, () => this.#backUp({ kind: run, notify: () => undefined }));
@@ -138,6 +141,7 @@ export class BackupScheduler {
   tickStandby(): void {
     this.#isOpen = false;
     this.dependencies.health.standBy();
+    this.dependencies.watch.standBy();
     this.dependencies.marks.clear();
     for (const { notify } of this.#requests.splice(0))
       notify({ kind: "failed", reason: "another agent took over" });
@@ -145,7 +149,6 @@ export class BackupScheduler {
 
   /** Called instead of `tick` while it is unknown which agent is active. Another one may make backups meanwhile. */
   tickUndecided(): void {
-    this.#refreshedAt = -Infinity;
     this.dependencies.health.reportLateness();
   }
 
@@ -172,13 +175,40 @@ export class BackupScheduler {
   }
 
   #nextRun(): DueRun | undefined {
-    const { continuous, due, wall, logger } = this.dependencies;
-    const because = continuous?.takeFullBackup();
-    if (because !== undefined) logger.info("making a full backup for the continuous one", { because });
-    const run = because === undefined ? due.due(wall.wallNow()) : "full";
-    if (run !== "full" || continuous?.endsWithFull !== true) return run;
+    const { continuous, watch, due, wall, logger } = this.dependencies;
+    const mayAdd = continuous !== undefined || due.allowsExtra(wall.wallNow());
+    const because =
+      mayAdd && watch.takeOvertaken()
+        ? "another cluster has begun backups in the target"
+        : continuous?.takeFullBackup();
+    if (because !== undefined) {
+      logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, { because });
+      return "full";
+    }
+    const run = due.due(wall.wallNow());
+    if (continuous === undefined) return run === "full" || !mayAdd ? run : (this.#repair() ?? run);
+    if (run !== "full" || !continuous.endsWithFull) return run;
     due.done(run, wall.wallNow());
     return undefined;
+  }
+
+  /** An incremental backup becomes a full one if it has nothing to continue. */
+  #repair(): DueRun | undefined {
+    const { catalog, evidence, health, metrics } = this.dependencies;
+    const fault = catalog.running && evidence.chainFault;
+    if (fault === undefined || !this.#takeExtraRun("repair")) return undefined;
+    if (evidence.hasLoss) {
+      metrics().runs.failed.value += 1;
+      health.fail("the newest backups can't be restored", new Error(fault));
+    }
+    return "incremental";
+  }
+
+  #takeExtraRun(kind: "repair" | "remove"): boolean {
+    const now = this.dependencies.clock.now();
+    if (now - this.#extraRunAt[kind] < EXTRA_RUN_MS) return false;
+    this.#extraRunAt[kind] = now;
+    return true;
   }
 
   get #hasNewKey(): boolean {
@@ -191,15 +221,16 @@ export class BackupScheduler {
    * @returns False while a piece or a merge still uses the old key.
    */
   #changeKey(): boolean {
-    const { repository, catalog, continuous, merger, logger } = this.dependencies;
+    const { repository, catalog, continuous, merger, watch, logger } = this.dependencies;
     if (this.nextKey === undefined || !this.#hasNewKey) return true;
-    if (continuous?.work !== undefined || merger.work !== undefined) return false;
+    if ((continuous?.work ?? merger.work ?? watch.work) !== undefined) return false;
     logger.warn("the encryption key was replaced: keep the old key, because earlier backups need it", {
       oldKeyId: repository.key?.id,
       keyId: this.nextKey.id,
     });
     repository.key = this.nextKey;
     catalog.forgetAll();
+    this.dependencies.evidence.reset();
     this.#isOpen = false;
     return true;
   }
@@ -212,7 +243,7 @@ export class BackupScheduler {
     for (const { notify } of this.#requests) notify(WAITING);
   }
 
-  #begin(run: DueRun | "opening", work: () => Promise<void>): void {
+  #begin(run: Run, work: () => Promise<void>): void {
     this.#running = run;
     this.#progressAt = this.dependencies.clock.now();
     this.#work = work().finally(() => (this.#running = undefined));
@@ -220,9 +251,10 @@ export class BackupScheduler {
 
   /** Lists the backups in the store. They show which runs were missed. */
   async #open(): Promise<void> {
-    const { catalog, continuous, health, clock, wall, logger, due } = this.dependencies;
+    const { catalog, continuous, watch, old, health, clock, wall, logger, due } = this.dependencies;
     try {
-      await this.#refresh();
+      await watch.look();
+      await old.sweep();
       await continuous?.resume();
       const now = wall.wallNow();
       const { last } = this;
@@ -248,17 +280,9 @@ export class BackupScheduler {
     }
   }
 
-  /** Finds backups that other programs added or removed, and deletes the data of unfinished ones. */
-  async #refresh(): Promise<void> {
-    const { catalog, clock, logger } = this.dependencies;
-    for (const { id, error } of await catalog.refresh())
-      logger.error("backup cannot be used", { id, reason: error.message });
-    this.#refreshedAt = clock.now();
-    await this.#sweep();
-  }
-
-  async #backUp({ kind, notify, trace }: BackupRequest): Promise<void> {
-    const { run, due, marks, health, abort, clock, wall, logger, metrics, publish } = this.dependencies;
+  async #backUp({ kind, notify, trace }: BackupRequest, isRequested = false): Promise<void> {
+    const { run, watch, due, marks, health, abort, clock, wall, logger, metrics, publish } =
+      this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
     publish("started", { kind });
@@ -269,9 +293,11 @@ export class BackupScheduler {
         this.#progressAt = clock.now();
         notify({ kind: "progress", phase, bytes });
       };
+      // Whoever asks relies on the answer at once, so the last listing is too old.
+      if (isRequested) await watch.list();
       const outcome = await run.run(kind, { signal: abort.signal, progress, trace: span?.context });
       span?.setAttribute("backup.outcome", outcome.kind);
-      health.succeeded(clock.now() - startedAt);
+      if (outcome.hasLeader) health.succeeded(clock.now() - startedAt);
       health.targetFault = undefined;
       due.done(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
       if (outcome.kind === "nothing-new") {
@@ -304,36 +330,9 @@ export class BackupScheduler {
     await this.#removeOld(trace);
   }
 
-  /** Removes the backups that the retention policy drops. A failure costs only space. */
-  async #removeOld(trace: TraceContext | undefined): Promise<void> {
-    const { catalog, clock, wall, logger, metrics } = this.dependencies;
-    const planned = (): readonly BackupRecord[] =>
-      planRetention(catalog.backups, this.options.retention, wall.wallNow()).drop;
-    try {
-      // Another program may have made an incremental backup on one that is about to be removed.
-      if (planned().length > 0 || clock.now() - this.#refreshedAt >= REFRESH_MS) await this.#refresh();
-      for (const backup of planned().toReversed()) {
-        const span = this.#startTrace("remove", trace);
-        span?.setAttribute("backup.id", backup.id);
-        await inSpan(span, () => catalog.remove(backup));
-        this.#progressAt = clock.now();
-        metrics().removed.value += 1;
-        logger.info("removed a backup that the retention rules no longer keep", { id: backup.id });
-      }
-    } catch (error) {
-      logger.warn("old backups could not be removed", { reason: messageOf(error) });
-    }
-  }
-
-  /** Deletes data of unfinished backups. Many bucket policies don't allow this, and backups work without it. */
-  async #sweep(): Promise<void> {
-    const { repository, wall, logger } = this.dependencies;
-    try {
-      const swept = await repository.sweep(wall.wallNow());
-      if (swept > 0) logger.info("deleted data of unfinished backups", { count: swept });
-    } catch (error) {
-      logger.warn("data of unfinished backups could not be deleted", { reason: messageOf(error) });
-    }
+  #removeOld(trace?: TraceContext): Promise<void> {
+    const { old, clock } = this.dependencies;
+    return old.remove(() => (this.#progressAt = clock.now()), trace);
   }
 
   async #verify(): Promise<void> {
@@ -346,12 +345,14 @@ export class BackupScheduler {
       if (newest !== undefined) span?.setAttribute("backup.id", newest.id);
       const { isComplete, ...facts } = await verification.run(newest, progress);
       if (isComplete) due.done("verify", now);
+      if (newest !== undefined) health.verification = { at: wall.wallNow(), hasPassed: true };
       metrics().verifications.passed.value += 1;
       logger.info("verified", { ...facts, traceparent: span?.context });
       publish("verified", { ...facts });
     } catch (error) {
       span?.fail(error);
       due.failed("verify", now);
+      health.verification = { at: wall.wallNow(), hasPassed: false };
       metrics().verifications.failed.value += 1;
       health.fail("the verification failed", error, span);
     } finally {
@@ -359,7 +360,7 @@ export class BackupScheduler {
     }
   }
 
-  #startTrace(name: "backup" | "verify" | "remove", parent?: TraceContext): Span | undefined {
+  #startTrace(name: "backup" | "verify", parent?: TraceContext): Span | undefined {
     const kind = name === "backup" && parent !== undefined ? "server" : "internal";
     return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, { kind });
   }

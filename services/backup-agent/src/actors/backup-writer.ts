@@ -5,6 +5,7 @@ import {
   type BackupHead,
   type BackupRecord,
   type BackupRepository,
+  type Branch,
   type Manifest,
   type RepositoryProgress,
   type RevisionMark,
@@ -35,8 +36,11 @@ export interface BackupPlace {
   /** Its parent, unless it is in a stream. */
   readonly parent?: BackupRecord | undefined;
   readonly stream: string | undefined;
+  readonly branch: Branch;
   /** Whether the member hashes its whole state for it. */
   readonly isHashed: boolean;
+  /** For a piece, whose delay is the RPO. Its merge reads it back. */
+  readonly isUrgent?: boolean;
 }
 
 /** How a run is ended and watched. */
@@ -113,7 +117,7 @@ export class BackupWriter {
     try {
       const chunks = unlessAborted(reading.chunks(), signal);
       return await inSpan(tracer.startSpan("backup-agent transfer", trace), () =>
-        repository.write({ ...head, lineage: view.lineage }, chunks, end, progressUnlessAborted),
+        repository.write({ ...head, isUrgent: place.isUrgent === true }, chunks, end, progressUnlessAborted),
       );
     } catch (error) {
       await this.#discard(head);
@@ -121,7 +125,11 @@ export class BackupWriter {
     }
   }
 
-  #headOf(view: ClusterView, reading: MemberReading, { since, parent, stream }: BackupPlace): BackupHead {
+  #headOf(
+    view: ClusterView,
+    reading: MemberReading,
+    { since, parent, stream, branch }: BackupPlace,
+  ): BackupHead {
     const { wall, drawName } = this.dependencies;
     const kind = since === undefined ? "full" : "incremental";
     const createdAt = wall.wallNow();
@@ -139,6 +147,8 @@ export class BackupWriter {
             stream: { id: stream, sinceIndex: since?.appliedIndex ?? 0, pieces: 1 },
           }),
       clusterId: view.clusterId,
+      lineage: view.lineage,
+      branch: { ...branch, since: branch.since === Infinity ? createdAt : branch.since },
       memberId: reading.member,
       members: view.members.map(({ id, name, role }) => ({ id, name, learner: isLearnerRole(role) })),
       sinceRevision: since?.revision ?? 0,

@@ -8,10 +8,10 @@ import type { BackupCatalog, BackupRecord, BackupRepository } from "@quorate/bac
 import { messageOf, type Clock } from "@quorate/base";
 import type { Logger, Span, Tracer } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
-import type { ClusterView } from "../source/backup-source";
+import { DivergedError, type ClusterView } from "../source/backup-source";
 import type { MemberReading } from "../source/member-reading";
 import type { MemberSource } from "../source/member-source";
-import type { BackupHealth } from "./backup-health";
+import { PATIENCE_MS, REPORT_MS, type BackupHealth } from "./backup-health";
 import type { BackupWriter } from "./backup-writer";
 import type { RevisionMarks } from "./revision-marks";
 import { breakOf, chainToEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
@@ -29,22 +29,25 @@ export interface ContinuousBackupDependencies {
   readonly metrics: () => AgentMetrics;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
+  /** Says why the newest backups can't be restored. */
+  readonly chainFault: () => string | undefined;
   /** Returns 16 random hex digits. */
   readonly drawStream: () => string;
 }
 
 interface OpenEnd extends StreamEnd {
+  /** A stream begins before its full backup has been read, so this is found out like `metaDigest`. */
+  endDigest?: string | undefined;
   /** Of users, roles, members and the like; `undefined`: not known yet. */
   metaDigest?: string;
   /** Up to this entry nothing has changed that is worth a piece, such as by an election. */
   checkedIndex: number;
 }
 
-/** A piece may fail when a member restarts, and the next one makes up for it. Only failures that last are reported. */
-const PATIENCE_MS = 10_000;
-const REPORT_MS = 60_000;
 /** A client that often compacts all history breaks each new stream. So full backups in a row wait longer each time. */
 const FULL_WAIT_MS = { min: 1000, max: 60_000 };
+
+const ROLLED_BACK = "the cluster was rolled back";
 
 export class ContinuousBackup {
   #end: OpenEnd | undefined;
@@ -88,19 +91,13 @@ export class ContinuousBackup {
     const { catalog, repository } = this.dependencies;
     await this.#work;
     this.#end = undefined;
-    const last = catalog.backups.at(-1);
-    if (last?.stream === undefined || last.encryption?.keyId !== repository.key?.id) return;
-    const { revision, appliedIndex } = last;
-    const lineage = await repository.lineageOf(last);
-    this.#end = { stream: last.stream.id, revision, appliedIndex, lineage, checkedIndex: appliedIndex };
-  }
-
-  /** No restore gets past this backup. If the newest changes need it, a new stream begins. */
-  distrust(backup: BackupRecord): void {
-    const [base] = this.#chain ?? [];
-    const isMadeUp = base !== undefined && base.id !== backup.id && base.appliedIndex >= backup.appliedIndex;
-    if (backup.stream?.id === this.#end?.stream && !isMadeUp)
-      this.#restart(`backup ${backup.id} can't be restored`);
+    const [last, { own }] = [catalog.backups.at(-1), catalog];
+    if (own === undefined || last?.stream === undefined || last.encryption?.keyId !== repository.key?.id)
+      return;
+    const { revision, appliedIndex, endDigest } = last;
+    const lineage = { ...own.lineage, ancestors: [], outlived: [], ...last.lineage };
+    const place = { stream: last.stream.id, lineage, branch: own.branch };
+    this.#end = { ...place, revision, appliedIndex, endDigest, checkedIndex: appliedIndex };
   }
 
   /** Gives up the stream. A full backup then begins another one. */
@@ -122,7 +119,7 @@ export class ContinuousBackup {
     if (this.#end === undefined) return this.#whyNoStream;
     if (chain === undefined && this.#restorableStream === this.#end.stream) {
       this.#restorableStream = undefined;
-      this.#reportLoss("a backup that the newest ones need is missing from the target, or can't be read");
+      this.#reportLoss(this.dependencies.chainFault() ?? "a backup that the newest ones need is missing");
     }
     return chain
       ? "the changes have grown larger than the last full backup"
@@ -142,13 +139,15 @@ export class ContinuousBackup {
     };
   }
 
-  #join(view: ClusterView, { revision, appliedIndex }: MemberReading): string {
-    const { lineage } = view;
+  #join({ lineage }: ClusterView, { revision, appliedIndex }: MemberReading): string {
+    const { catalog, drawStream } = this.dependencies;
+    const { branch } = catalog.own!;
     this.#end ??= {
-      stream: this.dependencies.drawStream(),
+      stream: drawStream(),
+      lineage,
+      branch,
       revision,
       appliedIndex,
-      lineage,
       checkedIndex: appliedIndex,
     };
     return this.#end.stream;
@@ -156,16 +155,16 @@ export class ContinuousBackup {
 
   /** Called each second. Stores what has changed, unless the last piece is still being written. */
   step(view: ClusterView): void {
-    const { clock, signal } = this.dependencies;
+    const { catalog, clock, signal } = this.dependencies;
     this.#seenAt = clock.now();
     // Full backups report their own failures.
     if (this.#end === undefined) this.#reportFailureAt = undefined;
-    if (this.#work !== undefined || signal.aborted) return;
+    if (this.#work !== undefined || signal.aborted || catalog.running === undefined) return;
     this.#check(view);
     const end = this.#end;
     if (end === undefined || view.appliedIndex < end.appliedIndex) return;
     if (view.appliedIndex <= end.checkedIndex && end.metaDigest !== undefined)
-      return this.#succeeded(clock.now());
+      return this.#succeeded(view, clock.now());
     this.#progressAt = clock.now();
     this.#work = this.#backUp(view, end).finally(() => (this.#work = undefined));
   }
@@ -191,7 +190,9 @@ export class ContinuousBackup {
   }
 
   #check(view: ClusterView, end = this.#end): void {
-    const why = end && breakOf(end, view);
+    if (end === undefined) return;
+    const isOnBranch = end.branch.rollbacks === this.dependencies.catalog.own?.branch.rollbacks;
+    const why = breakOf(end, view) ?? (isOnBranch ? undefined : ROLLED_BACK);
     if (why !== undefined) this.#restart(why);
   }
 
@@ -202,23 +203,24 @@ export class ContinuousBackup {
     try {
       if (view.revision > end.revision || (await this.#hasOtherChanges(view, end)))
         await this.#write(view, end, span);
-      this.#succeeded(startedAt);
+      this.#succeeded(view, startedAt);
     } catch (error) {
       span?.fail(error);
-      this.failed(error, startedAt, span);
+      if (!(error instanceof DivergedError)) this.failed(error, startedAt, span);
+      else if (this.#end === end) this.#restart(ROLLED_BACK);
     } finally {
       span?.end();
     }
   }
 
-  #succeeded(startedAt: number): void {
+  #succeeded({ hasLeader }: ClusterView, startedAt: number): void {
     const { clock, health } = this.dependencies;
     this.#reportFailureAt = undefined;
-    if (this.#chain !== undefined) health.succeeded(clock.now() - startedAt);
+    if (hasLeader && this.#chain !== undefined) health.succeeded(clock.now() - startedAt);
   }
 
-  #open(view: ClusterView, { revision, appliedIndex }: StreamEnd): Promise<MemberReading> {
-    return this.dependencies.source.open(view, { since: revision, sinceIndex: appliedIndex });
+  #open(view: ClusterView, end: StreamEnd): Promise<MemberReading> {
+    return this.dependencies.source.open(view, end, end.appliedIndex);
   }
 
   /** Users, leases and more change without a new revision, but the log also grows in an idle cluster. So the rows are compared. */
@@ -226,6 +228,7 @@ export class ContinuousBackup {
     using reading = await this.#open(view, end);
     if (reading.revision !== end.revision || reading.appliedIndex < end.appliedIndex) return true;
     const { metaDigest, changesLeases } = await reading.otherChanges(end.appliedIndex);
+    end.endDigest ??= reading.total.endDigest;
     if (reading.appliedIndex === end.appliedIndex) end.metaDigest = metaDigest;
     else if (changesLeases || metaDigest !== end.metaDigest) return true;
     end.checkedIndex = reading.appliedIndex;
@@ -238,15 +241,14 @@ export class ContinuousBackup {
     if (reading.compactRevision > end.revision) return this.#reportGap(end, reading.compactRevision);
     const startedAt = clock.now();
     const progress = (): void => void (this.#progressAt = clock.now());
-    const place = { since: end, stream: end.stream, isHashed: false };
+    const place = { since: end, stream: end.stream, branch: end.branch, isHashed: false, isUrgent: true };
     const piece = await writer.write(view, reading, place, { signal, progress, trace: span?.context });
-    const { id, revision, appliedIndex, data } = piece;
+    const { id, revision, appliedIndex, endDigest, data } = piece;
     catalog.add(piece);
     if (this.#end === end)
       this.#end = {
         ...end,
-        revision,
-        appliedIndex,
+        ...{ revision, appliedIndex, endDigest, branch: piece.branch! },
         checkedIndex: appliedIndex,
         metaDigest: reading.metaDigest,
       };

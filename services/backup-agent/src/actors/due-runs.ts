@@ -66,6 +66,17 @@ export class DueRuns {
     return { ...times, [run]: Math.min(times[run] ?? Infinity, at + waitMs) };
   }
 
+  /** Whether a backup may be made out of turn: some are scheduled at all, and none has just failed. */
+  allowsExtra(now: number): boolean {
+    this.#limitTo(now);
+    const { full, incremental, retryMs } = this.options;
+    const isOff = full.after(now) === undefined && incremental.after(now) === undefined;
+    return (
+      !isOff &&
+      (this.#failed === undefined || this.#failed.run === "verify" || now >= this.#failed.at + retryMs)
+    );
+  }
+
   /** Returns the run that is due. A full backup comes first, because it makes an incremental one unnecessary. */
   due(now: number): DueRun | undefined {
     this.#limitTo(now);

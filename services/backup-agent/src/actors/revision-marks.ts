@@ -31,6 +31,11 @@ export class RevisionMarks {
     this.#marks = this.#marks.filter((mark) => mark.revision > revision);
   }
 
+  /** Called with a revision that no member is past. Marks of a later one are from before a rollback, and it is unknown how far that went. */
+  limitTo(revision: number): void {
+    if (revision < (this.#marks.at(-1)?.revision ?? 0)) this.clear();
+  }
+
   clear(): void {
     this.#marks = [];
   }

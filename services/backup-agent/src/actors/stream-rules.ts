@@ -1,12 +1,13 @@
 /** The decisions of a continuous backup: whether its stream may go on, and when it needs a full backup. */
-import { chainInStream, type BackupRecord } from "@quorate/backup";
-import { orderedAt, type Lineage } from "@quorate/lifecycle";
+import { chainInStream, type BackupRecord, type Branch } from "@quorate/backup";
+import { isSameCluster, orderedAt, type Lineage } from "@quorate/lifecycle";
 import type { ClusterView } from "../source/backup-source";
 
 /** How far a stream has got. */
-export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex"> {
+export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex" | "endDigest"> {
   readonly stream: string;
   readonly lineage: Lineage;
+  readonly branch: Branch;
 }
 
 /** Changes of fewer bytes are restored in seconds, however small the full backup is. */
@@ -18,10 +19,16 @@ export function breakOf(
   view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses">,
 ): string | undefined {
   const [own, now] = [end.lineage, view.lineage];
-  // Members of an earlier build tell no mark.
-  if (own.clusterId !== now.clusterId || (own.mark ?? now.mark) !== (now.mark ?? own.mark))
-    return "the last backup is of another cluster";
+  if (!isSameCluster(own, now)) return "the last backup is of another cluster";
   if (lastOrderIn(now) > lastOrderIn(own)) return KEPT_IN_PLACE;
+  return hasLostWrites(end, view) ? "the cluster has lost writes that the backups have" : undefined;
+}
+
+/** @param view Taken after the backup was made. */
+export function hasLostWrites(
+  end: Pick<BackupRecord, "revision" | "appliedIndex">,
+  view: Pick<ClusterView, "revision" | "appliedIndex" | "statuses">,
+): boolean {
   // Members that lag are no reason. But a leader has every committed entry, and a later entry never has an earlier revision.
   const hasLostEntries =
     view.appliedIndex < end.appliedIndex &&
@@ -29,14 +36,15 @@ export function breakOf(
       ({ memberId, leader, lastIndex }) => leader === memberId && lastIndex < end.appliedIndex,
     );
   const hasLostRevisions = view.appliedIndex >= end.appliedIndex && view.revision < end.revision;
-  return hasLostEntries || hasLostRevisions ? "the cluster has lost writes that the backups have" : undefined;
+  return hasLostEntries || hasLostRevisions;
 }
 
 /** A restore ranks clusters by their newest backups, so even an idle cluster must store a new rank. */
 export const KEPT_IN_PLACE = "the cluster was kept in place of another one since the last backup";
 
 /** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
-export function lastOrderIn(lineage: Lineage): number {
+export function lastOrderIn(lineage: Lineage | undefined): number {
+  if (lineage === undefined) return 0;
   return (lineage.outlived ?? []).reduce((last, one) => Math.max(last, one.orderedAt), orderedAt(lineage));
 }
 

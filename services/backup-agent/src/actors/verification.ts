@@ -6,6 +6,7 @@
  */
 import {
   BackupDamagedError,
+  BackupUnreadableError,
   chainInStream,
   chainOf,
   isSameStream,
@@ -16,7 +17,7 @@ import {
   type BackupRecord,
   type BackupRepository,
 } from "@quorate/backup";
-import { hasErrorCode } from "@quorate/base";
+import { hasErrorCode, messageOf } from "@quorate/base";
 import { scratchHash } from "@quorate/restore";
 import type { Logger } from "@quorate/service";
 import { SourceError, type MemberHash } from "../source/backup-source";
@@ -32,8 +33,6 @@ export interface VerificationDependencies {
   readonly logger: Logger;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
-  /** No restore gets past this backup's chain. */
-  readonly foundDamage: (backup: BackupRecord) => void;
   /** True if a full backup is urgent. The run then ends after its current chain. */
   readonly mustYield: () => boolean;
 }
@@ -70,15 +69,31 @@ export class Verification {
   /** @param newest `undefined` if there is no backup. @throws Why a chain can't be restored, or differs. */
   async run(newest: BackupRecord | undefined, progress: () => void): Promise<Verified> {
     if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0, isComplete: true };
-    const { catalog, foundDamage } = this.dependencies;
+    const { catalog } = this.dependencies;
     const point = chainOf(catalog.backups, newest.id);
     const expected = newest.hashKv ?? (await this.#hashOfMember(newest));
     await this.#restore(point, expected, progress).catch((error: unknown) => {
-      if (hasErrorCode(error, DAMAGE)) foundDamage(newest);
+      this.#distrust(newest, error);
       throw error;
     });
     const earlier = await this.#checkEarlierChains(progress);
     return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, ...earlier };
+  }
+
+  /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its last one counts as damaged. */
+  #distrust(newest: BackupRecord, error: unknown): void {
+    const { catalog } = this.dependencies;
+    if (error instanceof BackupDamagedError || error instanceof BackupUnreadableError) {
+      const named = catalog.backups.find(({ id }) => id === error.backup);
+      if (named !== undefined) return catalog.distrust(named, error);
+    }
+    if (!hasErrorCode(error, DAMAGE)) return;
+    // A piece may have been merged meanwhile.
+    const last =
+      catalog.backups.find(({ id }) => id === newest.id) ??
+      catalog.backups.find((one) => isSameStream(one, newest) && one.appliedIndex >= newest.appliedIndex);
+    if (last === undefined) return;
+    catalog.distrust(last, new BackupDamagedError(last.id, `its verification failed: ${messageOf(error)}`));
   }
 
   async #hashOfMember({ id, clusterId, revision }: BackupRecord): Promise<MemberHash | undefined> {

@@ -14,6 +14,17 @@ export interface ClusterView {
   readonly revision: number;
   /** The last log entry that a member has applied. */
   readonly appliedIndex: number;
+  /** Of the entries up to that one. */
+  readonly effectHash: number;
+  /** False if the members that answer may be cut off from a majority that takes writes. */
+  readonly hasLeader: boolean;
+}
+
+/** The end of the backup that a reading continues. */
+export interface ContinuedEnd {
+  readonly revision: number;
+  /** See `BackupLineage`. Without it, the member's events are not compared. */
+  readonly endDigest?: string | undefined;
 }
 
 export interface StateTotal {
@@ -24,6 +35,7 @@ export interface StateTotal {
   readonly rowBytes: number;
   /** Number of keys that exist at the revision. */
   readonly keys: number;
+  readonly endDigest: string;
 }
 
 export interface MemberHash {
@@ -34,7 +46,7 @@ export interface MemberHash {
 
 /** The state can't be read. "none": no member can be read from. "lost": the member stopped sending. */
 export class SourceError extends Error {
-  override readonly name = "SourceError";
+  override readonly name: string = "SourceError";
   readonly code = "backup-source";
 
   constructor(
@@ -43,6 +55,15 @@ export class SourceError extends Error {
     cause?: unknown,
   ) {
     super(message, { cause });
+  }
+}
+
+/** The member has other events than the backup that it was to continue. */
+export class DivergedError extends SourceError {
+  override readonly name = "DivergedError";
+
+  constructor(revision: number) {
+    super("lost", `The cluster's revision ${revision} differs from that of the last backup`);
   }
 }
 

@@ -2,13 +2,15 @@ import { hexId } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import {
   ChangeFacts,
+  hasEventAfter,
+  RevisionDigest,
   stateDigest,
   StatePosition,
   type StateChunk,
   type StateChunks,
 } from "@quorate/state-source";
-import type { NodeStatus } from "@quorate/wire";
-import { SourceError, type StateTotal, translated } from "./backup-source";
+import { encodeSnapshotRows, type ColumnRows, type NodeStatus } from "@quorate/wire";
+import { type ContinuedEnd, DivergedError, SourceError, type StateTotal, translated } from "./backup-source";
 
 /** Reads a member's state. The first chunk is read at once, because it has the revision of the state. */
 export class MemberReading implements Disposable {
@@ -19,6 +21,10 @@ export class MemberReading implements Disposable {
   /** The size of the member's store. */
   readonly storedBytes: number;
   readonly #facts = new ChangeFacts();
+  readonly #end: RevisionDigest;
+  /** Set if the member sends the last revision of the continued backup again, for a comparison. */
+  readonly #overlap: RevisionDigest | undefined;
+  readonly #leftOut = { rows: 0, bytes: 0 };
   #keys = 0;
 
   private constructor(
@@ -26,6 +32,7 @@ export class MemberReading implements Disposable {
     private readonly first: StateChunk,
     private readonly rest: AsyncIterator<StateChunk>,
     private readonly source: StateChunks,
+    private readonly continued: ContinuedEnd | undefined,
   ) {
     const state = new StatePosition();
     state.add(first.columns);
@@ -35,23 +42,36 @@ export class MemberReading implements Disposable {
     this.appliedIndex = position.index;
     this.member = memberId;
     this.storedBytes = storedBytes;
+    this.#end = new RevisionDigest(this.revision);
+    if (continued?.endDigest === undefined) return;
+    const isKept = this.compactRevision <= continued.revision && continued.revision <= this.revision;
+    this.#overlap = isKept ? new RevisionDigest(continued.revision) : undefined;
   }
 
   /** @param source Is disposed of together with the reading. @throws {SourceError} The member sent no state. */
-  static async begin(source: StateChunks, member: NodeStatus): Promise<MemberReading> {
+  static async begin(
+    source: StateChunks,
+    member: NodeStatus,
+    continued?: ContinuedEnd,
+  ): Promise<MemberReading> {
     try {
       const chunks = source.chunks();
       const first = await translated(chunks.next());
       if (first.done === true)
         throw new SourceError("lost", `Member ${hexId(member.memberId)} sent no state`);
-      return new MemberReading(member, first.value, chunks, source);
+      return new MemberReading(member, first.value, chunks, source, continued);
     } catch (error) {
       source[Symbol.dispose]();
       throw error;
     }
   }
 
-  /** Returns the encoded rows as the member sent them. @throws {SourceError} The member stopped sending. */
+  /**
+   * Returns the encoded rows, without those that the continued backup has.
+   *
+   * @throws {DivergedError}
+   * @throws {SourceError} The member stopped sending.
+   */
   async *chunks(): AsyncGenerator<Uint8Array> {
     for (
       let chunk: IteratorResult<StateChunk> = { done: false, value: this.first };
@@ -59,7 +79,21 @@ export class MemberReading implements Disposable {
       chunk = await translated(this.rest.next())
     ) {
       this.#count(chunk.value);
-      yield chunk.value.encoded;
+      if (this.#overlap?.isComplete === true) this.#compare();
+      yield this.#withoutOverlap(chunk.value);
+    }
+    this.#compare();
+  }
+
+  /** Reads only as far as the comparison needs, in place of `chunks`. @returns `undefined` if the member can't tell. */
+  async continues(): Promise<boolean | undefined> {
+    if (this.#overlap === undefined) return undefined;
+    try {
+      for await (const _chunk of this.chunks()) if (this.#overlap.isComplete) break;
+      return true;
+    } catch (error) {
+      if (error instanceof DivergedError) return false;
+      throw error;
     }
   }
 
@@ -89,7 +123,10 @@ export class MemberReading implements Disposable {
     const { summary } = this.source;
     if (summary === undefined) throw new SourceError("lost", "The state was not read to its end");
     const { revision, index, term, rows, bytes } = summary;
-    return { revision, appliedIndex: index, appliedTerm: term, rows, rowBytes: bytes, keys: this.#keys };
+    return {
+      ...{ revision, appliedIndex: index, appliedTerm: term, keys: this.#keys, endDigest: this.#end.text },
+      ...{ rows: rows - this.#leftOut.rows, rowBytes: bytes - this.#leftOut.bytes },
+    };
   }
 
   [Symbol.dispose](): void {
@@ -98,8 +135,32 @@ export class MemberReading implements Disposable {
 
   #count({ columns }: StateChunk): void {
     this.#facts.add(columns);
-    for (const { column, keys } of columns) {
+    for (const { column, keys, values } of columns) {
       if (column === "latest") this.#keys += keys.length;
+      if (column !== "event") continue;
+      for (const [at, key] of keys.entries()) {
+        this.#end.add(key, values[at]!);
+        this.#overlap?.add(key, values[at]!);
+      }
     }
+  }
+
+  #compare(): void {
+    if (this.#overlap !== undefined && this.#overlap.text !== this.continued!.endDigest)
+      throw new DivergedError(this.continued!.revision);
+  }
+
+  #withoutOverlap({ columns, encoded }: StateChunk): Uint8Array {
+    const { continued } = this;
+    const events = columns.find(({ column }) => column === "event");
+    if (continued === undefined || events === undefined) return encoded;
+    const { column, keys, values } = events;
+    const first = keys.findIndex((key, at) => hasEventAfter(continued.revision, key, values[at]!));
+    const count = first < 0 ? keys.length : first;
+    if (count === 0) return encoded;
+    this.#leftOut.rows += count;
+    for (let at = 0; at < count; at += 1) this.#leftOut.bytes += keys[at]!.length + values[at]!.length;
+    const rest: ColumnRows = { column, keys: keys.slice(count), values: values.slice(count) };
+    return encodeSnapshotRows(columns.map((rows) => (rows === events ? rest : rows)));
   }
 }

@@ -1,10 +1,10 @@
-import { readableMembers, StateSource, type WantedRows } from "@quorate/state-source";
+import { readableMembers, StateSource } from "@quorate/state-source";
 import { maxOf } from "@quorate/base";
 import type { EventRecord, TimelineQuery } from "@quorate/inspection";
 import { encodeNodeQuestion } from "@quorate/wire";
 import type { MemberId } from "@quorate/raft";
 import { MemberReading } from "./member-reading";
-import { type ClusterView, type MemberHash, translated } from "./backup-source";
+import { type ClusterView, type ContinuedEnd, type MemberHash, translated } from "./backup-source";
 
 /** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
 const HASH_MS = 6 * 60 * 60 * 1000;
@@ -27,9 +27,10 @@ export class MemberSource {
   async survey(): Promise<ClusterView> {
     const statuses = await translated(this.#states.survey());
     const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
-    const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex } = newest;
+    const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex, effectHash } = newest;
+    const hasLeader = statuses.some(({ leader }) => leader !== undefined);
     const revision = maxOf(statuses.map((status) => status.revision));
-    return { clusterId, lineage, members, statuses, appliedIndex, revision };
+    return { clusterId, lineage, members, statuses, appliedIndex, revision, effectHash, hasLeader };
   }
 
   /** Adds an event to the cluster's timeline. It is lost if no member answers. */
@@ -51,11 +52,28 @@ export class MemberSource {
   /**
    * Starts to read the state of a member that is as far as `view`, if possible a follower's.
    *
+   * @param after Only the changes after this backup.
+   * @param sinceIndex Only the leases that have changed after this entry.
    * @throws {SourceError} No member can be read from.
    */
-  async open({ statuses, appliedIndex }: ClusterView, wanted: WantedRows): Promise<MemberReading> {
+  async open(
+    { statuses, appliedIndex }: ClusterView,
+    after?: ContinuedEnd,
+    sinceIndex?: number,
+  ): Promise<MemberReading> {
+    // Revision 1 has no events, and 0 would ask for everything.
+    const overlap = after?.endDigest !== undefined && after.revision > 1 ? 1 : 0;
+    const wanted = { since: (after?.revision ?? 0) - overlap, sinceIndex };
     const { member, chunks } = await translated(this.#states.open(statuses, wanted, appliedIndex));
-    return await MemberReading.begin(chunks, member);
+    return await MemberReading.begin(chunks, member, after);
+  }
+
+  /** Whether the cluster has the events with which a backup ends; `undefined` if that can't be told. @throws {SourceError} */
+  async continues(view: ClusterView, end: ContinuedEnd): Promise<boolean | undefined> {
+    const isCompacted = view.statuses.every(({ compactRevision }) => compactRevision > end.revision);
+    if (end.endDigest === undefined || view.revision < end.revision || isCompacted) return undefined;
+    using reading = await this.open(view, end, view.appliedIndex);
+    return await reading.continues();
   }
 
   /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */

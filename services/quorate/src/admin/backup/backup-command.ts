@@ -1,52 +1,41 @@
-import { asError } from "@quorate/base";
 import {
   BackupKey,
   BackupRemovedError,
-  BackupRepository,
-  type BlobStore,
+  type BackupRepository,
   chainOf,
-  clustersIn,
   findChain,
   linksOf,
   type Manifest,
   openBlobStore,
 } from "@quorate/backup";
-import {
-  BYTES_PER_SECOND_DEFAULT,
-  makeBackup,
-  summaryOf,
-  targetAddressOf,
-  type BackupNotice,
-} from "@quorate/backup-agent";
+import { BYTES_PER_SECOND_DEFAULT, makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/service";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { printWarning } from "../../output/print-warning";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { clusterAddressOf } from "../../connection/connection";
 import { wantsJson, jsonLine, textLine, type JsonObject } from "../../output/output-format";
 import { jumpNotes } from "../restore/point-notes";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
 import { BrokerConnection } from "./broker-connection";
 import { renderBackups, renderStatus, summaryText } from "./backup-output";
+import { historyTable } from "./history-output";
+import { pruneCommand } from "./prune-command";
+import { explained, isExpected, storeCommand, withRepository, type StoreFlags } from "./target-access";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
 const STOP_MS = 3000;
 
-interface StoreFlags extends OutputFlags {
-  readonly from?: string;
-  readonly encryptionKeyFile?: string;
-}
-
 /** `quorate backup …`. */
 export function backupCommand(): Command {
   return new Command("backup")
-    .description("make, list, verify and restore backups of a cluster")
+    .description("make, list, verify, prune and restore backups of a cluster")
     .addCommand(nowCommand())
     .addCommand(listCommand())
     .addCommand(verifyCommand())
+    .addCommand(pruneCommand())
     .addCommand(statusCommand())
     .addCommand(agentCommand())
     .addCommand(restoreCommand());
@@ -129,10 +118,13 @@ function listCommand(): Command {
     .action((flags: StoreFlags) =>
       explained(async () => {
         const isJson = wantsJson(flags);
-        const { manifests, problems } = await withRepository(flags, (repository) => repository.list());
+        const contents = await withRepository(flags, (repository) => repository.list());
+        const { histories, problems } = contents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
-        for (const note of jumpNotes(manifests)) process.stderr.write(textLine(note));
-        process.stdout.write(renderBackups(manifests, Date.now(), isJson));
+        for (const note of histories.flatMap(({ made }) => jumpNotes(made)))
+          process.stderr.write(textLine(note));
+        process.stdout.write(renderBackups(contents, Date.now(), isJson));
+        if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
         if (problems.length > 0) process.exitCode = 1;
       }),
     );
@@ -173,6 +165,7 @@ async function verify(repository: BackupRepository, id: string | undefined, all:
   const links = linksOf(manifests);
   let failed = faults.length;
   for (const manifest of wanted) {
+    if (faults.some((problem) => problem.manifest === manifest)) continue;
     try {
       if (!links.has(manifest.id)) chainOf(manifests, manifest.id); // throws an error that names the missing backup
       await repository.verify(manifest);
@@ -201,82 +194,9 @@ function statusCommand(): Command {
     );
 }
 
-function storeCommand(name: string): Command {
-  return clusterCommand(name)
-    .option("--from <url>", "store of the backups; default: the store of the active agent")
-    .option("--encryption-key-file <file>", "file with the key of the backups");
-}
-
-async function withRepository<T>(
-  flags: StoreFlags,
-  work: (repository: BackupRepository) => Promise<T>,
-): Promise<T> {
-  const { from, encryptionKeyFile } = flags;
-  const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  await using store = await openBlobStore(from ?? (await targetOfAgent(flags)), { warn: printWarning });
-  const cluster = await clusterOf(store, flags);
-  return await work(new BackupRepository({ cluster, key }, { store }));
-}
-
-/**
- * Returns the cluster whose backups are meant. On the worst day no cluster runs that could tell its name, but the store can.
- *
- * @throws {CommandError} There are only backups of others, or of several.
- */
-async function clusterOf(store: BlobStore, flags: StoreFlags): Promise<string> {
-  if (flags.from === undefined || flags.dataDir !== undefined) return (await clusterAddressOf(flags)).cluster;
-  const wanted = flags.cluster ?? process.env["QUORATE_CLUSTER"];
-  const found = await clustersIn(store);
-  const [only = "none"] = found;
-  if (found.length === 0 || (wanted ? found.includes(wanted) : found.length === 1)) return wanted || only;
-  const names = found.map((name) => `"${name}"`).join(", ");
-  throw wanted
-    ? new CommandError(
-        `There are no backups of the cluster "${wanted}" in ${store.place}, only of ${names}. Give another --cluster.`,
-      )
-    : usageError(
-        `There are backups of several clusters in ${store.place}: ${names}. Choose one with --cluster.`,
-      );
-}
-
-async function targetOfAgent(flags: OutputFlags): Promise<string> {
-  await using connection = await BrokerConnection.open(flags).catch((cause: unknown) => {
-    if (!(cause instanceof CommandError) || cause.exitCode === 2) throw cause;
-    const message = `${cause.message} Without a cluster, name the store of the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`;
-    throw new CommandError(message, cause.exitCode, { cause });
-  });
-  return targetAddressOf(await connection.status("--from"));
-}
-
 function showProgress(notice: BackupNotice): void {
   if (!process.stderr.isTTY || notice.kind !== "progress") return;
   const done = notice.phase === "wait" ? "waiting" : notice.phase === "write" ? "written" : "read back";
   process.stderr.write(`\r${sizeText(notice.bytes)} ${done}\x1b[K`);
   if (notice.phase === "verify") process.stderr.write("\r");
-}
-
-/** Codes of errors that are shown without a stack. */
-const EXPECTED: readonly unknown[] = [
-  "backup-damaged",
-  "backup-format",
-  "backup-key",
-  "key-file",
-  "no-such-backup",
-  "blob-store",
-  "backup-aborted",
-  "backup-source",
-];
-
-function isExpected(error: unknown): error is Error {
-  return error instanceof Error && "code" in error && EXPECTED.includes(error.code);
-}
-
-async function explained(work: () => Promise<void>): Promise<void> {
-  try {
-    await work();
-  } catch (thrown) {
-    const error = asError(thrown);
-    if (isExpected(error)) throw new CommandError(`${error.message}.`, 1, { cause: error });
-    throw thrown;
-  }
 }

@@ -1,4 +1,4 @@
-import type { Manifest } from "@quorate/backup";
+import { historiesOf, type Manifest } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { textOf } from "@quorate/base";
 import { sizeText } from "@quorate/inspection";
@@ -24,7 +24,12 @@ const next: Manifest = {
   ...{ ...full, id: "two", kind: "incremental", revision: 120, sinceRevision: 100, createdAt: NOON + HOUR },
   ...{ parent: { id: "one", sha256: "a" }, data: { bytes: 900, sha256: "b" }, encryption: undefined },
 };
-const orphan: Manifest = { ...next, id: "three", parent: { id: "gone", sha256: "c" } };
+const orphan: Manifest = {
+  ...next,
+  id: "three",
+  createdAt: next.createdAt + 1,
+  parent: { id: "gone", sha256: "c" },
+};
 
 /** The cells of a table, without its lines. */
 function cells(table: Uint8Array): string[][] {
@@ -41,7 +46,9 @@ function cells(table: Uint8Array): string[][] {
 
 describe("a list of backups", () => {
   it("shows ages, sizes and the length of each chain", () => {
-    const [head, ...rows] = cells(renderBackups([full, next, orphan], NOON + 3 * HOUR, false));
+    const [head, ...rows] = cells(
+      renderBackups({ histories: historiesOf([full, next, orphan]), problems: [] }, NOON + 3 * HOUR, false),
+    );
     expect(head).toEqual(["ID", "KIND", "REVISION", "TIME", "AGE", "SIZE", "KEYS", "CHAIN", "ENCRYPTED"]);
     expect(rows).toEqual([
       ["one", "full", "100", "2026-01-31T12:00:00Z", "3 h ago", "3.0 MiB", "40", "1", "0badcafe"],

@@ -1,4 +1,4 @@
-import { linksOf, type BackupLink, type Manifest } from "@quorate/backup";
+import { linksOf, spoiledIn, type BackupLink, type BackupRepository, type Manifest } from "@quorate/backup";
 import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
 import { durationText, sizeText } from "@quorate/inspection";
@@ -9,12 +9,33 @@ const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
 /** Writes the output of `quorate backup list`, newest backup last. */
-export function renderBackups(manifests: readonly Manifest[], now: number, isJson: boolean): Uint8Array {
-  const links = linksOf(manifests);
-  if (isJson) return jsonLine(manifests.map((manifest) => backupJson(manifest, links.get(manifest.id))));
+export function renderBackups(
+  contents: Pick<Awaited<ReturnType<BackupRepository["list"]>>, "histories" | "problems">,
+  now: number,
+  isJson: boolean,
+): Uint8Array {
+  const [{ histories }, spoiled] = [contents, spoiledIn(contents)];
+  const rows = histories.flatMap(({ id, made }) => made.map((manifest) => ({ manifest, history: id })));
+  const links = linksOf(rows.map(({ manifest }) => manifest).filter(({ id }) => !spoiled.has(id)));
+  if (isJson)
+    return jsonLine(
+      rows.map(({ manifest, history }) => ({ ...backupJson(manifest, links.get(manifest.id)), history })),
+    );
+  const hasSeveral = histories.length > 1;
   return table(
-    ["ID", "KIND", "REVISION", "TIME", "AGE", "SIZE", "KEYS", "CHAIN", "ENCRYPTED"],
-    manifests.map((manifest) => [
+    [
+      "ID",
+      "KIND",
+      "REVISION",
+      "TIME",
+      "AGE",
+      "SIZE",
+      "KEYS",
+      "CHAIN",
+      "ENCRYPTED",
+      ...(hasSeveral ? ["HISTORY"] : []),
+    ],
+    rows.map(({ manifest, history }) => [
       manifest.id,
       manifest.kind,
       String(manifest.revision),
@@ -24,6 +45,7 @@ export function renderBackups(manifests: readonly Manifest[], now: number, isJso
       manifest.kind === "full" ? String(manifest.keys) : "-",
       String(links.get(manifest.id)?.length ?? "broken"),
       manifest.encryption === undefined ? "no" : manifest.encryption.keyId,
+      ...(hasSeveral ? [history] : []),
     ]),
   );
 }
@@ -31,6 +53,7 @@ export function renderBackups(manifests: readonly Manifest[], now: number, isJso
 export function renderStatus(status: AgentStatus, now: number, isJson: boolean): Uint8Array {
   if (isJson) return jsonLine(JSON.parse(JSON.stringify(status)) as JsonObject);
   const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next, lagMs } = status;
+  const { unconfirmed, lastVerification: verified, histories, unusable } = status;
   const when = (time: number | undefined): string =>
     time === undefined ? "never" : `${timeText(time)} (${ageText(now - time)})`;
   return table(
@@ -49,12 +72,21 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
               lagMs === 0 ? "nothing" : `the writes of the last ${durationText(lagMs / 1000)}`,
             ],
           ]),
+      ...(unconfirmed === undefined ? [] : [["unconfirmed", unconfirmed]]),
       ["last success", when(lastSuccessAt)],
       ["last backup", last === undefined ? "none" : summaryText(last)],
       [
         "last failure",
         lastFailure === undefined ? "none" : `${timeText(lastFailure.at)}: ${lastFailure.reason}`,
       ],
+      ...(verified === undefined
+        ? []
+        : [["last verification", `${when(verified.at)}, ${verified.hasPassed ? "passed" : "failed"}`]]),
+      ...(histories === undefined ? [] : [["history", histories.own]]),
+      ...(histories?.foreign.length ? [["other clusters in the target", histories.foreign.join(", ")]] : []),
+      ...(unusable === undefined
+        ? []
+        : [["unusable backups", `${unusable.count}, the newest is ${unusable.newest}`]]),
       ["next full", when(next.full)],
       ["next incremental", status.continuous === true ? "continuous" : when(next.incremental)],
       ["next verification", when(next.verify)],
@@ -81,7 +113,7 @@ function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined):
   };
 }
 
-function timeText(time: number): string {
+export function timeText(time: number): string {
   return new Date(time).toISOString().replace(/\.\d+/, "");
 }
 

@@ -1,9 +1,9 @@
-import { linksOf, readEnd } from "@quorate/backup";
+import { historyOfCluster, linksOf, readEnd, type History, type Manifest } from "@quorate/backup";
 import { targetAddressOf } from "@quorate/backup-agent";
 import { messageOf, parseHexId } from "@quorate/base";
-import { BACKUP } from "@quorate/lifecycle";
+import { BACKUP, type ClusterIdentity } from "@quorate/lifecycle";
 import { memberLogin } from "@quorate/member";
-import { ownDirectoryIn, readMember } from "@quorate/member-folder";
+import { ownDirectoryIn, readMember, readMemberRecord } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "../backup/broker-connection";
@@ -12,7 +12,9 @@ import type { BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { named, type SurveyAnswer } from "./survey-answer";
 
-export type BackupFlags = Partial<Pick<BackupChoice, "from" | "clusterOf" | "backup" | "encryptionKeyFile">>;
+export type BackupFlags = Partial<
+  Pick<BackupChoice, "from" | "clusterOf" | "history" | "backup" | "encryptionKeyFile">
+>;
 
 export interface FoundBackup extends SurveyAnswer {
   readonly point?: OpenRestorePoint;
@@ -31,21 +33,21 @@ export async function findBackups(
   if (from === undefined)
     return [{ gap: { name: BACKUP, why: "no agent answers; give the store with --from" } }];
   try {
-    const stored = folders.map((folder) => readMember(ownDirectoryIn(folder))).find(Boolean);
-    const { clusterOf = stored?.cluster, backup, encryptionKeyFile } = flags;
+    const folder = folders.find((one) => readMember(ownDirectoryIn(one)) !== undefined);
+    const stored = folder === undefined ? undefined : readMember(ownDirectoryIn(folder));
+    const cluster = stored && { clusterId: stored.clusterId, mark: readMemberRecord(folder!).lineage?.mark };
+    const { clusterOf = stored?.cluster, history, backup, encryptionKeyFile } = flags;
     const choice = {
       from,
       ...(clusterOf && { clusterOf }),
+      ...(history && { history }),
       ...(backup && { backup }),
       ...(encryptionKeyFile && { encryptionKeyFile }),
     };
-    const newest = await openBackup(BACKUP, choice, stack);
-    if (backup !== undefined || newest.copy.lineage.clusterId === stored?.clusterId) return [newest];
-    const { manifests } = await newest.point.repository.list();
-    const restorable = linksOf(manifests);
-    const own = manifests.findLast(
-      ({ id, clusterId, stream }) => clusterId === stored?.clusterId && (!stream || restorable.has(id)),
-    );
+    const newest = await openBackup(BACKUP, choice, stack, cluster);
+    const ownHistory = cluster && historyOfCluster(newest.point.histories, cluster);
+    if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest];
+    const own = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
     if (own === undefined) return [newest];
     const name = `older-${BACKUP}`;
     const older = await openBackup(name, { ...choice, backup: own.id }, stack).catch((error: unknown) => ({
@@ -58,12 +60,22 @@ export async function findBackups(
   }
 }
 
+/** Among clusters that ran at the same time, only the folders' own one or its successor is meant. */
+function ownAmongRivals(
+  histories: readonly History<Manifest>[],
+  cluster: ClusterIdentity | undefined,
+): History<Manifest> | undefined {
+  const own = cluster && histories.at(-1)?.rivals.length ? historyOfCluster(histories, cluster) : undefined;
+  return own?.isReplaced === true ? histories.findLast(({ predecessors }) => predecessors.has(own)) : own;
+}
+
 async function openBackup(
   name: string,
   choice: BackupChoice,
   stack: AsyncDisposableStack,
+  cluster?: ClusterIdentity,
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
-  const point = stack.use(await openRestorePoint(choice));
+  const point = stack.use(await openRestorePoint(choice, (histories) => ownAmongRivals(histories, cluster)));
   const manifest = point.point.chain.at(-1)!;
   const { revision, index, createdAt: madeAt } = point.point;
   // A merged backup names only the term of its last piece.
@@ -78,7 +90,7 @@ async function openBackup(
   const copy = {
     name,
     where: `${point.point.id} in ${choice.from}`,
-    lineage: await point.repository.lineageOf(manifest),
+    lineage: manifest.lineage ?? { clusterId: manifest.clusterId, ancestors: [] },
     revision,
     last: { term, index },
     committed: { index, revision },

@@ -31,6 +31,7 @@ import { textLines } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { countOf } from "../restore/restore-flags";
 import { timeText } from "../restore/point-notes";
+import { HISTORY_HELP } from "../restore/restore-flags";
 import type { OpenRestorePoint } from "../restore/restore-point";
 import { confirm } from "./confirm";
 import { findBackups, type BackupFlags } from "./find-backups";
@@ -94,6 +95,7 @@ export function recoverCommand(): Command {
     )
     .option("--from <url>", "store of the backups (that of the running backup agent)")
     .option("--cluster-of <name>", "name of the cluster that was backed up (the members' cluster name)")
+    .option("--history <id>", HISTORY_HELP)
     .option("--backup <id>", "look at this backup (the newest)")
     .option("--encryption-key-file <file>", "file with the key of the backups")
     .option(

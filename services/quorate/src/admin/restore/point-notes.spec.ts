@@ -1,4 +1,4 @@
-import { chainTo, inOrder, type Manifest, type RestoreTarget } from "@quorate/backup";
+import { historiesOf, planRestore, type Manifest, type RestoreTarget } from "@quorate/backup";
 import { notesOn } from "./point-notes";
 
 const NOON = Date.UTC(2026, 0, 31, 12);
@@ -14,8 +14,8 @@ function full(revision: number, minutes: number, fields: Partial<Manifest> = {})
 }
 
 function notes(backups: readonly Manifest[], target: RestoreTarget): string[] {
-  const manifests = inOrder(backups);
-  return notesOn(manifests, target, chainTo(manifests, target));
+  const contents = { histories: historiesOf(backups), problems: [] };
+  return notesOn(contents, target, planRestore(contents, { target }));
 }
 
 describe("the notes about a restored state", () => {
@@ -72,17 +72,9 @@ describe("the notes about a restored state", () => {
     expect(notes([full(10, 0), later], { time: NOON + 5 * MINUTE })).toEqual([]);
   });
 
-  it("mention clock jumps and other clusters with the same name", () => {
-    const jumped = [
-      full(10, 0),
-      full(20, 24 * 60),
-      full(30, 5),
-      full(5, 1, { id: "other", clusterId: 0xddn }),
-    ];
+  it("mention clock jumps", () => {
+    const jumped = [full(10, 0), full(20, 24 * 60), full(30, 5)];
     expect(notes(jumped, { time: NOON + 5 * MINUTE })).toEqual([
-      expect.stringMatching(
-        /^There are backups of 2 clusters of this name\. This is the one with the id c1\./,
-      ),
       expect.stringMatching(/^The clock of a backup agent jumped: full-30 was made after full-20/),
     ]);
   });

@@ -3,32 +3,35 @@ import {
   clockJumps,
   linksOf,
   NoSuchBackupError,
+  partsOfId,
+  type BackupRepository,
   type Manifest,
-  type RestorePoint,
+  type RestorePlan,
   type RestoreTarget,
 } from "@quorate/backup";
-import { hexId, pushAll } from "@quorate/base";
+import { pushAll } from "@quorate/base";
 
 /** Only the newest jumps are listed. They are enough to see the problem. */
 const JUMPS_TOLD_MAX = 3;
 
 /** Returns notes for the operator if the restored state may differ from the requested one. One line each. */
 export function notesOn(
-  manifests: readonly Manifest[],
+  { histories, problems }: Pick<Awaited<ReturnType<BackupRepository["list"]>>, "histories" | "problems">,
   target: RestoreTarget,
-  { chain, revision, time, next }: RestorePoint,
+  { point, history }: RestorePlan,
   isUndo = false,
 ): string[] {
+  const { chain, revision, time, next } = point;
   const notes: string[] = [];
-  const [{ clusterId }] = chain as [Manifest];
-  const clusters = new Set(manifests.map((manifest) => manifest.clusterId)).size;
-  if (clusters > 1)
-    notes.push(
-      `There are backups of ${clusters} clusters of this name. This is the one with the id ${hexId(clusterId)}.${isUndo ? "" : " To restore another one, choose a backup with --backup."}`,
-    );
-  const own = manifests.filter((manifest) => manifest.clusterId === clusterId);
-  if (target === "newest" || ("time" in target && next === undefined))
-    pushAll(notes, cutOffNotes(own, revision));
+  const own = history.made;
+  if (target === "newest" || ("time" in target && next === undefined)) {
+    // A successor whose first full backup is not complete yet gives the state that it has inherited.
+    const heirs = histories.filter(({ source }) => target === "newest" && source?.history === history);
+    pushAll(notes, cutOffNotes([...own, ...heirs.flatMap(({ made }) => made)], revision));
+  }
+  const lost = problems.findLast(({ id, manifest }) => !manifest && partsOfId(id)!.time > point.createdAt);
+  if (target === "newest" && lost !== undefined)
+    notes.push(`Warning: the later backup ${lost.id} can't be used, so this may not be the newest state.`);
   if (target === "newest" || !("time" in target)) return notes;
   pushAll(notes, jumpNotes(own));
   const withRevision = isUndo ? "give its number to --as-of" : "restore again with --to-revision";
@@ -47,7 +50,7 @@ export function notesOn(
         `${timeText(time)} and ${timeText(next.time)}. To include one of them, ${withRevision}.`,
     );
   const last = chain.at(-1)!;
-  const later = manifests.find((backup) => backup.parent?.id === last.id && backup.revision === revision);
+  const later = own.find((backup) => backup.parent?.id === last.id && backup.revision === revision);
   if (later !== undefined && last.createdAt !== target.time)
     notes.push(
       `Something other than keys, such as a user or a lease, changed between ${timeText(last.createdAt)} and ${timeText(later.createdAt)}. ` +

@@ -1,4 +1,4 @@
-import { readEnd } from "@quorate/backup";
+import { originOf, readEnd } from "@quorate/backup";
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
 import { restoreMembers } from "@quorate/raft-node";
@@ -13,7 +13,7 @@ import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags"
 import { commandsForOthers } from "./other-members";
 import { timeText } from "./point-notes";
 import { layoutOf, placesIn, type Layout } from "./layouts";
-import { bumpOf, selectionOf, type RestoreFlags } from "./restore-flags";
+import { bumpOf, HISTORY_HELP, selectionOf, type RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";
 
@@ -25,6 +25,7 @@ export function restoreCommand(): Command {
     )
     .option("--from <url>", "store of the backups: a directory, or s3://BUCKET/PREFIX?endpoint=…&region=…")
     .option("--cluster-of <name>", "name of the cluster that was backed up (the only one in the store)")
+    .option("--history <id>", HISTORY_HELP)
     .option(
       "--data-dir <dir>",
       "directory to create; may exist if it is empty (NAME.quorate, or .quorate/dev)",
@@ -75,45 +76,49 @@ export function restoreCommand(): Command {
 }
 
 async function restore(given: RestoreFlags): Promise<void> {
-  const [wanted, bumpRevision] = [selectionOf(given), bumpOf(given)];
   // Wrong flags are refused before the store is read, unless their meaning depends on it.
+  selectionOf(given);
+  const bumpRevision = bumpOf(given);
   if (given.sameMembers !== true) layoutOf(given);
   checkTarget(given.dataDir);
-  await using opened = await openRestorePoint(given, wanted);
+  await using opened = await openRestorePoint(given);
   keepMemoryLimit(MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data);
-  const { repository, point, clusterOf, clusterIds } = opened;
-  const { chain } = point;
-  const last = chain.at(-1)!;
+  const { repository, point, clusterOf, histories } = opened;
+  const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
   const flags =
-    given.sameMembers === true ? withMembers(given, await formerMembers(readEnd(repository, point))) : given;
+    given.sameMembers === true
+      ? withMembers(given, await opened.read((plan) => formerMembers(readEnd(repository, plan.point))))
+      : given;
   const layout = layoutOf(flags, (cluster, id) =>
     cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
   );
-  const total = chain.reduce((sum, { rows }) => sum + rows, 0);
-  const progress = new ProgressLine(process.stderr, "rows");
-  let shown = 0;
-  const restored = await fillDirectory(flags.dataDir, async (directory) => {
-    const members = await restoreMembers({
-      cluster: {
-        cluster: layout.cluster,
-        clusterId: layout.clusterId,
-        members: layout.members,
-        bumpRevision,
-        source: point.id,
-        formerIds: [last.clusterId],
-      },
-      places: placesIn(layout, directory),
-      ...opened.state,
-      progress: (rows) => {
-        progress.add("restored", rows - shown, total);
-        shown = rows;
-      },
-    });
-    await layout.finish(directory);
-    return members;
+  await opened.read(async (plan, state) => {
+    const total = plan.point.chain.reduce((sum, { rows }) => sum + rows, 0);
+    const progress = new ProgressLine(process.stderr, "rows");
+    let shown = 0;
+    const restored = await fillDirectory(flags.dataDir, async (directory) => {
+      const members = await restoreMembers({
+        cluster: {
+          cluster: layout.cluster,
+          clusterId: layout.clusterId,
+          members: layout.members,
+          bumpRevision,
+          source: point.id,
+          formerIds: [plan.history.lineage.clusterId],
+        },
+        origin: originOf(plan),
+        places: placesIn(layout, directory),
+        ...state,
+        progress: (rows) => {
+          progress.add("restored", rows - shown, total);
+          shown = rows;
+        },
+      });
+      await layout.finish(directory);
+      return members;
+    }).finally(() => progress.end());
+    process.stdout.write(report({ ...opened, ...plan }, flags, layout, restored));
   });
-  progress.end();
-  process.stdout.write(report(opened, flags, layout, restored));
 }
 
 function report(

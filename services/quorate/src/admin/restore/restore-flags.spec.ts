@@ -10,7 +10,7 @@ describe("selectionOf", () => {
     ["2026-01-31T23:30:00-05:30", "2026-02-01T05:00:00.000Z"],
   ])("reads the time %s as %s", (toTime, expected) => {
     const time = Date.parse(expected);
-    expect(selectionOf({ ...FLAGS, toTime })).toEqual({ kind: "moment", target: { time } });
+    expect(selectionOf({ ...FLAGS, toTime })).toEqual({ time });
   });
 
   it.each([
@@ -27,9 +27,9 @@ describe("selectionOf", () => {
   });
 
   it("selects one state, and the newest by default", () => {
-    expect(selectionOf(FLAGS)).toEqual({ kind: "moment", target: "newest" });
-    expect(selectionOf({ ...FLAGS, toRevision: "12" })).toEqual({ kind: "moment", target: { revision: 12 } });
-    expect(selectionOf({ ...FLAGS, backup: "id" })).toEqual({ kind: "backup", id: "id" });
+    expect(selectionOf(FLAGS)).toEqual("newest");
+    expect(selectionOf({ ...FLAGS, toRevision: "12" })).toEqual({ revision: 12 });
+    expect(selectionOf({ ...FLAGS, backup: "id" })).toEqual({ backup: "id" });
     expect(() => selectionOf({ ...FLAGS, toRevision: "12", toTime: "2026-01-31T12:00:00Z" })).toThrow(
       "exclude",
     );

@@ -1,11 +1,17 @@
+import type { RestoreWish } from "@quorate/backup";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../../terminal/command-error";
+
+export const HISTORY_HELP =
+  "history to read, if several clusters had that name; `quorate backup list` shows them (the newest)";
 
 /** The flags that choose a state in a store of backups. */
 export interface BackupChoice {
   readonly from: string;
   /** `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
+  /** `undefined`: the newest history of that name. */
+  readonly history?: string;
   readonly backup?: string;
   readonly toRevision?: string;
   readonly toTime?: string;
@@ -32,20 +38,13 @@ export interface RestoreFlags extends BackupChoice {
   readonly markCompacted?: boolean;
 }
 
-/** The state to restore. */
-export type RestoreSelection =
-  | { readonly kind: "backup"; readonly id: string }
-  | { readonly kind: "moment"; readonly target: { revision: number } | { time: number } | "newest" };
-
 /** @throws {CommandError} A flag is invalid, or two flags contradict each other. */
-export function selectionOf({ backup, toRevision, toTime }: BackupChoice): RestoreSelection {
+export function selectionOf({ backup, toRevision, toTime }: BackupChoice): RestoreWish["target"] {
   if ([backup, toRevision, toTime].filter((given) => given !== undefined).length > 1)
     throw usageError("--backup, --to-revision and --to-time exclude each other");
-  if (backup !== undefined) return { kind: "backup", id: backup };
-  if (toRevision !== undefined)
-    return { kind: "moment", target: { revision: countOf("--to-revision", toRevision) } };
-  if (toTime === undefined) return { kind: "moment", target: "newest" };
-  return { kind: "moment", target: { time: timeOf("--to-time", toTime) } };
+  if (backup !== undefined) return { backup };
+  if (toRevision !== undefined) return { revision: countOf("--to-revision", toRevision) };
+  return toTime === undefined ? "newest" : { time: timeOf("--to-time", toTime) };
 }
 
 /** Returns milliseconds since 1970. @param orElse What else the flag takes, for the message. @throws {CommandError} */

@@ -1,4 +1,5 @@
 import { tmpdir } from "node:os";
+import { historyOfCluster } from "@quorate/backup";
 import { KeyValue, type KeyRange } from "@quorate/client";
 import { scratchRange } from "@quorate/restore";
 import { CommandError } from "../../terminal/command-error";
@@ -12,13 +13,19 @@ export interface KeyPage {
   readonly keyValues: readonly KeyValue[];
 }
 
-/** Restores a backup into a temporary directory, and reads a range of it. @throws {CommandError} The backup can't be read. */
+/**
+ * Restores a backup into a temporary directory, and reads a range of it.
+ *
+ * @param ownId The running cluster, whose history is preferred to others in the same target.
+ * @throws {CommandError} The backup can't be read.
+ */
 export async function* backupPages(
   choice: BackupChoice,
   { start, end }: KeyRange,
+  ownId: bigint,
 ): AsyncGenerator<KeyPage, void> {
   try {
-    await using opened = await openRestorePoint(choice);
+    await using opened = await openRestorePoint(choice, (all) => historyOfCluster(all, { clusterId: ownId }));
     const request = { ...opened.state, scratchDirectory: tmpdir() };
     const { clusterId } = opened.point.chain[0]!;
     for await (const page of scratchRange(request, { key: start, rangeEnd: end }))

@@ -1,6 +1,7 @@
 import type { KeyRange, KeyValue, QuorateClient } from "@quorate/client";
 import type { BackupChoice } from "../restore/restore-flags";
 import { backupPages } from "./backup-pages";
+import { currentHeader } from "./past-keys";
 import { UNDO_LIMITS } from "./undo-plan";
 
 export interface MissingKeys {
@@ -19,7 +20,8 @@ export async function missingKeys(
 ): Promise<MissingKeys> {
   const keyValues: KeyValue[] = [];
   let [revision, bytes] = [0, 0];
-  for await (const page of backupPages(choice, range)) {
+  const { clusterId } = await currentHeader({ range }, client);
+  for await (const page of backupPages(choice, range, clusterId)) {
     revision = page.revision;
     const current = await Promise.all(
       page.keyValues.map(({ key }) => client.range(key, { countOnly: true })),

@@ -62,7 +62,8 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
       : `Revision ${found.revision} is compacted`,
   );
   const point = "time" in moment ? { toTime: timeText(moment.time) } : { toRevision: `${moment.revision}` };
-  return { source: "backups", pages: chosenPages({ ...store, ...point }, selection), notes: [] };
+  const { clusterId } = await currentHeader(selection, client);
+  return { source: "backups", pages: chosenPages({ ...store, ...point }, selection, clusterId), notes: [] };
 }
 
 export async function currentHeader(
@@ -141,7 +142,11 @@ async function* historyPages(
   }
 }
 
-async function* chosenPages(choice: BackupChoice, { range, has }: KeySelection): AsyncGenerator<KeyPage> {
-  for await (const page of backupPages(choice, range))
+async function* chosenPages(
+  choice: BackupChoice,
+  { range, has }: KeySelection,
+  ownId: bigint,
+): AsyncGenerator<KeyPage> {
+  for await (const page of backupPages(choice, range, ownId))
     yield { ...page, keyValues: page.keyValues.filter(({ key }) => has?.(key) ?? true) };
 }

@@ -54,6 +54,10 @@ export function undeleteCommand(): Command {
     .option("--to-revision <revision>", "with --from: the state at this revision")
     .option("--to-time <time>", "with --from: the state at this time, such as 2026-01-31T12:00:00Z")
     .option("--cluster-of <name>", "with --from: the cluster that was backed up (the only one in the store)")
+    .option(
+      "--history <id>",
+      "with --from: the history to read, if several clusters had that name (this cluster's)",
+    )
     .option("--encryption-key-file <file>", "with --from: file with the key of the backups")
     .option("--yes", "write the keys again, with the values that they had")
     .action(async (key: Uint8Array | undefined, flags: UndeleteFlags, command: Command) => {
@@ -117,10 +121,13 @@ function warnOfKubernetes(values: readonly KeyValue[], areLast: boolean): void {
 
 /** @throws {CommandError} Flags for the history and for a backup are mixed. */
 function checkSource(flags: UndeleteFlags): void {
-  const { from, rev, backup, toRevision, toTime, clusterOf, encryptionKeyFile } = flags;
+  const { from, rev, backup, toRevision, toTime, clusterOf, history, encryptionKeyFile } = flags;
   if (from !== undefined && rev !== undefined)
     throw usageError("--rev is for the history. With --from, give --to-revision.");
-  if (from === undefined && (backup ?? toRevision ?? toTime ?? clusterOf ?? encryptionKeyFile) !== undefined)
+  if (
+    from === undefined &&
+    (backup ?? toRevision ?? toTime ?? clusterOf ?? history ?? encryptionKeyFile) !== undefined
+  )
     throw usageError("The flags that choose a backup need --from, the store of the backups.");
 }
 

@@ -62,7 +62,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       moment: earlier?.source === "history" ? { revision: earlier.past } : moment,
       selection,
       hasBackups: flags.from !== undefined,
-      needsBackups: earlier?.source === "backups" || flags.clusterOf !== undefined,
+      needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
       findBackups: (why: string) => backupsOf(flags, cluster, why),
     };
     const past = await pastKeys(request, client);
@@ -151,7 +151,7 @@ function planNamed(
 
 /** Without `--from`, the running agent tells where the backups are. */
 async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: string): Promise<BackupChoice> {
-  const { encryptionKeyFile } = flags;
+  const { history, encryptionKeyFile } = flags;
   const clusterOf = flags.clusterOf ?? (flags.from === undefined ? cluster : undefined);
   const from = flags.from ?? (await agentTarget(flags));
   if (from === undefined)
@@ -163,6 +163,7 @@ async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: str
     from,
     asOf: flags.asOf,
     ...(clusterOf && { clusterOf }),
+    ...(history && { history }),
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
 }

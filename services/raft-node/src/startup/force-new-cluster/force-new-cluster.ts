@@ -71,8 +71,13 @@ export async function forceNewCluster(
       const lost = membership.members.filter(({ id }) => id !== memberId);
       // The only voter has every acknowledged write, so its leases go on.
       const isWhole = votersOf(membership.configuration).every((id) => id === memberId);
-      const restoredIndex = isWhole ? 0 : endOf(log.start).at.index;
-      changeRecord(dataDir, { lineage: { ancestors: [], ...options.lineage, clusterId, restoredIndex } });
+      const { index } = endOf(log.start).at;
+      const former = { clusterId: identity.clusterId, mark: options.lineage?.mark };
+      const made = {
+        restoredIndex: isWhole ? 0 : index,
+        origin: { ...former, index, revision: position.revision },
+      };
+      changeRecord(dataDir, { lineage: { ancestors: [], ...options.lineage, clusterId, ...made } });
       log.refound(plan.identity, plan.write);
       reanchor(dataDir, log, plan.identity, plan.write.hardState ?? log.start.hardState);
       return logger.error(

@@ -2,15 +2,17 @@ import {
   BackupKey,
   BackupRepository,
   clustersIn,
-  findChain,
+  HistoryChoiceError,
   linksOf,
   NoSuchBackupError,
   openBlobStore,
+  originOf,
+  planRestore,
   readChain,
-  type BackupChain,
   type BlobStore,
+  type RestorePlan,
 } from "@quorate/backup";
-import type { RestoreRequest } from "@quorate/restore";
+import type { RestoreMembersRequest } from "./restore-members";
 
 export interface BackupPlace {
   readonly id: string;
@@ -19,8 +21,7 @@ export interface BackupPlace {
   readonly keyFile: string | undefined;
 }
 
-interface Found {
-  readonly point: BackupChain;
+interface Found extends RestorePlan {
   readonly repository: BackupRepository;
 }
 
@@ -28,13 +29,15 @@ interface Found {
 export async function openBackup(
   { id, from, keyFile }: BackupPlace,
   warn: (text: string) => void,
-): Promise<Pick<RestoreRequest, "backups" | "revision" | "expected"> & AsyncDisposable> {
+): Promise<Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "origin"> & AsyncDisposable> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   await using stack = new AsyncDisposableStack();
-  const { repository, point } = await findBackup(id, stack.use(await openBlobStore(from, { warn })), key);
+  const found = await findBackup(id, stack.use(await openBlobStore(from, { warn })), key);
+  const { repository, point } = found;
   const owned = stack.move();
   return {
     backups: readChain(repository, point),
+    origin: originOf(found),
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
@@ -47,12 +50,16 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
   const near: Found[] = [];
   for (const cluster of await clustersIn(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
-    const { manifests, problems } = await repository.list();
-    const problem = problems.find((one) => one.id === id);
-    if (problem !== undefined) throw problem.error;
-    const point = findChain(manifests, id);
-    if (point?.id === id || point?.chain.at(-1)!.id === id) return { repository, point };
-    if (point !== undefined) near.push({ repository, point });
+    const contents = await repository.list();
+    const { manifests, problems } = contents;
+    const isHere = [...manifests, ...problems].some((one) => one.id === id);
+    try {
+      const found = { ...planRestore(contents, { target: { backup: id } }), repository };
+      if (isHere || found.point.id === id) return found;
+      near.push(found);
+    } catch (error) {
+      if (isHere || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
+    }
     const last = [...linksOf(manifests).keys()].at(-1);
     if (last !== undefined) newest.push(`The newest one of ${cluster} is ${last}.`);
   }

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { cp, mkdir, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32, hexId, utf8 } from "@quorate/base";
-import type { MemberRecord } from "@quorate/lifecycle";
+import type { MemberRecord, Origin } from "@quorate/lifecycle";
 import { writeRecord, markHalfRestored, markRestored, RestoreTargetError } from "@quorate/member-folder";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { restoreState, type RestoreRequest } from "@quorate/restore";
@@ -34,6 +34,7 @@ export interface RestoreMembersRequest extends Pick<
   "backups" | "revision" | "expected" | "progress"
 > {
   readonly cluster: RestoredCluster;
+  readonly origin?: Origin;
   /** What the members know already, such as the past of a recovered cluster. */
   readonly record?: Partial<MemberRecord>;
   /** The members to create here, with their directories, which must be empty or missing. */
@@ -50,7 +51,7 @@ export interface RestoreMembersRequest extends Pick<
 export async function restoreMembers(
   request: RestoreMembersRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
-  const { cluster, places, backups, revision, expected, progress } = request;
+  const { cluster, places, backups, revision, expected, progress, origin } = request;
   refuseFormerIds(cluster);
   const [first, ...others] = places;
   if (first === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
@@ -78,7 +79,13 @@ export async function restoreMembers(
   for (const { directory, memberId } of places) {
     await foundLog(directory, cluster, memberId as MemberId, { index: restored.position.index, seed });
     // The id may come from a token that an earlier restore has used too.
-    const lineage = { clusterId, mark: seed || 1, ancestors: [], restoredIndex: restored.position.index };
+    const lineage = {
+      clusterId,
+      mark: seed || 1,
+      ancestors: [],
+      restoredIndex: restored.position.index,
+      origin,
+    };
     writeRecord(directory, { hasBegun: true, lineage, ...request.record });
     markRestored(directory);
   }

@@ -1,0 +1,17 @@
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import type { BackupKey } from "./backup-key";
+
+/** Returns a line of text, and a last line that authenticates it: a hash, or with a key an HMAC. */
+export function sealed(body: string, key: BackupKey | undefined): Uint8Array {
+  return Buffer.from(`${body}\n${seal(body, key)}\n`);
+}
+
+export function isSealed(body: string, line: string, key: BackupKey | undefined): boolean {
+  const [found, expected] = [Buffer.from(line), Buffer.from(seal(body, key))];
+  return found.length === expected.length && timingSafeEqual(found, expected);
+}
+
+function seal(body: string, key: BackupKey | undefined): string {
+  if (key === undefined) return `sha256 ${createHash("sha256").update(body).digest("hex")}`;
+  return `hmac-sha256 ${createHmac("sha256", key.derive("manifest")).update(body).digest("hex")}`;
+}

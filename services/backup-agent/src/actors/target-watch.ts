@@ -1,0 +1,137 @@
+import { lastTimeOf, type BackupCatalog, type BackupRecord, type History } from "@quorate/backup";
+import { messageOf, type Clock } from "@quorate/base";
+import type { Logger } from "@quorate/service";
+import type { AgentMetrics } from "../agent-metrics";
+import { SourceError } from "../source/backup-source";
+import type { BackupHealth } from "./backup-health";
+import type { HistoryTracker } from "./history-tracker";
+import type { PieceMerger } from "./piece-merger";
+
+export interface TargetWatchDependencies {
+  readonly catalog: BackupCatalog;
+  readonly tracker: HistoryTracker;
+  readonly merger: PieceMerger;
+  readonly health: BackupHealth;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: () => AgentMetrics;
+  /** Aborted when the agent stops. */
+  readonly signal: AbortSignal;
+}
+
+/** Times in milliseconds. The manual states how soon a loss is noticed, which follows from the first two. */
+const ROUND_MS = 60_000;
+const LISTING_OLD_MS = 2 * ROUND_MS;
+/** The time between rounds while the listing fails, or the cluster doesn't fit its backups. */
+const URGENT_ROUND_MS = 5000;
+const RETRY_UNREADABLE_MS = 60 * ROUND_MS;
+
+/** Lists the target each minute, and compares it with the cluster. Other programs, people and accidents change both. */
+export class TargetWatch {
+  #work: Promise<void> | undefined;
+  #roundAt = -Infinity;
+  #listedAt: number | undefined;
+  #retriedAt: number;
+  #failure: { readonly reason: string; readonly reportedAt: number } | undefined;
+  /** The ids of the foreign histories that the log has named, and of those that a backup was made for. */
+  readonly #named = new Set<string>();
+  readonly #answered = new Set<string>();
+
+  constructor(private readonly dependencies: TargetWatchDependencies) {
+    this.#retriedAt = dependencies.clock.now();
+  }
+
+  /** The round that is running. */
+  get work(): Promise<void> | undefined {
+    return this.#work;
+  }
+
+  /** Why no recent listing is known; `undefined` if one is. */
+  get fault(): string | undefined {
+    if (this.#failure !== undefined) return this.#failure.reason;
+    if (this.#listedAt === undefined) return "the target was not listed yet";
+    const ageMs = this.dependencies.clock.now() - this.#listedAt;
+    return ageMs < LISTING_OLD_MS ? undefined : `the target was not listed for ${Math.floor(ageMs / 1000)} s`;
+  }
+
+  /** The histories of other clusters that may still run. */
+  get foreign(): readonly History<BackupRecord>[] {
+    const { histories, own, running } = this.dependencies.catalog;
+    return running === undefined ? [] : histories.filter((history) => history !== own && !history.isReplaced);
+  }
+
+  /**
+   * True once for each cluster that has begun after the last own backup. An idle cluster must then make another one. Otherwise it looks dead,
+   * and a restore would take the stranger for its successor.
+   */
+  takeOvertaken(): boolean {
+    const { own } = this.dependencies.catalog;
+    const later = this.foreign.filter(
+      ({ id, branch }) => !this.#answered.has(id) && branch.since >= lastTimeOf(own!),
+    );
+    for (const { id } of later) this.#answered.add(id);
+    return later.length > 0;
+  }
+
+  tick(isUrgent: boolean): void {
+    const { clock, signal } = this.dependencies;
+    const waitMs = isUrgent || this.#failure !== undefined ? URGENT_ROUND_MS : ROUND_MS;
+    if (this.#work !== undefined || signal.aborted || clock.now() - this.#roundAt < waitMs) return;
+    this.#work = this.#round().finally(() => (this.#work = undefined));
+  }
+
+  /** Another agent answers for the backups, so what this one knows gets old. */
+  standBy(): void {
+    const { catalog } = this.dependencies;
+    this.#listedAt = this.#failure = undefined;
+    if (catalog.running !== undefined) catalog.follow(undefined);
+  }
+
+  /** Lists the target, and finds the cluster's history if a member answers. @throws {BlobStoreError} */
+  async look(): Promise<void> {
+    const { tracker, clock, logger } = this.dependencies;
+    this.#roundAt = clock.now();
+    await this.list();
+    await tracker.track().catch((error: unknown) => {
+      if (!(error instanceof SourceError)) throw error;
+      logger.debug("the cluster could not be compared with its backups", { reason: error.message });
+    });
+    const foreign = this.foreign.map(({ id }) => id);
+    if (foreign.some((id) => !this.#named.has(id)))
+      logger.warn(
+        "the target has backups of another cluster of this name, which this agent leaves alone. Give each cluster its own target, or remove them with `quorate backup prune`",
+        { own: this.dependencies.catalog.own?.id, foreign },
+      );
+    for (const id of foreign) this.#named.add(id);
+  }
+
+  /** @throws {BlobStoreError} */
+  async list(): Promise<void> {
+    const { catalog, health, clock, logger } = this.dependencies;
+    const now = clock.now();
+    const retries = now - this.#retriedAt >= RETRY_UNREADABLE_MS;
+    if (retries) this.#retriedAt = now;
+    const problems = await catalog.refresh(retries).catch((error: unknown) => {
+      this.#failure = { reason: messageOf(error), reportedAt: this.#failure?.reportedAt ?? -Infinity };
+      throw error;
+    });
+    for (const { id, error } of problems)
+      logger.error("backup cannot be used", { id, reason: error.message });
+    // A target that refuses only writes keeps its fault.
+    if (this.#failure !== undefined) health.targetFault = undefined;
+    [this.#listedAt, this.#failure] = [clock.now(), undefined];
+  }
+
+  async #round(): Promise<void> {
+    const { health, merger, clock, metrics, signal } = this.dependencies;
+    try {
+      await this.look();
+      merger.begin();
+    } catch (error) {
+      if (signal.aborted || clock.now() - (this.#failure?.reportedAt ?? -Infinity) < ROUND_MS) return;
+      this.#failure = { reason: messageOf(error), reportedAt: clock.now() };
+      metrics().runs.failed.value += 1;
+      health.fail("the backups cannot be listed", error);
+    }
+  }
+}
