@@ -31,6 +31,17 @@ export function describeBlobStore(name: string, open: () => Promise<BlobStore>):
       expect(await listed(store, "nothing/")).toEqual([]);
     });
 
+    it("stores an urgent blob like any other", async () => {
+      await using store = await open();
+      const info = await store.write("a/b", pieces(Buffer.from("ur"), Buffer.from("gent")), {
+        isUrgent: true,
+      });
+      expect(info).toMatchObject({ name: "a/b", bytes: 6 });
+      expect((await contentOf(store, "a/b")).toString()).toBe("urgent");
+      expect(await listed(store, "")).toEqual([{ ...info, modifiedAt: expect.any(Number) as number }]);
+      expect(store.trouble).toBeUndefined();
+    });
+
     it("never replaces a blob", async () => {
       await using store = await open();
       await store.write("once", pieces(Buffer.from("first")));
@@ -101,8 +112,11 @@ export async function contentOf(store: BlobStore, name: string): Promise<Buffer>
   return Buffer.concat(parts);
 }
 
-export async function listed(store: BlobStore, prefix: string): Promise<BlobInfo[]> {
+export async function listed(
+  store: BlobStore,
+  ...request: Parameters<BlobStore["list"]>
+): Promise<BlobInfo[]> {
   const found: BlobInfo[] = [];
-  for await (const info of store.list(prefix)) found.push(info);
+  for await (const info of store.list(...request)) found.push(info);
   return found;
 }

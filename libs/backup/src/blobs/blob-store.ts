@@ -13,6 +13,7 @@ export interface BlobInfo {
 export interface WriteOptions {
   /**
    * The name is random, and every round trip counts. A remote store then doesn't check whether the blob exists, and may send a request twice.
+   * The `modifiedAt` that it returns may be by this machine's clock.
    */
   readonly isUrgent?: boolean;
 }
@@ -74,6 +75,8 @@ export interface BlobStoreLocation {
   readonly place: string;
   /** Names the same store for a process with another working directory or other settings. It holds no credentials. */
   readonly address: string;
+  /** As {@link BlobStore.trouble}, also for the requests of `open`. */
+  readonly trouble?: string | undefined;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;
 }
@@ -85,9 +88,13 @@ const NAME = new RegExp(`^${SEGMENT}(/${SEGMENT}){0,${SEGMENTS_MAX - 1}}$`);
 /** A valid beginning of a name, which may end within a segment. */
 const PREFIX = new RegExp(`^(${SEGMENT}/){0,${SEGMENTS_MAX - 1}}(${SEGMENT})?$`);
 
+export function isBlobName(name: string): boolean {
+  return name.length <= CHARACTERS_MAX && NAME.test(name);
+}
+
 /** @throws {BlobNameError} */
 export function checkBlobName(name: string): void {
-  if (name.length > CHARACTERS_MAX || !NAME.test(name)) throw new BlobNameError(name);
+  if (!isBlobName(name)) throw new BlobNameError(name);
 }
 
 /** @throws {BlobNameError} No valid name begins with `prefix`. */

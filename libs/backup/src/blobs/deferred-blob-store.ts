@@ -1,35 +1,43 @@
-import type { BlobInfo, BlobStore, BlobStoreLocation } from "./blob-store";
-import { BlobStoreError } from "./errors";
+import type { BlobInfo, BlobStore, BlobStoreLocation, WriteOptions } from "./blob-store";
+import { BlobStoreError, type BlobUnreadableError } from "./errors";
 
 /** A store that may be unusable at first. Each use tries to open it, until that succeeds. */
 export class DeferredBlobStore implements BlobStore {
   readonly place: string;
   #opening: Promise<BlobStore> | undefined;
+  #store: BlobStore | undefined;
   #isClosed = false;
 
   constructor(private readonly location: Omit<BlobStoreLocation, "address">) {
     this.place = location.place;
   }
 
+  get trouble(): string | undefined {
+    return (this.#store ?? this.location).trouble;
+  }
+
   /** @throws {BlobStoreError} */
   open(): Promise<BlobStore> {
     if (this.#isClosed) return Promise.reject(new BlobStoreError(this.place, "the store was closed"));
-    return (this.#opening ??= this.location.open().catch((error: unknown) => {
-      this.#opening = undefined;
-      throw error;
-    }));
+    return (this.#opening ??= this.location.open().then(
+      (store) => (this.#store = store),
+      (error: unknown) => {
+        this.#opening = undefined;
+        throw error;
+      },
+    ));
   }
 
-  async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
-    return await (await this.open()).write(name, content);
+  async write(name: string, content: AsyncIterable<Uint8Array>, options?: WriteOptions): Promise<BlobInfo> {
+    return await (await this.open()).write(name, content, options);
   }
 
   async *read(name: string): AsyncGenerator<Uint8Array> {
     yield* (await this.open()).read(name);
   }
 
-  async *list(prefix: string): AsyncGenerator<BlobInfo> {
-    yield* (await this.open()).list(prefix);
+  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
+    yield* (await this.open()).list(prefix, skipped);
   }
 
   async delete(name: string): Promise<void> {

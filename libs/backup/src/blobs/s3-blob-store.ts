@@ -16,19 +16,26 @@ import {
 import {
   checkBlobName,
   checkBlobPrefix,
+  isBlobName,
   type BlobInfo,
   type BlobStore,
   type BlobStoreLocation,
+  type WriteOptions,
 } from "./blob-store";
-import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
+import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 import { bodyOf, hasCode, S3Bucket, type Failure, type S3Limits } from "./s3-bucket";
 import { openWhereBackupsAre } from "./s3-escaped-prefix";
+import { refusesOneObject } from "./s3-refusals";
 
 /** The size of a part, which is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
 export const PART_BYTES = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
 /** The error codes of servers that can't list unfinished uploads. */
 const NOT_OFFERED = ["NotImplemented", "MethodNotAllowed"];
+/** Amazon deletes a missing object without an error. Google and others answer 404. */
+const NO_SUCH_OBJECT = ["NoSuchKey", "NotFound"];
+/** An object of these storage classes can be read only after a request to restore it. */
+const ARCHIVE_CLASSES: readonly unknown[] = ["GLACIER", "DEEP_ARCHIVE"];
 
 /** Stores blobs as objects of a bucket, on S3 or a compatible server. */
 export class S3BlobStore implements BlobStore {
@@ -50,20 +57,40 @@ export class S3BlobStore implements BlobStore {
     warn?: (text: string) => void,
   ): Promise<BlobStoreLocation> {
     const location = await S3Bucket.locate(address, limits, warn);
-    return { ...location, open: async () => new S3BlobStore(await openWhereBackupsAre(location, warn)) };
+    return {
+      place: location.place,
+      address: location.address,
+      get trouble() {
+        return location.trouble;
+      },
+      open: async () => new S3BlobStore(await openWhereBackupsAre(location, warn)),
+    };
+  }
+
+  get trouble(): string | undefined {
+    return this.bucket.troubles.last;
   }
 
   /** S3 can't check and create a blob in one step. Only this process uses these names, so that is safe. */
-  async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
+  async write(
+    name: string,
+    content: AsyncIterable<Uint8Array>,
+    { isUrgent = false }: WriteOptions = {},
+  ): Promise<BlobInfo> {
     checkBlobName(name);
-    if ((await this.#stat(name)) !== undefined) throw new BlobExistsError(name);
+    if (!isUrgent && (await this.#stat(name)) !== undefined) throw new BlobExistsError(name);
     const parts = inParts(content);
     const begin = await parts.next();
     const first = begin.done === true ? Buffer.alloc(0) : begin.value;
     const second = await parts.next();
-    if (second.done === true)
-      await this.bucket.send(new PutObjectCommand({ ...this.bucket.object(name), ...bodyOf(first) }));
-    else await this.#upload(name, [first, second.value], parts);
+    if (second.done === true) {
+      const put = new PutObjectCommand({ ...this.bucket.object(name), ...bodyOf(first) });
+      if (isUrgent) {
+        await this.bucket.sendHedged(put, first.length);
+        return { name, bytes: first.length, modifiedAt: Date.now() };
+      }
+      await this.bucket.send(put);
+    } else await this.#upload(name, [first, second.value], parts);
     const info = await this.#stat(name);
     if (info === undefined) throw new BlobStoreError(this.place, `${name} is missing after it was stored`);
     return info;
@@ -73,6 +100,7 @@ export class S3BlobStore implements BlobStore {
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
     let [at, size, failures] = [0, Infinity, 0];
+    using trouble = this.bucket.troubles.ofNewRequest();
     while (at < size) {
       const command = new GetObjectCommand({
         ...this.bucket.object(name),
@@ -81,7 +109,7 @@ export class S3BlobStore implements BlobStore {
       const { Body, ContentLength, $metadata } = await this.bucket
         .send(command)
         .catch(async (error: unknown) => {
-          throw (await this.bucket.meansMissing(error, name)) ? new BlobMissingError(name) : error;
+          throw await this.#errorOfRead(name, error as BlobStoreError);
         });
       const stream = Body as Readable;
       if (at === 0) size = ContentLength ?? Infinity;
@@ -93,11 +121,12 @@ export class S3BlobStore implements BlobStore {
         for await (const piece of stream as AsyncIterable<Buffer>) {
           at += piece.length;
           failures = 0;
+          trouble.clear();
           yield piece;
         }
         return;
       } catch (error) {
-        if (at < size) await this.bucket.awaitRetry(error as Failure, (failures += 1));
+        if (at < size) await this.bucket.awaitRetry(error as Failure, (failures += 1), { trouble });
       }
     }
   }
@@ -105,22 +134,34 @@ export class S3BlobStore implements BlobStore {
   async *list(prefix: string): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
     const { Bucket, Key: Prefix } = this.bucket.object(prefix);
-    let token: string | undefined;
-    do {
+    const usedTokens = new Set<string>();
+    for (let token: string | undefined; ;) {
       const page = await this.bucket.send(
         new ListObjectsV2Command({ Bucket, Prefix, ContinuationToken: token }),
       );
-      for (const { Key, Size = 0, LastModified } of page.Contents ?? []) {
+      for (const { Key, Size = 0, LastModified, StorageClass } of page.Contents ?? []) {
         if (Key?.startsWith(Prefix) !== true || LastModified === undefined) continue;
-        yield { name: this.#nameOf(Key), bytes: Size, modifiedAt: LastModified.getTime() };
+        const blob = { name: this.#nameOf(Key), bytes: Size, modifiedAt: LastModified.getTime() };
+        if (!isBlobName(blob.name)) continue;
+        yield ARCHIVE_CLASSES.includes(StorageClass) ? { ...blob, mayBeUnreadable: true } : blob;
       }
-      token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
-    } while (token);
+      if (page.IsTruncated !== true) return;
+      token = page.NextContinuationToken;
+      // The rest holds the newest backups. Without it, a restore would take an old one.
+      if (!token || usedTokens.has(token))
+        throw new BlobStoreError(
+          this.place,
+          "the server truncates a listing, and gives no new continuation token",
+        );
+      usedTokens.add(token);
+    }
   }
 
   async delete(name: string): Promise<void> {
     checkBlobName(name);
-    await this.bucket.send(new DeleteObjectCommand(this.bucket.object(name)));
+    await this.bucket.send(new DeleteObjectCommand(this.bucket.object(name))).catch((error: unknown) => {
+      if (!hasCode(error, NO_SUCH_OBJECT)) throw error;
+    });
   }
 
   async sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number> {
@@ -143,7 +184,8 @@ export class S3BlobStore implements BlobStore {
           await this.bucket.send(new AbortMultipartUploadCommand(upload));
           swept += 1;
         }
-        if (page.IsTruncated !== true || page.NextKeyMarker === KeyMarker) return swept;
+        if (page.IsTruncated !== true || !page.NextKeyMarker || page.NextKeyMarker === KeyMarker)
+          return swept;
         [KeyMarker, UploadIdMarker] = [page.NextKeyMarker, page.NextUploadIdMarker];
       }
     } catch (error) {
@@ -158,6 +200,12 @@ export class S3BlobStore implements BlobStore {
 
   #nameOf(key: string): string {
     return key.slice(this.bucket.object("").Key.length);
+  }
+
+  async #errorOfRead(name: string, error: BlobStoreError): Promise<Error> {
+    if (await this.bucket.meansMissing(error, name)) return new BlobMissingError(name);
+    if (!refusesOneObject(error)) return error;
+    return new BlobUnreadableError(this.place, name, this.bucket.reasonFor(error), error.cause);
   }
 
   async #upload(name: string, begun: readonly Buffer[], rest: AsyncIterable<Buffer>): Promise<void> {

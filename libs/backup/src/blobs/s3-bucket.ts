@@ -18,6 +18,7 @@ import { BlobStoreError } from "./errors";
 import { OPEN_BUCKETS } from "./s3-expiries";
 import { S3Keys } from "./s3-keys";
 import { s3Place, type KeyProvider, type S3Place } from "./s3-place";
+import { S3Troubles, type RequestTrouble } from "./s3-troubles";
 
 export interface S3Limits {
   /** A request is aborted if nothing moves for this time, in milliseconds. A slow transfer may take as long as it wants. */
@@ -26,9 +27,13 @@ export interface S3Limits {
   readonly combineIdleMs: number;
   /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
   readonly firstPauseMs: number;
+  /** A small urgent request is sent a second time if it has no answer after this time, in milliseconds. */
+  readonly hedgeMs: number;
 }
 
-const LIMITS: S3Limits = { idleMs: 30_000, combineIdleMs: 300_000, firstPauseMs: 250 };
+const LIMITS: S3Limits = { idleMs: 30_000, combineIdleMs: 300_000, firstPauseMs: 250, hedgeMs: 1500 };
+/** A body gets the time that it needs at 500 KB/s. A second copy would only slow down a link that is busy with the first. */
+const HEDGE_MS_PER_BYTE = 0.002;
 /** With so many attempts, requests survive a server that is away for about a minute. */
 const ATTEMPTS_MAX = 10;
 const PAUSE_MS_MAX = 20_000;
@@ -52,6 +57,16 @@ type Command<In extends ServiceInputTypes, Out extends ServiceOutputTypes> = $Co
 /** What the SDK throws: an answer of the server, or an error of the connection. */
 export type Failure = S3ServiceException & { readonly code?: string; readonly cause?: Error };
 
+/** How a request is repeated. */
+export interface Retries {
+  readonly trouble: RequestTrouble;
+  readonly attemptsMax?: number;
+  /** For the text of an error. */
+  readonly idleMs?: number;
+  /** Ends the pause and the retries. By default, closing the bucket does. */
+  readonly until?: AbortSignal;
+}
+
 export interface S3BucketLocation extends Omit<BlobStoreLocation, "open"> {
   /** @throws {BlobStoreError} There is no such bucket, or the credentials don't allow its use. */
   open(): Promise<S3Bucket>;
@@ -74,6 +89,8 @@ export class S3Bucket implements AsyncDisposable {
   private constructor(
     place: S3Place,
     private readonly limits: S3Limits,
+    /** Shared by all buckets of a location, so that it can be read while one is being opened. */
+    readonly troubles: S3Troubles,
   ) {
     this.place = textOf(place);
     this.#bucket = place.bucket;
@@ -92,11 +109,15 @@ export class S3Bucket implements AsyncDisposable {
     const place = await s3Place(address, warn);
     const { escapedPrefix: prefix, fallback } = place;
     const escaped = { ...place, prefix, ...(fallback && { fallback: { ...fallback, prefix } }) };
+    const troubles = new S3Troubles();
     const opener = (at: S3Place) => (): Promise<S3Bucket> =>
-      S3Bucket.#openOrFallBack(at, { ...LIMITS, ...limits }, warn);
+      S3Bucket.#openOrFallBack(at, { ...LIMITS, ...limits }, troubles, warn);
     return {
       place: textOf(place),
       address: addressOf(place),
+      get trouble() {
+        return troubles.last;
+      },
       open: opener(place),
       openEscaped: prefix === place.prefix ? undefined : opener(escaped),
     };
@@ -106,13 +127,14 @@ export class S3Bucket implements AsyncDisposable {
   static async #openOrFallBack(
     place: S3Place,
     limits: S3Limits,
+    troubles: S3Troubles,
     warn: (text: string) => void,
   ): Promise<S3Bucket> {
     try {
-      return await S3Bucket.#openAt(place, limits);
+      return await S3Bucket.#openAt(place, limits, troubles);
     } catch (error) {
       const { endpoint, connections, fallback } = place;
-      const bucket = fallback && (await S3Bucket.#openAt(fallback, limits).catch(() => undefined));
+      const bucket = fallback && (await S3Bucket.#openAt(fallback, limits, troubles).catch(() => undefined));
       if (bucket === undefined) throw error;
       const dropped = [
         ...(connections.httpAgent.proxyEnv === undefined ? [] : ["a proxy (see NO_PROXY)"]),
@@ -126,8 +148,13 @@ export class S3Bucket implements AsyncDisposable {
   }
 
   /** S3 names the region of a bucket if a request came to another one. The SDK would follow that anew for each request. */
-  static async #openAt(place: S3Place, limits: S3Limits, mayMove = true): Promise<S3Bucket> {
-    const bucket = new S3Bucket(place, limits);
+  static async #openAt(
+    place: S3Place,
+    limits: S3Limits,
+    troubles: S3Troubles,
+    mayMove = true,
+  ): Promise<S3Bucket> {
+    const bucket = new S3Bucket(place, limits, troubles);
     try {
       await bucket.#checkBucket();
       OPEN_BUCKETS.add(bucket.#keys);
@@ -137,7 +164,7 @@ export class S3Bucket implements AsyncDisposable {
       if (hasCode(error, MISSING)) throw new BlobStoreError(bucket.place, "there is no such bucket");
       const region = ((error as Error).cause as Failure).$response?.headers["x-amz-bucket-region"];
       if (!mayMove || !region || region === place.region) throw error;
-      return await S3Bucket.#openAt({ ...place, region }, limits, false);
+      return await S3Bucket.#openAt({ ...place, region }, limits, troubles, false);
     }
   }
 
@@ -184,14 +211,50 @@ export class S3Bucket implements AsyncDisposable {
     const isCombining = (command as unknown) instanceof CompleteMultipartUploadCommand;
     const clients = isCombining ? this.#combiningClients : this.#clients;
     const idleMs = isCombining ? this.limits.combineIdleMs : this.limits.idleMs;
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        return await this.#keys.use((keys) =>
-          clients.with(keys).send(command, { abortSignal: signal ?? this.#closed.signal }),
+    using trouble = this.troubles.ofNewRequest();
+    const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closed.signal);
+    return await this.#repeat(attempt, { trouble, attemptsMax, idleMs });
+  }
+
+  /**
+   * Like {@link send}, for a request that may arrive twice. If an attempt has no answer for a while, one more copy of the request is sent
+   * beside it. The first success counts, and the other copy is aborted. A failure waits for the other copy, because a server may refuse
+   * one of two writes to the same key.
+   *
+   * @param bytes The size of the request's body.
+   */
+  async sendHedged<In extends ServiceInputTypes, Out extends ServiceOutputTypes>(
+    command: Command<In, Out>,
+    bytes: number,
+  ): Promise<Out> {
+    using trouble = this.troubles.ofNewRequest();
+    const done = new AbortController();
+    const abort = (): void => done.abort(this.#closed.signal.reason);
+    // `AbortSignal.any` would leave a record on the bucket's signal for each request.
+    this.#closed.signal.addEventListener("abort", abort);
+    if (this.#closed.signal.aborted) abort();
+    const retries = { trouble, until: done.signal };
+    const attempt = (): Promise<Out> => this.#attempt(this.#clients, command, done.signal);
+    let second: Promise<Out> | undefined;
+    try {
+      return await new Promise<Out>((resolve, reject) => {
+        const hedge = (): void =>
+          void (second ??= this.#repeat(attempt, retries)).then(resolve, () => undefined);
+        const watchedAttempt = (): Promise<Out> => {
+          const timer = startTimer(this.limits.hedgeMs + bytes * HEDGE_MS_PER_BYTE, hedge);
+          return attempt().finally(() => timer.cancel());
+        };
+        const first = this.#repeat(watchedAttempt, retries);
+        // After a failure, `second` is known, and has resolved this promise if it succeeds.
+        first.then(resolve, () =>
+          Promise.allSettled([second])
+            .then(() => first)
+            .catch(reject),
         );
-      } catch (error) {
-        await this.awaitRetry(error as Failure, attempt, attemptsMax, idleMs);
-      }
+      });
+    } finally {
+      this.#closed.signal.removeEventListener("abort", abort);
+      abort();
     }
   }
 
@@ -199,17 +262,45 @@ export class S3Bucket implements AsyncDisposable {
   async awaitRetry(
     failure: Failure,
     attempt: number,
-    attemptsMax = ATTEMPTS_MAX,
-    idleMs = this.limits.idleMs,
+    {
+      trouble,
+      attemptsMax = ATTEMPTS_MAX,
+      idleMs = this.limits.idleMs,
+      until = this.#closed.signal,
+    }: Retries,
   ): Promise<void> {
-    const { signal } = this.#closed;
-    if (attempt < attemptsMax && isTemporary(failure) && !signal.aborted) {
+    const reason = reasonOf(failure, idleMs);
+    if (attempt < attemptsMax && isTemporary(failure) && !until.aborted) {
+      trouble.note(reason);
       const longest = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: PAUSE_MS_MAX }, attempt);
       // Random, so that clients that failed together don't come back together.
-      await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), signal);
-      if (!signal.aborted) return;
+      await pauseUnlessAborted(longest * (0.5 + Math.random() / 2), until);
+      if (!until.aborted) return;
     }
-    throw new BlobStoreError(this.place, reasonOf(failure, idleMs), failure);
+    throw new BlobStoreError(this.place, reason, failure);
+  }
+
+  /** Says why {@link send} has failed, without the place. */
+  reasonFor(error: BlobStoreError): string {
+    return reasonOf(error.cause as Failure, this.limits.idleMs);
+  }
+
+  async #repeat<Out>(send: () => Promise<Out>, retries: Retries): Promise<Out> {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await send();
+      } catch (error) {
+        await this.awaitRetry(error as Failure, attempt, retries);
+      }
+    }
+  }
+
+  #attempt<In extends ServiceInputTypes, Out extends ServiceOutputTypes>(
+    clients: Clients,
+    command: Command<In, Out>,
+    abortSignal: AbortSignal,
+  ): Promise<Out> {
+    return this.#keys.use((keys) => clients.with(keys).send(command, { abortSignal }));
   }
 }
 
