@@ -1,11 +1,27 @@
 import { createHash, randomUUID } from "node:crypto";
 import { constants } from "node:fs";
-import { link, lstat, mkdir, open, readdir, rename, rm, rmdir, stat, unlink } from "node:fs/promises";
+import {
+  access,
+  link,
+  lstat,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  unlink,
+  type FileHandle,
+} from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { messageOf } from "@quorate/base";
+import { isDiskFull, messageOf } from "@quorate/base";
 import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
-import { BlobExistsError, BlobMissingError, BlobStoreError } from "./errors";
+import { absent, codeOf, isFaultOfItem } from "./directory-faults";
+import { DirectoryListing } from "./directory-listing";
+import { giveTo, isRoot, ownerFor, makeFolderFor, type Owner } from "./directory-owner";
+import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** The folder of blobs that are being written. No blob name begins with a dot. */
 const UNFINISHED = ".unfinished";
@@ -45,7 +61,11 @@ export class DirectoryBlobStore implements BlobStore {
   static async open(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const place = resolve(path);
     try {
-      await makeFolder(join(place, UNFINISHED));
+      await makeFolder(place);
+      // This shows early that the directory can't be written. Root leaves the folder to its first write, which knows the owner.
+      if (!isRoot()) await makeFolder(join(place, UNFINISHED)).catch(unlessDiskFull);
+      else if ((await lstat(join(place, UNFINISHED)).catch(absent)) === undefined)
+        await access(place, constants.W_OK);
     } catch (error) {
       throw new BlobStoreError(place, messageOf(error), error);
     }
@@ -67,10 +87,11 @@ export class DirectoryBlobStore implements BlobStore {
     checkBlobName(name);
     const path = join(this.place, name);
     const unfinished = join(this.place, UNFINISHED, `${name.split("/")[0]}~${randomUUID()}`);
-    const bytes = await this.#fill(unfinished, content);
+    const owner = await this.#withStoreError(() => ownerFor(this.place, name, UNFINISHED));
+    const bytes = await this.#fill(unfinished, content, owner);
     try {
       return await this.#withStoreError(async () => {
-        await this.#publish(name, unfinished, path);
+        await this.#publish(name, unfinished, owner);
         await syncRenamedFile(path);
         await syncDirectories(this.place, dirname(path));
         const { mtimeMs } = await lstat(path);
@@ -86,15 +107,15 @@ export class DirectoryBlobStore implements BlobStore {
 
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
-    const file = await this.#withStoreError(
-      () => open(join(this.place, name), constants.O_RDONLY | constants.O_NOFOLLOW),
-      name,
-    );
+    const fail = async (error: unknown): Promise<never> => {
+      throw await this.#errorOfRead(name, error);
+    };
+    const file = await open(join(this.place, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(fail);
     try {
       for (;;) {
-        const { bytesRead, buffer } = await this.#withStoreError(() =>
-          file.read(Buffer.allocUnsafe(READ_BYTES), 0, READ_BYTES, null),
-        );
+        const { bytesRead, buffer } = await file
+          .read(Buffer.allocUnsafe(READ_BYTES), 0, READ_BYTES, null)
+          .catch(fail);
         if (bytesRead === 0) return;
         yield buffer.subarray(0, bytesRead);
       }
@@ -103,14 +124,9 @@ export class DirectoryBlobStore implements BlobStore {
     }
   }
 
-  async *list(prefix: string): AsyncGenerator<BlobInfo> {
+  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
-    const found: string[] = [];
-    await this.#withStoreError(() => this.#walk("", prefix, found));
-    for (const name of found.toSorted()) {
-      const info = await this.#withStoreError(() => lstat(join(this.place, name)).catch(absent));
-      if (info?.isFile() === true) yield { name, bytes: info.size, modifiedAt: Math.floor(info.mtimeMs) };
-    }
+    yield* await new DirectoryListing(this.place, prefix, skipped).blobs();
   }
 
   async delete(name: string): Promise<void> {
@@ -118,7 +134,7 @@ export class DirectoryBlobStore implements BlobStore {
     const path = join(this.place, name);
     await this.#withStoreError(async () => {
       await unlink(path).catch(absent);
-      await syncDirectories(dirname(path), dirname(path)).catch(absent);
+      await syncDirectories(dirname(path), dirname(path)).catch(unlessDiskFull).catch(absent);
       await removeIfEmpty(this.place, dirname(path));
     });
   }
@@ -129,8 +145,7 @@ export class DirectoryBlobStore implements BlobStore {
       for (const path of await this.#olderThan(ageMs, UNFINISHED)) {
         const match = UNFINISHED_FILE.exec(basename(path));
         if (match === null || (match.groups!["folder"] ?? folder) !== folder) continue;
-        await rm(path, { force: true });
-        swept += 1;
+        if (await unlink(path).then(() => true, passOver)) swept += 1;
       }
       // A process that died may have left empty folders.
       for (const path of await this.#olderThan(ageMs, folder))
@@ -142,27 +157,30 @@ export class DirectoryBlobStore implements BlobStore {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /** Gives a complete file its name. @throws An error with the code `EEXIST`, if there is a file with this name. */
-  async #publish(name: string, from: string, to: string): Promise<void> {
+  async #publish(name: string, from: string, owner: Owner | undefined): Promise<void> {
+    const to = join(this.place, name);
     try {
-      return await intoFolder(dirname(to), () => this.hardLink(from, to)); // fails if the file exists, unlike `rename`
+      return await this.#intoFolder(dirname(name), owner, () => this.hardLink(from, to)); // fails if the file exists, unlike `rename`
     } catch (error) {
       if (!NO_LINKS.includes(codeOf(error))) throw error;
     }
     // Without hard links, a second file reserves the name. So nobody can create the blob between the check and `rename`.
     const reservation = join(this.place, UNFINISHED, reservationOf(name));
-    await (await open(reservation, "wx", 0o600)).close();
+    await (await createFile(reservation, owner)).close();
     try {
       if ((await lstat(to).catch(absent)) !== undefined)
         throw Object.assign(new Error("the file exists"), { code: "EEXIST" });
-      await intoFolder(dirname(to), () => rename(from, to));
+      await this.#intoFolder(dirname(name), owner, () => rename(from, to));
     } finally {
       await rm(reservation, { force: true });
     }
   }
 
   /** Errors of `content` are passed on. After any error the file is deleted. */
-  async #fill(path: string, content: AsyncIterable<Uint8Array>): Promise<number> {
-    const file = await this.#withStoreError(() => intoFolder(dirname(path), () => open(path, "wx", 0o600)));
+  async #fill(path: string, content: AsyncIterable<Uint8Array>, owner: Owner | undefined): Promise<number> {
+    const file = await this.#withStoreError(() =>
+      this.#intoFolder(UNFINISHED, owner, () => createFile(path, owner)),
+    );
     let bytes = 0;
     try {
       for await (const part of content) {
@@ -170,57 +188,68 @@ export class DirectoryBlobStore implements BlobStore {
         bytes += part.length;
       }
       await this.#withStoreError(() => file.sync());
+      await this.#withStoreError(() => file.close());
     } catch (error) {
-      await file.close();
+      // On a full share, closing fails too. The file must go all the same, or it would keep the share full.
+      await file.close().catch(() => undefined);
       await rm(path, { force: true });
       throw error;
     }
-    await this.#withStoreError(() => file.close());
     return bytes;
   }
 
-  async #walk(folder: string, prefix: string, found: string[]): Promise<void> {
-    for (const entry of (await readdir(join(this.place, folder), { withFileTypes: true }).catch(absent)) ??
-      []) {
-      const name = folder === "" ? entry.name : `${folder}/${entry.name}`;
-      if (entry.name.startsWith(".")) continue;
-      if (entry.isFile() && name.startsWith(prefix)) found.push(name);
-      const mayHold = `${name}/`.startsWith(prefix) || prefix.startsWith(`${name}/`);
-      if (entry.isDirectory() && mayHold) await this.#walk(name, prefix, found);
+  /** Creates a file in a folder. Until then the folder may be empty, so a `delete` may remove it. Then it is created again. */
+  async #intoFolder<T>(folder: string, owner: Owner | undefined, create: () => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        await (owner === undefined
+          ? makeFolder(join(this.place, folder))
+          : makeFolderFor(owner, this.place, folder));
+        return await create();
+      } catch (error) {
+        if (codeOf(error) !== "ENOENT" || attempt === CREATE_ATTEMPTS) throw error;
+      }
     }
   }
 
-  /** Paths in a folder that are older than `ageMs`. */
+  /** Paths in a folder that are older than `ageMs`, as far as they can be read. */
   async #olderThan(ageMs: number, folder: string): Promise<string[]> {
     const old: string[] = [];
-    for (const entry of (await readdir(join(this.place, folder)).catch(absent)) ?? []) {
+    for (const entry of (await readdir(join(this.place, folder)).catch(passOver)) ?? []) {
       const path = join(this.place, folder, entry);
-      const info = await lstat(path).catch(absent);
+      const info = await lstat(path).catch(passOver);
       if (info !== undefined && Date.now() - info.mtimeMs >= ageMs) old.push(path);
     }
     return old;
   }
 
-  async #withStoreError<T>(work: () => Promise<T>, name?: string): Promise<T> {
+  async #errorOfRead(name: string, error: unknown): Promise<Error> {
+    if (codeOf(error) === "ENOENT") return new BlobMissingError(name);
+    // If the directory itself can't be entered, every blob fails with the same code.
+    const isOfBlob =
+      isFaultOfItem(error) &&
+      (await stat(`${this.place}/.`).then(
+        () => true,
+        () => false,
+      ));
+    return isOfBlob
+      ? new BlobUnreadableError(this.place, name, messageOf(error), error)
+      : new BlobStoreError(this.place, messageOf(error), error);
+  }
+
+  async #withStoreError<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
-      if (name !== undefined && codeOf(error) === "ENOENT") throw new BlobMissingError(name);
       throw new BlobStoreError(this.place, messageOf(error), error);
     }
   }
 }
 
-/** Creates a file in a folder. Until then the folder may be empty, so a `delete` may remove it. Then it is created again. */
-async function intoFolder<T>(folder: string, create: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt += 1) {
-    await makeFolder(folder);
-    try {
-      return await create();
-    } catch (error) {
-      if (codeOf(error) !== "ENOENT" || attempt === CREATE_ATTEMPTS) throw error;
-    }
-  }
+async function createFile(path: string, owner: Owner | undefined): Promise<FileHandle> {
+  const file = await open(path, "wx", 0o600);
+  await giveTo(owner, file);
+  return file;
 }
 
 /** The file that reserves the name of a blob. It is named like an unfinished one, so that `sweep` deletes it after its writer died. */
@@ -253,13 +282,15 @@ async function syncDirectories(top: string, folder: string): Promise<void> {
   }
 }
 
-function absent(error: unknown): undefined {
-  if (codeOf(error) === "ENOENT") return undefined;
-  throw error;
+/** For `catch`: goes on without a file or folder that is missing or can't be used. */
+function passOver(error: unknown): undefined {
+  if (!isFaultOfItem(error)) throw error;
+  return undefined;
 }
 
-function codeOf(error: unknown): string | undefined {
-  return (error as NodeJS.ErrnoException | undefined)?.code;
+/** For `catch`: a full disk must not keep anybody from deleting blobs. */
+function unlessDiskFull(error: unknown): void {
+  if (!isDiskFull(error)) throw error;
 }
 
 /** Node says "no such file" if the disk is full or read-only. Making only the missing folder gets the system's reason. */

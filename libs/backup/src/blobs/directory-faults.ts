@@ -1,0 +1,23 @@
+import { hasErrorCode } from "@quorate/base";
+
+/** Faults of the process, the mount or the network. They say nothing about the file that met them. */
+const GENERAL_FAULTS: readonly unknown[] = [
+  ...["EMFILE", "ENFILE", "ENOMEM", "ENOBUFS", "EAGAIN", "EINTR", "EROFS", "ENODEV", "ESTALE", "ETIMEDOUT"],
+  ...["EHOSTDOWN", "EHOSTUNREACH", "ENETDOWN", "ENETUNREACH", "ENOTCONN", "ESHUTDOWN"],
+  ...["ECONNABORTED", "ECONNREFUSED", "ECONNRESET"],
+];
+
+/** True if the error may concern only one file or folder. File systems have too many codes for corruption to list those. */
+export function isFaultOfItem(error: unknown): boolean {
+  return codeOf(error) !== undefined && !hasErrorCode(error, GENERAL_FAULTS);
+}
+
+/** For `catch`: a missing file gives `undefined`. */
+export function absent(error: unknown): undefined {
+  if (codeOf(error) === "ENOENT") return undefined;
+  throw error;
+}
+
+export function codeOf(error: unknown): string | undefined {
+  return (error as NodeJS.ErrnoException | undefined)?.code;
+}

@@ -1,0 +1,80 @@
+import { constants, type Stats } from "node:fs";
+import { lstat, open, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { messageOf } from "@quorate/base";
+import { isBlobName, type BlobInfo } from "./blob-store";
+import { absent, codeOf, isFaultOfItem } from "./directory-faults";
+import { BlobStoreError, BlobUnreadableError } from "./errors";
+
+/** One listing of the blobs in a directory; see `BlobStore.list`. */
+export class DirectoryListing {
+  /** By owner, group and mode. Thousands of files have the same ones, so the system is asked about only one of them. */
+  readonly #isDenied = new Map<string, boolean>();
+
+  constructor(
+    private readonly place: string,
+    private readonly prefix: string,
+    private readonly skipped: ((folder: BlobUnreadableError) => void) | undefined,
+  ) {}
+
+  /** @throws {BlobStoreError} */
+  async blobs(): Promise<BlobInfo[]> {
+    const found: BlobInfo[] = [];
+    await this.#walk("", found);
+    return found.toSorted((one, other) => (one.name < other.name ? -1 : 1));
+  }
+
+  async #walk(folder: string, found: BlobInfo[]): Promise<void> {
+    const content = await this.#contentOf(folder).catch((error: unknown) => this.#skip(folder, error));
+    for (const blob of content?.blobs ?? []) found.push(blob);
+    for (const inner of content?.folders ?? []) await this.#walk(inner, found);
+  }
+
+  async #contentOf(folder: string): Promise<{ blobs: BlobInfo[]; folders: string[] }> {
+    const { place, prefix } = this;
+    const blobs: BlobInfo[] = [];
+    const folders: string[] = [];
+    // With the dot, a folder that may be read but not entered fails here. Otherwise each folder in it would take the blame.
+    const entries = await readdir(`${join(place, folder)}/.`, { withFileTypes: true }).catch(absent);
+    for (const entry of entries ?? []) {
+      const name = folder === "" ? entry.name : `${folder}/${entry.name}`;
+      if (!isBlobName(name)) continue;
+      if (entry.isDirectory() && (name.startsWith(prefix) || prefix.startsWith(`${name}/`)))
+        folders.push(name);
+      if (!entry.isFile() || !name.startsWith(prefix)) continue;
+      const stats = await lstat(join(place, name)).catch(absent);
+      if (stats?.isFile() !== true) continue;
+      const blob = { name, bytes: stats.size, modifiedAt: Math.floor(stats.mtimeMs) };
+      blobs.push((await this.#mayBeUnreadable(name, stats)) ? { ...blob, mayBeUnreadable: true } : blob);
+    }
+    return { blobs, folders };
+  }
+
+  #skip(folder: string, error: unknown): undefined {
+    const holdsPrefix = folder === "" || this.prefix.startsWith(`${folder}/`);
+    if (holdsPrefix || this.skipped === undefined || !isFaultOfItem(error))
+      throw new BlobStoreError(this.place, messageOf(error), error);
+    this.skipped(new BlobUnreadableError(this.place, folder, messageOf(error), error));
+    return undefined;
+  }
+
+  /** The mode alone can't say no: there are ACLs and capabilities. And on NFS, root may have no rights at all. */
+  async #mayBeUnreadable(name: string, { uid, gid, mode }: Stats): Promise<boolean> {
+    const needed = uid === process.geteuid?.() ? 0o400 : 0o044;
+    if ((mode & needed) === needed) return false;
+    const kind = `${uid}:${gid}:${mode}`;
+    const isDenied = this.#isDenied.get(kind) ?? (await isOpenDenied(join(this.place, name)));
+    if (isDenied !== undefined) this.#isDenied.set(kind, isDenied);
+    return isDenied ?? false;
+  }
+}
+
+/** Returns `undefined` if the attempt fails for another reason. `access` would answer for the real user, not the effective one. */
+async function isOpenDenied(path: string): Promise<boolean | undefined> {
+  try {
+    await (await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)).close();
+    return false;
+  } catch (error) {
+    return codeOf(error) === "EACCES" || codeOf(error) === "EPERM" ? true : undefined;
+  }
+}
