@@ -1,6 +1,6 @@
 // Kubernetes stores "k8s\0" and a protobuf message `runtime.Unknown`: the type in field 1, the object in field 2.
 // Field 1 of every object is its metadata, with the name in field 1 and the namespace in field 3.
-import { Reader, type Long } from "protobufjs/minimal";
+// The reader of protobufjs would bring its whole runtime, a fifth of the web UI's size, so this file decodes the fields itself.
 import { latin1Of } from "./latin1";
 import { plainTextOf } from "./plain-text";
 
@@ -10,6 +10,7 @@ const MAGIC = "k8s\0";
 const DEPTH_MAX = 20;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
+const VARINT_BYTES_MAX = 10;
 
 /** Returns `undefined` for other values. Fields are shown by number, because the page has no schemas. */
 export function kubernetesObjectOf(
@@ -49,24 +50,28 @@ function fieldOf(message: Uint8Array, wanted: number): Uint8Array {
 
 /** Returns `undefined` if the bytes are no message. The built-in objects of Kubernetes have only these two wire types. */
 function fieldsOf(message: Uint8Array): Field[] | undefined {
-  const reader = new Reader(message);
   const fields: Field[] = [];
-  try {
-    while (reader.pos < reader.len) {
-      const tag = reader.uint32();
-      if ((tag & 7) === VARINT) fields.push([tag >>> 3, integerText(reader.int64())]);
-      else if ((tag & 7) === LENGTH_DELIMITED) fields.push([tag >>> 3, reader.bytes()]);
-      else return undefined;
+  let at = 0;
+  /** Returns `undefined` if the number is cut off or too long. */
+  const varint = (): bigint | undefined => {
+    let value = 0n;
+    for (let count = 0; count < VARINT_BYTES_MAX && at < message.length; count += 1) {
+      const byte = message[at++]!;
+      value |= BigInt(byte & 0x7f) << BigInt(7 * count);
+      if (byte < 0x80) return value;
     }
-    return fields;
-  } catch {
     return undefined;
+  };
+  while (at < message.length) {
+    const [tag, value] = [varint(), varint()];
+    if (tag === undefined || value === undefined) return undefined;
+    const [number, type] = [Number(tag >> 3n), Number(tag & 7n)];
+    if (type === VARINT) fields.push([number, `${BigInt.asIntN(64, value)}`]);
+    else if (type === LENGTH_DELIMITED && value <= message.length - at)
+      fields.push([number, message.subarray(at, (at += Number(value)))]);
+    else return undefined;
   }
-}
-
-/** protobufjs returns a plain number where the package `long` is missing. */
-function integerText(value: Long | number): string {
-  return typeof value === "number" ? `${value}` : `${(BigInt(value.high) << 32n) | BigInt(value.low >>> 0)}`;
+  return fields;
 }
 
 function linesOf(fields: readonly Field[], depth: number): string[] {
