@@ -1,5 +1,5 @@
-import { leaderlessCopyProblem } from "./advice";
-import type { MachineFacts, MemberOverview, MemberState } from "./overview";
+import { backupLagText, backupProblems, leaderlessCopyProblem } from "./advice";
+import type { BackupFacts, MachineFacts, MemberOverview, MemberState } from "./overview";
 
 function listedAtOld(machine: Partial<MachineFacts>): MemberOverview[] {
   const state = { machine } as MemberState;
@@ -17,5 +17,75 @@ describe("a member without a leader", () => {
   it("gets no such warning at the address in the list", () => {
     const members = listedAtOld({ peerUrls: ["http://old:2380"], vacated: ["http://other:2380"] });
     expect(leaderlessCopyProblem(members)).toBeUndefined();
+  });
+});
+
+describe("backups", () => {
+  const sound: BackupFacts = {
+    target: "/backups",
+    late: false,
+    lagMs: 0,
+    last: { revision: 7, createdAt: 0, bytes: 1 },
+    lastVerification: { at: 1, hasPassed: true },
+    histories: { own: "a-1", foreign: [] },
+  };
+  const problems = (more: Partial<BackupFacts>) => backupProblems({ ...sound, ...more });
+  const texts = (more: Partial<BackupFacts>): string[] => problems(more).map(({ text }) => text);
+  const unconfirmed = "no member answers";
+
+  it("get no warning if all is well, or if the agent doesn't tell", () => {
+    expect(texts({})).toEqual([]);
+    expect(texts({ unusable: { count: 0, newest: "" } })).toEqual([]);
+    expect(texts({ lagMs: undefined, lastVerification: undefined, histories: undefined })).toEqual([]);
+  });
+
+  it.each([true, false])("get a warning at once if they are unconfirmed (continuous: %s)", (continuous) => {
+    expect(problems({ continuous, unconfirmed: "Cannot use /backups: it is full." })).toMatchObject([
+      { state: "warning", text: "they are unconfirmed: Cannot use /backups: it is full" },
+    ]);
+  });
+
+  it("aren't said to have every write while they are unconfirmed", () => {
+    expect(backupLagText({ ...sound, unconfirmed })).toBeUndefined();
+    expect(backupLagText({ ...sound, unconfirmed, lagMs: 5000 })).toBe(
+      "the writes of the last 5 s may not be backed up",
+    );
+  });
+
+  it("don't blame an earlier failure while the agent knows the present cause", () => {
+    const late = { late: true, lastFailure: { reason: "no space" } };
+    expect(texts(late)).toEqual(["the last one is too old: no space"]);
+    expect(texts({ ...late, unconfirmed })).toEqual([
+      "they are unconfirmed: no member answers",
+      "the last one is too old",
+    ]);
+  });
+
+  it("get a warning if the last verification failed", () => {
+    expect(problems({ lastVerification: { at: 1, hasPassed: false } })).toMatchObject([
+      { state: "warning", text: "the last verification failed" },
+    ]);
+  });
+
+  it.each([
+    [["b-2"], "another cluster with the same name (history b-2)"],
+    [["b-2", "c-3"], "other clusters with the same name (histories b-2, c-3)"],
+  ])("get a warning that names this cluster's history and %j", (foreign, others) => {
+    expect(problems({ histories: { own: "a-1", foreign } })).toMatchObject([
+      {
+        state: "warning",
+        text: `/backups also has backups of ${others}. This cluster's history is a-1`,
+        remedy: expect.stringMatching(/own target or prefix.*`quorate backup prune`/),
+      },
+    ]);
+  });
+
+  it.each([
+    [1, "1 backup in /backups is corrupt, incomplete or unreadable: full-1"],
+    [3, "3 backups in /backups are corrupt, incomplete or unreadable. The newest of them is full-1"],
+  ])("get a warning if %d of them can't be used", (count, text) => {
+    expect(problems({ unusable: { count, newest: "full-1" } })).toMatchObject([
+      { state: "warning", text, remedy: expect.stringContaining("`quorate backup list`") },
+    ]);
   });
 });

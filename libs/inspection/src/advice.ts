@@ -352,23 +352,84 @@ export function versionProblem(
 
 /** A continuous backup is behind if it lacks a write for so many milliseconds. The alert has the same limit. */
 const BACKUP_LAG_MS_MAX = 60_000;
+const BACKUP_STATUS_REMEDY = "See quorate backup status.";
 
-/** Says which writes a restore would lack now; `undefined` if the agent doesn't tell. */
-export function backupLagText({ lagMs }: BackupFacts): string | undefined {
+/** Says which writes a restore would lack now; `undefined` if the agent doesn't tell, or doesn't know. */
+export function backupLagText({ lagMs, unconfirmed }: BackupFacts): string | undefined {
   if (lagMs === undefined) return undefined;
-  return lagMs === 0
-    ? "every write is backed up"
-    : `the oldest write that isn't backed up is ${durationText(Math.ceil(lagMs / 1000))} old`;
+  if (lagMs === 0) return unconfirmed === undefined ? "every write is backed up" : undefined;
+  const age = durationText(Math.ceil(lagMs / 1000));
+  return unconfirmed === undefined
+    ? `the oldest write that isn't backed up is ${age} old`
+    : `the writes of the last ${age} may not be backed up`;
 }
 
+/** Says why the agent has no evidence for its backups, without a full stop; `undefined` if it has evidence. */
+export function unconfirmedText({ unconfirmed }: BackupFacts): string | undefined {
+  return unconfirmed?.replace(/\.$/, "");
+}
+
+/** Returns all warnings about backups. Those that put a restore in doubt come first. */
+export function backupProblems(facts: BackupFacts): Problem[] {
+  return [
+    unconfirmedProblem,
+    backupProblem,
+    verificationProblem,
+    foreignBackupsProblem,
+    unusableBackupsProblem,
+  ].flatMap((rule) => rule(facts) ?? []);
+}
+
+function backupWarning(text: string, remedy: string): Problem {
+  return { subject: "backups", state: "warning", text, remedy };
+}
+
+function unconfirmedProblem(facts: BackupFacts): Problem | undefined {
+  const why = unconfirmedText(facts);
+  if (why === undefined) return undefined;
+  return backupWarning(`they are unconfirmed: ${why}`, `A restore may lose writes. ${BACKUP_STATUS_REMEDY}`);
+}
+
+/** Judges only whether backups are missing, late or behind. {@link backupProblems} has all rules. */
 export function backupProblem(facts: BackupFacts): Problem | undefined {
-  const { late, last, lastFailure, continuous, lagMs = 0 } = facts;
+  const { late, last, lastFailure, continuous, lagMs = 0, unconfirmed } = facts;
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
   if (!late && !isBehind && last !== undefined) return undefined;
-  const why = lastFailure === undefined ? "" : `: ${lastFailure.reason}`;
+  // The last failure may be long over, whereas `unconfirmed` is the present cause and has a warning of its own.
+  const why = lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
   const what = isBehind
     ? backupLagText(facts)
     : `the last one is ${last === undefined ? "missing" : "too old"}`;
-  const text = `${what}${why}`;
-  return { subject: "backups", state: "warning", text, remedy: "See quorate backup status." };
+  return backupWarning(`${what}${why}`, BACKUP_STATUS_REMEDY);
+}
+
+function verificationProblem({ lastVerification }: BackupFacts): Problem | undefined {
+  if (lastVerification === undefined || lastVerification.hasPassed) return undefined;
+  return backupWarning(
+    "the last verification failed",
+    "The agent's log says why. Run `quorate backup now --full`. This warning stays until a verification passes.",
+  );
+}
+
+function foreignBackupsProblem({ target, histories }: BackupFacts): Problem | undefined {
+  if (histories === undefined || histories.foreign.length === 0) return undefined;
+  const { own, foreign } = histories;
+  const [others, noun] =
+    foreign.length === 1 ? ["another cluster", "history"] : ["other clusters", "histories"];
+  return backupWarning(
+    `${target} also has backups of ${others} with the same name (${noun} ${foreign.join(", ")}). This cluster's history is ${own}`,
+    "Give each cluster its own target or prefix. If nobody needs the other backups, remove them with `quorate backup prune`.",
+  );
+}
+
+function unusableBackupsProblem({ target, unusable }: BackupFacts): Problem | undefined {
+  if (unusable === undefined || unusable.count === 0) return undefined;
+  const { count, newest } = unusable;
+  const faults = "corrupt, incomplete or unreadable";
+  return backupWarning(
+    count === 1
+      ? `1 backup in ${target} is ${faults}: ${newest}`
+      : `${count} backups in ${target} are ${faults}. The newest of them is ${newest}`,
+    "A restore that depends on such a backup fails. `quorate backup list` says what is wrong with each.",
+  );
 }

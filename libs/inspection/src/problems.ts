@@ -3,7 +3,7 @@ import {
   absenceProblem,
   addressProblem,
   alarmProblem,
-  backupProblem,
+  backupProblems,
   healingProblem,
   keptWritesProblem,
   lagProblem,
@@ -109,7 +109,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     versionProblem(members),
     ...fullQuotaProblems(details?.quotas ?? []),
     ...queueProblems(details?.queues ?? []),
-    details?.backups && backupProblem(details.backups),
+    ...(details?.backups ? backupProblems(details.backups) : []),
   ]
     .filter((problem) => problem !== undefined)
     .sort((a, b) => Number(isSplitBrain(b)) - Number(isSplitBrain(a)) || errorsFirst(a, b));

@@ -1,6 +1,13 @@
 import type { AgentStatus } from "@quorate/backup-agent";
 import type { MemberStatus } from "@quorate/client";
-import { problemsOf, verdictOf, type MemberOverview, type Overview } from "@quorate/inspection";
+import {
+  problemsOf,
+  verdictOf,
+  type BackupFacts,
+  type MemberOverview,
+  type Overview,
+  type OverviewDetails,
+} from "@quorate/inspection";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
 
 const GIB = 2 ** 30;
@@ -267,5 +274,52 @@ describe("quorate doctor", () => {
     expect(troubles({ backups: { ...agent, lagMs: 90_000 } })).toEqual([
       "warning backups: the oldest write that isn't backed up is 90 s old",
     ]);
+  });
+});
+
+describe.each<[string, (backups: BackupFacts) => ClusterFacts]>([
+  ["the agent's answer", (backups) => ({ ...sound, backups })],
+  [
+    "the overview",
+    (backups) => {
+      const details = { gateways: [], backups } as Partial<OverviewDetails> as OverviewDetails;
+      return { ...withOverview([{}, {}, {}], { details }), backups };
+    },
+  ],
+])("quorate doctor on the backups in %s", (_source, factsWith) => {
+  const last = { revision: 7, createdAt: 0, bytes: 1 };
+  const findings = (more: Partial<BackupFacts>): string[] =>
+    diagnose(factsWith({ target: "/backups", late: false, last, lagMs: 0, ...more }))
+      .filter(({ subject }) => subject === "backups")
+      .map(({ state, text }) => `${state}: ${text}`);
+
+  it("finds nothing wrong with an agent that tells of no verification and no histories", () => {
+    expect(findings({})).toEqual(["ok: the last one has revision 7, and every write is backed up"]);
+  });
+
+  it("doesn't call unconfirmed backups ok", () => {
+    expect(findings({ unconfirmed: "no member answers" })).toEqual([
+      "warning: they are unconfirmed: no member answers",
+    ]);
+  });
+
+  it("gives each warning once", () => {
+    expect(
+      findings({
+        unconfirmed: "no member answers",
+        late: true,
+        lastVerification: { at: 1, hasPassed: false },
+        histories: { own: "a-1", foreign: ["b-2"] },
+        unusable: { count: 1, newest: "full-1" },
+      }),
+    ).toEqual(
+      [
+        /^warning.*unconfirmed/,
+        /^warning.*too old/,
+        /^warning.*verification/,
+        /^warning.*b-2/,
+        /^warning.*full-1/,
+      ].map((text): unknown => expect.stringMatching(text)),
+    );
   });
 });

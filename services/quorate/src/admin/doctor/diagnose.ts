@@ -2,7 +2,7 @@ import { hexId, maxOf } from "@quorate/base";
 import type { Alarm, Member, MemberStatus } from "@quorate/client";
 import {
   backupLagText,
-  backupProblem,
+  backupProblems,
   FAULT_TOLERANCE,
   faultToleranceOf,
   isUp,
@@ -248,8 +248,9 @@ function backupFindings({ overview, backups, isOfKubernetes }: ClusterFacts): Fi
         remedy: "Without backups, a mistake or the loss of all disks can't be undone.",
       }),
     ];
-  // `problemsOf` has judged the backups of an overview.
-  const problem = overview?.details?.backups ? undefined : backupProblem(backups);
+  const problems = backupProblems(backups);
+  // `problemsOf` has listed the problems of an overview.
+  if (problems.length > 0) return overview?.details?.backups ? [] : problems;
   const texts = [`the last one has revision ${backups.last?.revision}`, backupLagText(backups) ?? []].flat();
-  return [problem ?? ok("backups", texts.join(", and "))];
+  return [ok("backups", texts.join(", and "))];
 }
