@@ -1,3 +1,4 @@
+import type { BackupFacts, Overview } from "@quorate/inspection";
 import { release, stallSyncs } from "../harness/disk-faults";
 import { etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
@@ -219,6 +220,31 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.press("Cancel");
     await tab.press("Delete");
     await tab.sees("Value", "This key doesn't exist");
+  });
+
+  it("show why backups are unconfirmed, and a failed verification", async () => {
+    await tab.page.route("**/overview", async (route) => {
+      const { json } = (await (await route.fetch()).json()) as { json: string };
+      const overview = JSON.parse(json) as Overview;
+      const backups: BackupFacts = {
+        ...{ target: "/backups", late: false, lagMs: 0, unconfirmed: "no member answers" },
+        last: { revision: 7, createdAt: overview.time - 300_000, bytes: 1 },
+        lastVerification: { at: overview.time - 600_000, hasPassed: false },
+      };
+      const staged = { ...overview, details: { ...overview.details, backups } };
+      await route.fulfill({ json: { json: JSON.stringify(staged) } });
+    });
+    try {
+      await tab.go("Storage");
+      await tab.sees("Backups", /unconfirmed: no member answers\..* 5 minutes old.* failed 10 minutes ago/);
+      await tab.go("Cluster");
+      await tab.sees(
+        "Needs attention",
+        /backups: they are unconfirmed.* backups: the last verification failed/,
+      );
+    } finally {
+      await tab.page.unrouteAll({ behavior: "wait" });
+    }
   });
 
   it("show the last backup, and bring back from it what the history has lost", async () => {

@@ -1,6 +1,5 @@
 import {
   alarmProblem,
-  backupLagText,
   durationText,
   growthText,
   historyText,
@@ -24,6 +23,7 @@ import { useLoaded } from "../loading";
 import { Advice, Command } from "../parts/command";
 import { Card, Failure, Table } from "../parts/layout";
 import { linkTo } from "../place";
+import { backupLines, type BackupLine } from "../values/backup-lines";
 
 /** Measuring costs a member more than anything else on the page. */
 const PREFIXES_EVERY_MS = 60_000;
@@ -37,9 +37,11 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
       <div class="columns">
         <Space overview={overview} />
         <Card title="Backups">
-          <p>
-            <Advice text={backupText(overview)} />
-          </p>
+          {backupCard(overview).map(({ text, isFailure }) => (
+            <p class={isFailure === true ? "failure" : undefined}>
+              <Advice text={text} />
+            </p>
+          ))}
         </Card>
       </div>
       {overview.details?.queues && (
@@ -99,20 +101,11 @@ function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
   );
 }
 
-function backupText({ details, time }: Overview): string {
-  if (details === undefined) return "Only users with the role root may see the backups.";
+function backupCard({ details, time }: Overview): BackupLine[] {
+  if (details === undefined) return [{ text: "Only users with the role root may see the backups." }];
   if (details.backups === undefined)
-    return "No backup agent runs. Start one: quorate backup agent --target DIRECTORY.";
-  const { last, target, late, lastFailure, continuous } = details.backups;
-  const lag = backupLagText(details.backups);
-  const age = durationText(Math.max(0, time - (last?.createdAt ?? 0)) / 1000);
-  return [
-    last ? `The last backup is ${age} old, and has revision ${last.revision}.` : "There is no backup yet.",
-    lag ? `${lag[0]!.toUpperCase()}${lag.slice(1)}.` : "",
-    `${continuous === true ? "Continuous backups" : "Backups"} go to ${target}.`,
-    late ? "The next one is late." : "",
-    lastFailure ? `The last failure: ${lastFailure.reason}.` : "",
-  ].join(" ");
+    return [{ text: "No backup agent runs. Start one: quorate backup agent --target DIRECTORY." }];
+  return backupLines(details.backups, time);
 }
 
 function Prefixes(): VNode {
