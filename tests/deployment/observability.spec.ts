@@ -20,7 +20,7 @@ const folder = join(COMPOSE_FOLDER, "observability");
 const read = (name: string): string => readFileSync(join(folder, name), "utf8");
 /** Words of PromQL, and labels used here. */
 const OTHER_WORDS =
-  /^(sum|topk|and|or|unless|on|label_replace|vector|time|clamp_max|max|min|by|rate|increase|histogram_quantile|up|le|job|instance|kind|service|method|server_id|alarm_type|grpc_\w+_?|service_name|span_name|\d+\w*)$/;
+  /^(sum|topk|and|or|unless|on|label_replace|vector|time|clamp_max|max|max_over_time|min|by|rate|increase|histogram_quantile|up|le|job|instance|kind|service|method|server_id|alarm_type|grpc_\w+_?|service_name|span_name|\d+\w*)$/;
 
 /** Names of metrics in a PromQL expression. */
 function metricsOf(expression: string): string[] {

@@ -193,6 +193,24 @@ groups:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupbehind"
           summary: The continuous backup lags, so the RPO is more than a minute.
           description: "A restore would lose the newest writes. `quorate backup status` says why."
+      - alert: QuorateBackupUnconfirmed
+        # A reason counts for five more minutes while backups stay unconfirmed. Otherwise changing reasons would restart the wait forever.
+        # An agent without a broker counts only if no active agent is confirmed.
+        expr: >-
+          max by (reason) (max_over_time(quorate_backup_unconfirmed[5m])) == 1
+          and on () max(quorate_backup_unconfirmed) == 1
+          unless on () (quorate_backup_active == 1 unless on (instance) quorate_backup_unconfirmed == 1)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratebackupunconfirmed"
+          summary: "Backups are unconfirmed ({{ $labels.reason }}), so a restore may lose writes."
+          description: >-
+            {{ if eq $labels.reason "no-member" }}No member answers the agent.
+            {{- else if eq $labels.reason "no-leader" }}No member that answers the agent has a leader.
+            {{- else if eq $labels.reason "chain" }}The newest backup, or one that it depends on, can't be used.
+            {{- else }}The agent can't use its target.{{ end }}
+            `quorate backup status` has the details.
       - alert: QuorateBackupWithoutAgent
         expr: sum(quorate_backup_active) == 0
         for: 10m
