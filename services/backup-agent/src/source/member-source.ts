@@ -61,9 +61,8 @@ export class MemberSource {
     after?: ContinuedEnd,
     sinceIndex?: number,
   ): Promise<MemberReading> {
-    // Revision 1 has no events, and 0 would ask for everything.
-    const overlap = after?.endDigest !== undefined && after.revision > 1 ? 1 : 0;
-    const wanted = { since: (after?.revision ?? 0) - overlap, sinceIndex };
+    // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for everything.
+    const wanted = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
     const { member, chunks } = await translated(this.#states.open(statuses, wanted, appliedIndex));
     return await MemberReading.begin(chunks, member, after);
   }
