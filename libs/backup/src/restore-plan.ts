@@ -77,7 +77,7 @@ export function planRestore(contents: Contents, wish: RestoreWish): RestorePlan 
   const point = pointIn(contents, scope, target);
   const wanted = { point, history: makerOf(histories, point) };
   if (!head.predecessors.has(wanted.history)) refuseRivals(wanted.history);
-  const plan = withoutSpoiled(contents, wanted);
+  const plan = withoutSpoiled(contents, wanted, target !== "newest" && "revision" in target);
   const hidden = unreadAfter(contents, head, plan.point, target);
   if (hidden === undefined) return plan;
   throw new PointUnavailableError(`A later state may need backup ${hidden}, which can't be read`, plan);
@@ -164,8 +164,12 @@ function makerOf(histories: readonly History<Manifest>[], { chain }: RestorePoin
   return histories.find(({ made }) => made.includes(chain.at(-1)!))!;
 }
 
-/** Another chain may lead to the same state. The id stays, because members that are restored on other machines must agree on it. */
-function withoutSpoiled(contents: Contents, wanted: RestorePlan): RestorePlan {
+/**
+ * Another chain may lead to the same state. The id then stays, because members that are restored on other machines must agree on it.
+ *
+ * @param isByRevision The keys of that revision suffice, with the users and leases of a later backup.
+ */
+function withoutSpoiled(contents: Contents, wanted: RestorePlan, isByRevision = false): RestorePlan {
   const { point, history } = wanted;
   const spoiled = spoiledIn(contents);
   const bad = point.chain.find(({ id }) => spoiled.has(id));
@@ -185,6 +189,8 @@ function withoutSpoiled(contents: Contents, wanted: RestorePlan): RestorePlan {
     const other = unlessMissing(attempt);
     if (other?.index === point.index) return { history, point: { ...point, chain: other.chain } };
   }
+  const later = isByRevision && unlessMissing(() => chainTo(sound, { revision: point.revision }));
+  if (later) return { history, point: later };
   const scope = [history, ...contents.histories.toReversed()];
   throw new PointUnavailableError(
     `Revision ${point.revision} can't be restored, because backup ${bad.id} can't be used`,

@@ -13,6 +13,14 @@ export interface BackupSummary {
   readonly encrypted: boolean;
 }
 
+export const DOUBT_REASONS = ["no-member", "no-leader", "chain", "target"] as const;
+
+/** Why the cluster doesn't count as backed up. */
+export interface Doubt {
+  readonly reason: (typeof DOUBT_REASONS)[number];
+  readonly text: string;
+}
+
 interface Agent {
   readonly id: string;
   readonly name: string;

@@ -11,7 +11,7 @@ import { contained, processFacts, type Logger, type MetricRegistry, type Tracer 
 import type { Transport } from "@quorate/transport";
 import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";
-import { BackupEvidence, type Doubt } from "./actors/backup-evidence";
+import { BackupEvidence } from "./actors/backup-evidence";
 import { BackupHealth, type BackupHealthDependencies } from "./actors/backup-health";
 import { BackupScheduler } from "./actors/backup-scheduler";
 import { BackupRun } from "./actors/backup-run";
@@ -27,7 +27,7 @@ import { Verification } from "./actors/verification";
 
 import { AgentServer } from "./agent-server";
 import { AgentMetrics, type AgentGauges } from "./agent-metrics";
-import { summaryOf, type AgentStatus } from "./agent-status";
+import { summaryOf, type AgentStatus, type Doubt } from "./agent-status";
 import { BackupEvents } from "./backup-events";
 import { MemberSource } from "./source/member-source";
 import { SourceError, type ClusterView } from "./source/backup-source";

@@ -244,7 +244,7 @@ describe("a continuous backup", () => {
     await bed.write(130);
     expect(chainTo(await bed.manifests(), "newest").chain[0]!.revision).toBeGreaterThanOrEqual(60);
     expect((await bed.fulls()).length).toBe(2);
-    expect(bed.timeline.filter((text) => /damaged|missing/.test(text))).toHaveLength(1);
+    expect(bed.timeline.filter((text) => text.includes("has a gap"))).toHaveLength(1);
   });
 
   it("finds out within a minute that its target was emptied, also in an idle cluster", async () => {

@@ -81,6 +81,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     "quorate backup agent --target s3://backups/prod --full-schedule @daily",
   ],
   "backup list": ["quorate backup list --from ./backups"],
+  "backup prune": ["quorate backup prune --from ./backups --keep-daily 7 --keep-monthly 3 --dry-run"],
   "backup verify": ["quorate backup verify --from ./backups"],
   recover: [
     "quorate recover --dry-run",

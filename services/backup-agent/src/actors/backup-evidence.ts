@@ -7,16 +7,9 @@
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { isSameCluster } from "@quorate/lifecycle";
+import type { Doubt } from "../agent-status";
 import type { ClusterView } from "../source/backup-source";
 import type { WallClock } from "../wall-clock";
-
-export const DOUBT_REASONS = ["no-member", "no-leader", "chain", "target"] as const;
-
-/** Why the cluster doesn't count as backed up. */
-export interface Doubt {
-  readonly reason: (typeof DOUBT_REASONS)[number];
-  readonly text: string;
-}
 
 export interface BackupEvidenceDependencies {
   readonly catalog: BackupCatalog;

@@ -21,7 +21,7 @@ import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
 import { BrokerConnection } from "./broker-connection";
 import { renderBackups, renderStatus, summaryText } from "./backup-output";
-import { historyTable } from "./history-output";
+import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
 import { explained, isExpected, storeCommand, withRepository, type StoreFlags } from "./target-access";
 

@@ -3,6 +3,7 @@ import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
 import { durationText, sizeText } from "@quorate/inspection";
 import { jsonLine, table, type JsonObject } from "../../output/output-format";
+import { secondText } from "../restore/point-notes";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -39,7 +40,7 @@ export function renderBackups(
       manifest.id,
       manifest.kind,
       String(manifest.revision),
-      timeText(manifest.createdAt),
+      secondText(manifest.createdAt),
       ageText(now - manifest.createdAt),
       sizeText(manifest.data.bytes),
       manifest.kind === "full" ? String(manifest.keys) : "-",
@@ -55,11 +56,11 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
   const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next, lagMs } = status;
   const { unconfirmed, lastVerification: verified, histories, unusable } = status;
   const when = (time: number | undefined): string =>
-    time === undefined ? "never" : `${timeText(time)} (${ageText(now - time)})`;
+    time === undefined ? "never" : `${secondText(time)} (${ageText(now - time)})`;
   return table(
     ["FIELD", "VALUE"],
     [
-      ["active agent", `${active.name} ${active.id} since ${timeText(active.startedAt)}`],
+      ["active agent", `${active.name} ${active.id} since ${secondText(active.startedAt)}`],
       ["standby", standby.map(({ name, id }) => `${name} ${id}`).join(", ") || "none"],
       ["target", target],
       ["running", running ?? "nothing"],
@@ -77,7 +78,7 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
       ["last backup", last === undefined ? "none" : summaryText(last)],
       [
         "last failure",
-        lastFailure === undefined ? "none" : `${timeText(lastFailure.at)}: ${lastFailure.reason}`,
+        lastFailure === undefined ? "none" : `${secondText(lastFailure.at)}: ${lastFailure.reason}`,
       ],
       ...(verified === undefined
         ? []
@@ -111,10 +112,6 @@ function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined):
     hashKv: hashKv?.hash,
     pieces: manifest.stream?.pieces,
   };
-}
-
-export function timeText(time: number): string {
-  return new Date(time).toISOString().replace(/\.\d+/, "");
 }
 
 function ageText(ms: number): string {

@@ -17,8 +17,8 @@ import { jsonLine, textLine, wantsJson } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { confirm } from "../recover/confirm";
-import { timeText } from "./backup-output";
-import { historyTable } from "./history-output";
+import { secondText } from "../restore/point-notes";
+import { historyTable } from "../restore/history-table";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
 
 type Contents = Awaited<ReturnType<BackupRepository["list"]>>;
@@ -147,7 +147,7 @@ function planText({ histories }: Contents, planned: readonly Manifest[]): string
   const lines = histories.flatMap(({ id, made }) => {
     const gone = made.filter((backup) => removed.has(backup));
     if (gone.length === 0) return [];
-    const span = `${timeText(gone[0]!.createdAt)} to ${timeText(gone.at(-1)!.createdAt)}`;
+    const span = `${secondText(gone[0]!.createdAt)} to ${secondText(gone.at(-1)!.createdAt)}`;
     const head = `Of the history ${id}, remove ${amountText(gone)} from ${span}, and keep ${made.length - gone.length}:`;
     return [head, ...gone.map((backup) => `  ${backup.id}`)];
   });

@@ -1,6 +1,6 @@
 import type { History, Manifest } from "@quorate/backup";
 import { hexId } from "@quorate/base";
-import { historyTable, keysOf } from "../backup/history-output";
+import { historyTable, keysOf } from "./history-table";
 
 /**
  * Says which of several histories is read, and lists them if any is unrelated to it.

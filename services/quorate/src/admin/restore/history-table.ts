@@ -1,14 +1,14 @@
 import { lastTimeOf, type History, type Manifest } from "@quorate/backup";
 import { textOf } from "@quorate/base";
 import { table } from "../../output/output-format";
-import { timeText } from "./backup-output";
+import { secondText } from "./point-notes";
 
 /** A table by which a person can tell the histories of one name apart. It has no line break at its end. */
 export function historyTable(histories: readonly History<Manifest>[]): string {
   const rows = histories.map((history) => [
     history.id,
-    timeText(history.branch.since),
-    timeText(lastTimeOf(history)),
+    secondText(history.branch.since),
+    secondText(lastTimeOf(history)),
     String(history.made.at(-1)!.revision),
     String(keysOf(history) ?? "-"),
     String(history.made.length),

@@ -91,3 +91,8 @@ export function jumpNotes(manifests: readonly Manifest[]): string[] {
 export function timeText(time: number): string {
   return new Date(time).toISOString();
 }
+
+/** For tables, which need no milliseconds. */
+export function secondText(time: number): string {
+  return timeText(time).replace(/\.\d+/, "");
+}

@@ -83,17 +83,18 @@ async function restore(given: RestoreFlags): Promise<void> {
   checkTarget(given.dataDir);
   await using opened = await openRestorePoint(given);
   keepMemoryLimit(MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data);
-  const { repository, point, clusterOf, histories } = opened;
+  const { repository, clusterOf, histories } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
-  const flags =
-    given.sameMembers === true
-      ? withMembers(given, await opened.read((plan) => formerMembers(readEnd(repository, plan.point))))
-      : given;
-  const layout = layoutOf(flags, (cluster, id) =>
-    cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
-  );
   await opened.read(async (plan, state) => {
-    const total = plan.point.chain.reduce((sum, { rows }) => sum + rows, 0);
+    const { point } = plan;
+    const flags =
+      given.sameMembers === true
+        ? withMembers(given, await formerMembers(readEnd(repository, point)))
+        : given;
+    const layout = layoutOf(flags, (cluster, id) =>
+      cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
+    );
+    const total = point.chain.reduce((sum, { rows }) => sum + rows, 0);
     const progress = new ProgressLine(process.stderr, "rows");
     let shown = 0;
     const restored = await fillDirectory(flags.dataDir, async (directory) => {

@@ -17,7 +17,7 @@ import {
 } from "@quorate/backup";
 import type { RestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { historyTable } from "../backup/history-output";
+import { historyTable } from "./history-table";
 import { historyNotes } from "./history-notes";
 import { notesOn, timeText } from "./point-notes";
 import { selectionOf, type BackupChoice } from "./restore-flags";

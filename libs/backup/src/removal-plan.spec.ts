@@ -1,0 +1,60 @@
+import { backupsOf, minutes, targetOf } from "../testing/sample-histories";
+import type { Manifest } from "./manifest";
+import { planDiscard, planExpiry } from "./removal-plan";
+
+const revisions = (backups: readonly Manifest[]): number[] => backups.map(({ revision }) => revision);
+
+/** What the agent of a history removes with `--keep-last 1`. */
+function expired(id: string, ...contents: Parameters<typeof targetOf>): number[] {
+  const target = targetOf(...contents);
+  const policy = { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+  return revisions(
+    planExpiry(
+      target,
+      target.histories.find((one) => one.id === id)!,
+      policy,
+      minutes(100),
+    ),
+  );
+}
+
+const A = { clusterId: 0xan };
+const ofA = backupsOf(A);
+const [oldest, old, full] = [ofA(5, -5), ofA(10, 0), ofA(20, 5)];
+const next = ofA(30, 10, full);
+const all = [oldest, old, full, next];
+const back = backupsOf(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 20, revision: 20 }] });
+
+describe("an agent", () => {
+  it("removes nothing of another cluster, however busy its own is", () => {
+    const ofB = backupsOf({ clusterId: 0xbn });
+    expect(expired("b", [...all, ofB(800, 20), ofB(900, 30)])).toEqual([800]);
+  });
+
+  it("removes what it shares with an abandoned branch, unless that branch needs it", () => {
+    expect(expired("a-r1", [...all, back(22, 20), back(40, 30)])).toEqual([5, 10, 22]);
+  });
+
+  it("leaves the source of a restore its last chain, and all of its backups if it lives on", () => {
+    const restored = backupsOf({ clusterId: 0xcn, origin: { ...A, index: 30, revision: 30 } })(31, 20);
+    expect(expired("c", [...all, restored])).toEqual([5, 10]);
+    expect(expired("c", [...all, restored, ofA(40, 30)])).toEqual([]);
+  });
+
+  it("keeps the last chain that can be restored, and what an unreadable backup may lead to", () => {
+    expect(expired("a", all)).toEqual([5, 10]);
+    expect(expired("a", all, [full])).toEqual([5]);
+    expect(expired("a", all, [], [full])).toEqual([5]);
+  });
+
+  it("keeps a backup without a lineage that may be a namesake's", () => {
+    const [first, second] = [backupsOf({ ...A, mark: 1 }), backupsOf({ ...A, mark: 2 })];
+    const bare = { ...second(2, 1), lineage: undefined, branch: undefined };
+    expect(expired("a-1", [first(10, 0), bare, second(3, 2), first(20, 5)])).toEqual([10]);
+  });
+});
+
+it("a history that a person gives up leaves what another one inherits", () => {
+  const target = targetOf([...all, back(22, 20)]);
+  expect(revisions(planDiscard(target, [target.histories[0]!]))).toEqual([30]);
+});

@@ -1,0 +1,45 @@
+import type { Lineage } from "@quorate/lifecycle";
+import { BackupDamagedError, BackupUnreadableError } from "../src/errors";
+import { historiesOf } from "../src/histories";
+import type { Branch } from "../src/lineage";
+import type { Manifest } from "../src/manifest";
+import { manifestOf, NOON } from "./sample-backups";
+
+export const minutes = (count: number): number => NOON + count * 60_000;
+
+/** Makes the backups of one branch of a cluster. Each has only its own revision, and a log index that equals it. */
+export function backupsOf(
+  lineage: Partial<Lineage> & Pick<Lineage, "clusterId">,
+  branch: Partial<Branch> = {},
+) {
+  let since = branch.since;
+  return (revision: number, minute: number, on?: Manifest): Manifest => {
+    const [{ clusterId, mark = 0 }, createdAt] = [lineage, minutes(minute)];
+    const random = `${clusterId.toString(16)}${mark}${branch.rollbacks ?? 0}`.padStart(8, "0");
+    const state = { revision, appliedIndex: revision, compactRevision: on?.revision ?? revision };
+    return {
+      ...manifestOf({ ...state, createdAt, clusterId, random, ...(on && { on }) }),
+      lineage: { ancestors: [], ...lineage },
+      branch: { rollbacks: 0, forks: [], ...branch, since: (since ??= createdAt) },
+    };
+  };
+}
+
+/** @param lost Their data are missing. @param unread Their manifests can't be read. */
+export function targetOf(
+  all: readonly Manifest[],
+  lost: readonly Manifest[] = [],
+  unread: readonly Manifest[] = [],
+) {
+  return {
+    histories: historiesOf(all.filter((one) => !unread.includes(one))),
+    problems: [
+      ...lost.map((manifest) => ({
+        id: manifest.id,
+        error: new BackupDamagedError(manifest.id, "lost"),
+        manifest,
+      })),
+      ...unread.map(({ id }) => ({ id, error: new BackupUnreadableError(id, "denied") })),
+    ],
+  };
+}
