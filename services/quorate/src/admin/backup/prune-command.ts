@@ -16,7 +16,7 @@ import type { Command } from "commander";
 import { jsonLine, textLine, wantsJson } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { confirm } from "../recover/confirm";
+import { confirm } from "../../terminal/confirm";
 import { secondText } from "../restore/point-notes";
 import { historyTable } from "../restore/history-table";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";

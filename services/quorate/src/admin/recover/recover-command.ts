@@ -33,7 +33,7 @@ import { countOf } from "../restore/restore-flags";
 import { timeText } from "../restore/point-notes";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import type { OpenRestorePoint } from "../restore/restore-point";
-import { confirm } from "./confirm";
+import { confirm } from "../../terminal/confirm";
 import { findBackups, type BackupFlags } from "./find-backups";
 import { finishRecovery, hasUnfinished, unchanged, type Expected } from "./finish-recovery";
 import {

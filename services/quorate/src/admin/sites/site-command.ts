@@ -5,7 +5,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLines } from "../../output/output-format";
 import { CommandError } from "../../terminal/command-error";
-import { confirm } from "../recover/confirm";
+import { confirm } from "../../terminal/confirm";
 
 interface SiteFlags extends OutputFlags {
   readonly dryRun?: boolean;

@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline";
-import { CommandError } from "../../terminal/command-error";
+import { CommandError } from "./command-error";
 
 /** @throws {CommandError} The answer is not yes, or there is no terminal to give one. */
 export async function confirm(question: string): Promise<void> {
