@@ -96,6 +96,27 @@ describe("a member with --nats-clients and a memory limit", () => {
   );
 
   it(
+    "tells no client that its secret is wrong because the broker reloads during its login",
+    async () => {
+      const socket = connect(Number(new URL(cluster.planOf("m1").natsUrl).port), "127.0.0.1");
+      sockets.push(socket);
+      let received = "";
+      socket.on("data", (chunk: Buffer) => (received += chunk.toString()));
+      const closed = once(socket, "close");
+      await once(socket, "data");
+      // This client never sends its login. It must not keep the new application out either.
+      await admit("kept,rotated,added");
+      await closed;
+      expect(received).not.toContain("Authorization Violation");
+      await using added = await eventually("the new application to get in", WITHIN, () =>
+        login(secretOf("added")),
+      );
+      await added.connection.rtt();
+    },
+    WITHIN_MS,
+  );
+
+  it(
     "stays within the limit while subscribers with a secret stall, and serves one that reads",
     async () => {
       const puts = 100;

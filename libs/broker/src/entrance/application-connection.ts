@@ -53,6 +53,8 @@ export interface ApplicationConnectionDependencies extends UploadLimits {
   readonly unread: UnreadMessages;
   /** Gets each further INFO line of the broker. */
   readonly informed?: (line: string) => void;
+  /** Called at the broker's first pong, which shows that it has accepted the login. */
+  readonly accepted?: () => void;
   /** Gets an exception that has ended the connection. */
   readonly metBug: (error: unknown) => void;
 }
@@ -108,6 +110,7 @@ export class ApplicationConnection {
   #message: Message | undefined;
   #requests = 0;
   #unansweredPings = 0;
+  #isAccepted = false;
   /** True if the broker may not have passed on the login, or the last subscription or request that it got. */
   #isBrokerBehind = true;
   #signOfLifeAt: number;
@@ -243,7 +246,7 @@ export class ApplicationConnection {
   }
 
   #brokerLine(text: string): number {
-    if (text === PONG) this.#unansweredPings -= 1;
+    if (text === PONG) this.#brokerPonged();
     else if (text.startsWith("INFO ")) this.dependencies.informed?.(text);
     // While the client's message waits here, its pong is stuck behind that message. The broker gets only whole messages, so ours always fits.
     if (text === PING && (this.#pongs.isClientAlive() || this.#upload.isWaiting))
@@ -258,6 +261,13 @@ export class ApplicationConnection {
     this.#toClient.pass(text);
     const bytes = MESSAGE_LINE.exec(text)?.[1];
     return bytes === undefined ? 0 : Number(bytes) + LINE_END.length;
+  }
+
+  #brokerPonged(): void {
+    this.#unansweredPings -= 1;
+    if (this.#isAccepted) return;
+    this.#isAccepted = true;
+    this.dependencies.accepted?.();
   }
 
   #clientPayload(bytes: Buffer, isLast: boolean): void {

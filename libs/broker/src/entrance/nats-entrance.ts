@@ -25,6 +25,7 @@ import { reachableUrls } from "./default-host";
 import { GatewayLink } from "./gateway-link";
 import type { InboxGuardOptions } from "./inbox-guard";
 import { LameDuck } from "./lame-duck";
+import { LoginGate, type Login } from "./login-gate";
 import { UnreadMessages } from "./unread-messages";
 
 export interface NatsEntranceOptions extends InboxGuardOptions {
@@ -40,6 +41,15 @@ export interface NatsEntranceOptions extends InboxGuardOptions {
   readonly inboxes?: ApplicationInboxes;
 }
 
+/** A client that hasn't logged in yet. */
+interface Arrival {
+  readonly broker: Socket;
+  /** Called when the client's login is passed on to the broker. */
+  readonly sent: () => void;
+  /** Called when the broker has accepted it. */
+  readonly accepted: () => void;
+}
+
 /** The first lines of both sides are longer in no client or broker. A login with a JWT has some KiB. */
 const LINE_BYTES_MAX = 64 * 1024;
 
@@ -53,8 +63,9 @@ export class NatsEntrance {
   readonly password = randomBytes(24).toString("base64url");
   readonly #server: Server;
   readonly #termination: TlsTermination | undefined;
-  /** The connection to the broker for each client, by the client's address, until the end of its handshake. */
-  readonly #waiting = new Map<string, Socket>();
+  /** Each client by its address, until the end of its handshake. */
+  readonly #waiting = new Map<string, Arrival>();
+  readonly #logins = new LoginGate(systemClock);
   readonly #shared: Omit<ApplicationConnectionDependencies, "client" | "broker" | "gateway">;
   #gateway: GatewayLink | undefined;
   /** The broker's last greeting, as clients get it. */
@@ -90,7 +101,7 @@ export class NatsEntrance {
       });
     this.#server = createServer({ noDelay: true }, (client) => {
       const isRefused = this.lameDuck.refuses(withoutMapping(client.remoteAddress ?? ""));
-      if (!isRefused && PROCESS_FILES.admit(client, "client", 2)) this.#contain(client, this.#greet(client));
+      if (!isRefused && PROCESS_FILES.admit(client, "client", 2)) this.#arrive(client);
       else client.destroy();
     });
   }
@@ -112,6 +123,11 @@ export class NatsEntrance {
     return { join: (link) => new GatewayLink(link, cluster, (serving) => (this.#gateway = serving)) };
   }
 
+  /** Runs a reload of the broker so that it refuses no client: see {@link LoginGate}. */
+  betweenLogins(reload: () => Promise<void>): Promise<void> {
+    return this.#logins.betweenLogins(reload);
+  }
+
   /** Accepts no more connections. The broker ends those that exist. */
   close(): void {
     this.#server.close();
@@ -124,16 +140,29 @@ export class NatsEntrance {
     });
   }
 
+  #arrive(client: Socket): void {
+    let isSent = false;
+    const sent = (): void => void (isSent = true);
+    const leave = (): void => this.#logins.leave(login);
+    const login: Login = {
+      begin: () => this.#contain(client, this.#greet(client, { sent, accepted: leave })),
+      // Unlike a refusal, a closed connection lets a client try again. One that has sent its login may only have omitted the usual ping.
+      tooSlow: () => {
+        if (!isSent) client.destroy();
+      },
+    };
+    client.on("error", () => client.destroy()).once("close", leave);
+    this.#logins.enter(login);
+  }
+
   /** In NATS, the broker speaks first and without TLS. Its nonce belongs to one connection, so that must exist already. */
-  async #greet(client: Socket): Promise<void> {
+  async #greet(client: Socket, progress: Omit<Arrival, "broker">): Promise<void> {
     const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
     const address = addressOf(client);
-    client
-      .on("error", () => client.destroy())
-      .once("close", () => {
-        this.#waiting.delete(address);
-        broker.destroySoon();
-      });
+    client.once("close", () => {
+      this.#waiting.delete(address);
+      broker.destroySoon();
+    });
     broker
       .on("error", () => broker.destroy())
       .once("close", () => {
@@ -141,7 +170,7 @@ export class NatsEntrance {
       });
     const greeting = await readLine(broker, LINE_BYTES_MAX);
     if (greeting === undefined || client.destroyed) return void client.destroy();
-    this.#waiting.set(address, broker);
+    this.#waiting.set(address, { broker, ...progress });
     const shown = this.#greeting(greeting);
     this.#info = fieldsOf(shown, "INFO") ?? {};
     this.lameDuck.announced(this.#info["connect_urls"]);
@@ -152,8 +181,9 @@ export class NatsEntrance {
   }
 
   async #join(client: Socket): Promise<void> {
-    const broker = this.#waiting.get(addressOf(client));
-    if (broker === undefined) return void client.destroy();
+    const arrival = this.#waiting.get(addressOf(client));
+    if (arrival === undefined) return void client.destroy();
+    const { broker, sent, accepted } = arrival;
     this.#waiting.delete(addressOf(client));
     client.on("error", () => client.destroy());
     // The broker may have told the client why it closes the connection.
@@ -163,6 +193,7 @@ export class NatsEntrance {
     if (given === undefined) return void client.destroy();
     const login = withLogin(given, this.password, this.options.onlyKey);
     broker.write(login);
+    sent();
     const hasSecret = !login.includes(this.password);
     broker.unpipe(client);
     const fields = fieldsOf(login, "CONNECT") ?? {};
@@ -181,7 +212,7 @@ export class NatsEntrance {
         address: addressOf(client),
         payloadBytesMax: Number(this.#info["max_payload"] ?? 0),
       },
-      { ...this.#shared, client, broker, gateway, informed },
+      { ...this.#shared, client, broker, gateway, informed, accepted },
     );
     if (fields[CHOOSES_BROKER] !== true && !client.destroyed) this.#maySendAway(client, connection);
   }

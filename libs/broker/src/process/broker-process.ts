@@ -27,10 +27,13 @@ const LINE = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
 const ABOUT_CLIENT = /^\S+ - cid:\d+ - /;
 const LISTENING = /^Listening for (client|route) connections on /;
 const OWN_ID = /^\s*ID:\s+(\S+)$/;
+const RELOAD_ENDED = /^(?:Reloaded|Failed to reload) server configuration/;
 /** About the password of users without credentials, which protects nothing. */
 const NEEDLESS_WARNING = /^Plaintext passwords detected/;
 /** Time for the broker to listen, in milliseconds. It needs a few. */
 const LISTEN_MS = 30_000;
+/** Time for the broker to reload, in milliseconds. It needs a few. */
+const RELOAD_MS = 5000;
 /** Time for applications to connect to another broker, in milliseconds. */
 const LAME_DUCK_MS = 500;
 /** Time for the broker to stop after that, in milliseconds. */
@@ -73,6 +76,7 @@ export class BrokerProcess {
   readonly #process: SupervisedProcess;
   readonly #routeProblems = new RouteProblems();
   #lastError = "";
+  #reloadEnded: (() => void) | undefined;
   #watchdog: BrokerWatchdog | undefined;
   /** The pid of the child is that of its guard. This one is the broker's. */
   #pid: number | undefined;
@@ -92,6 +96,7 @@ export class BrokerProcess {
         guard: { signal: "INT" },
       }),
       exited: ({ how }) => this.#exited(how),
+      changed: () => this.#reloadEnded?.(),
     });
   }
 
@@ -131,9 +136,18 @@ export class BrokerProcess {
     });
   }
 
-  /** Lets the broker read its configuration and certificates again. Connections stay. */
-  reload(): void {
+  /**
+   * Lets the broker read its configuration and certificates again. Connections stay, but logins that are under way are refused: see
+   * `LoginGate`. Resolves when the broker has reloaded, has failed to, has ended, or hangs.
+   */
+  async reload(): Promise<void> {
+    if (this.#process.status !== "running") return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = startTimer(RELOAD_MS, resolve);
+    this.#reloadEnded = resolve;
     this.#process.signal("SIGHUP");
+    await promise;
+    timer.cancel();
   }
 
   /** With SIGUSR2 the broker announces its end, and ends once no client is connected. It ignores SIGTERM then, but not SIGINT. */
@@ -167,6 +181,7 @@ export class BrokerProcess {
     if (level === "INF") this.id = OWN_ID.exec(message)?.[1] ?? this.id;
     if (listener !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
     if (listener !== undefined && this.#listeners.add(listener).size === 2) this.#listening.resolve();
+    if (RELOAD_ENDED.test(message)) this.#reloadEnded?.();
     const problem = this.#routeProblems.judge(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
     const isRemark = level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message);

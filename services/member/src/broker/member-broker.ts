@@ -118,17 +118,18 @@ export async function startMemberBroker(
     },
   });
   broker.start();
+  const reload = (): Promise<void> => entrance?.betweenLogins(() => broker.reload()) ?? broker.reload();
   let rewritten = Promise.resolve();
   const reconfigure = (change: (text: string) => string): Promise<void> => {
     const done = rewritten.then(async () => {
       await replaceFileAsync(config, change(await readFile(config, "utf8")));
-      broker.reload();
+      await reload();
     });
     rewritten = done.catch(() => undefined); // the caller reports it
     return done;
   };
   routes.started({
-    reload: () => broker.reload(),
+    reload: () => void reload(),
     connectTo: (others) => {
       reconfigure((text) => withRoutes(text, others)).catch((error: unknown) =>
         logger.warn("cannot tell the broker of other members", { error }),
