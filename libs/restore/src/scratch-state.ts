@@ -31,15 +31,23 @@ export async function scratchHash({ scratchDirectory, ...request }: ScratchHashR
   }
 }
 
+/** Reads one key of a restored state. */
+export type KeyLookup = (key: Uint8Array) => KeyValue | undefined;
+
 const PAGE = { rows: 100, bytes: 4 * 1024 * 1024 };
 
 /**
  * Restores backups into a temporary directory, and yields the key-values of a range page by page.
  *
+ * @param request Its `check` is called before the first page, and may throw.
  * @throws As {@link restoreState}.
  */
 export async function* scratchRange(
-  { scratchDirectory, ...request }: ScratchHashRequest,
+  {
+    scratchDirectory,
+    check,
+    ...request
+  }: ScratchHashRequest & { readonly check?: (lookUp: KeyLookup) => void },
   { key, rangeEnd }: KeyRange,
 ): AsyncGenerator<readonly KeyValue[], void> {
   const directory = await mkdtemp(join(scratchDirectory, "quorate-scratch-"));
@@ -47,11 +55,14 @@ export async function* scratchRange(
     const { position } = await restoreState({ ...request, directory });
     await using storage = await openState(directory);
     const defaults = decodeRangeRequest(etcdserverpb.RangeRequest.encode({}).finish());
-    for (let from: Uint8Array | undefined = key; from !== undefined;) {
-      const slice = rangeSlice(storage.store, { ...defaults, key: from, rangeEnd }, position.revision, {
-        ...PAGE,
-      });
+    const read = (range: Partial<KeyRange>) => {
+      const slice = rangeSlice(storage.store, { ...defaults, ...range }, position.revision, { ...PAGE });
       invariant(slice !== undefined && "response" in slice, "a range in key order is read in slices");
+      return slice;
+    };
+    check?.((one) => read({ key: one }).response.kvs[0]);
+    for (let from: Uint8Array | undefined = key; from !== undefined;) {
+      const slice = read({ key: from, rangeEnd });
       yield slice.response.kvs;
       from = slice.next;
     }

@@ -1,5 +1,6 @@
 import { Writer } from "protobufjs/minimal";
-import { isBeingDeleted, placeInNamespace } from "./kubernetes-objects";
+import { placeInNamespace } from "./kubernetes-objects";
+import { isBeingDeleted } from "./kubernetes-values";
 
 describe("the keys of the namespace shop", () => {
   it.each([

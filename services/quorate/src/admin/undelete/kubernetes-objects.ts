@@ -1,7 +1,6 @@
-/** What an undo needs to know of Kubernetes: where the objects of a namespace are stored, and which of them it would delete again. */
-import { binaryString } from "@quorate/base";
+/** What the key of a Kubernetes object tells. That works with encrypted values too. */
 import type { KeyValue } from "@quorate/client";
-import { Reader } from "protobufjs/minimal";
+import { isBeingDeleted, isOfApiServer, type OwnerReference } from "./kubernetes-values";
 
 export const KUBERNETES_PREFIX = "/registry/";
 
@@ -13,62 +12,129 @@ export interface ObjectPlace {
   readonly group: string | undefined;
 }
 
+export interface ObjectKey extends ObjectPlace {
+  /** Of all keys of the API server. It ends with a slash. */
+  readonly prefix: string;
+  /** `undefined` for an object of the whole cluster. */
+  readonly namespace: string | undefined;
+  readonly name: string;
+}
+
+/** The groups whose keys don't name them, and the kinds whose keys don't use their plural. */
+const BUILT_IN_GROUPS = ["", "apps", "batch"];
+const SPECIAL_RESOURCES: Readonly<Record<string, string>> = {
+  Service: "services/specs",
+  Endpoints: "services/endpoints",
+  ReplicationController: "controllers",
+  Node: "minions",
+};
+
 /**
- * Tells by the key alone whether an object is a namespace or lies in it, so it works with encrypted values too. After the prefix, the key of
- * such an object is `[GROUP/]RESOURCE/NAMESPACE/NAME`. Groups have a dot, and resources don't. Services and endpoints are below `services/`.
+ * After the prefix, the key of an object is `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and
+ * endpoints are below `services/`.
+ */
+function splitPath(path: string): Omit<ObjectKey, "prefix"> | undefined {
+  const parts = path.split("/");
+  const first = parts[0]!.includes(".") || parts[0] === "services" ? parts.shift() : undefined;
+  if (parts.length !== 2 && parts.length !== 3) return undefined;
+  const [resource, name] = [parts.shift()!, parts.pop()!];
+  const place =
+    first === "services"
+      ? { resource: `services/${resource}`, group: undefined }
+      : { resource, group: first };
+  return { ...place, namespace: parts[0], name };
+}
+
+/**
+ * Tells whether an object is a namespace or lies in it.
  *
  * @param path The key without the API server's prefix.
  * @returns `undefined` for all other keys.
  */
 export function placeInNamespace(path: string, namespace: string): ObjectPlace | undefined {
-  if (path === `namespaces/${namespace}`) return { resource: "namespaces", group: undefined };
-  const parts = path.split("/");
-  const first = parts[0]!.includes(".") || parts[0] === "services" ? parts.shift() : undefined;
-  if (parts.length !== 3 || parts[1] !== namespace) return undefined;
-  return first === "services"
-    ? { resource: `services/${parts[0]}`, group: undefined }
-    : { resource: parts[0]!, group: first };
+  const found = splitPath(path);
+  if (found === undefined || (found.namespace !== namespace && path !== `namespaces/${namespace}`))
+    return undefined;
+  return { resource: found.resource, group: found.group };
+}
+
+/**
+ * `undefined` for a key that is not of Kubernetes.
+ *
+ * @param given The API server's prefix, if the user has named it. Otherwise a value in its format shows that the first segment is one.
+ */
+export function objectKeyOf({ keyText, value }: KeyValue, given = KUBERNETES_PREFIX): ObjectKey | undefined {
+  const guessed = isOfApiServer(value) ? /^\/?[^/]+\//.exec(keyText)?.[0] : undefined;
+  const prefix = keyText.startsWith(given) ? given : guessed;
+  if (prefix === undefined) return undefined;
+  const path = keyText.slice(prefix.length);
+  return {
+    prefix,
+    ...(splitPath(path) ?? { resource: "", group: undefined, namespace: undefined, name: path }),
+  };
+}
+
+/**
+ * Returns the keys at which an owner may be stored: in its dependant's namespace, or outside any.
+ *
+ * `isCertain` is false for a custom resource, whose definition may choose any plural.
+ */
+export function keysOfOwner(
+  { prefix, namespace }: ObjectKey,
+  { apiVersion, kind, name }: OwnerReference,
+): { readonly keys: readonly string[]; readonly isCertain: boolean } {
+  const group = apiVersion.includes("/") ? apiVersion.split("/")[0]! : "";
+  const isCertain = BUILT_IN_GROUPS.includes(group);
+  const plural =
+    kind
+      .toLowerCase()
+      .replace(/(?<=[^aeiou])y$/, "ie")
+      .replace(/(?<=s|x|ch|sh)$/, "e") + "s";
+  const resources = isCertain ? [SPECIAL_RESOURCES[kind] ?? plural] : [`${group}/${plural}`, plural];
+  const names = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
+  return {
+    keys: resources.flatMap((resource) => names.map((one) => `${prefix}${resource}/${one}`)),
+    isCertain,
+  };
+}
+
+/**
+ * Returns the keys of the objects that may control this one, by the names that built-in controllers give: `data-db-0` is a claim of the
+ * StatefulSet `db`. They find the owner of an encrypted object, and also the controller that would replace an object which it doesn't own.
+ */
+export function keysOfNamesakes({ prefix, group, resource, namespace, name }: ObjectKey): string[] {
+  if (namespace === undefined || group !== undefined) return [];
+  const stem = name.replace(/-[^-]+$/, "");
+  const at = (names: readonly string[], ...resources: string[]): string[] =>
+    resources.flatMap((owner) => names.map((one) => `${prefix}${owner}/${namespace}/${one}`));
+  switch (resource) {
+    case "persistentvolumeclaims": {
+      // Both the template's name and the StatefulSet's may have dashes.
+      const tails = stem.split("-").map((_, from, parts) => parts.slice(from).join("-"));
+      return /-\d+$/.test(name) ? at(tails.slice(1), "statefulsets") : [];
+    }
+    case "pods":
+      return stem === name
+        ? []
+        : at([stem], "statefulsets", "replicasets", "daemonsets", "jobs", "controllers");
+    case "controllerrevisions":
+      return at([stem], "statefulsets", "daemonsets");
+    case "replicasets":
+      return stem === name ? [] : at([stem], "deployments");
+    case "jobs":
+      return /-\d+$/.test(name) ? at([stem], "cronjobs") : [];
+    case "endpointslices":
+      return at([stem], "services/specs");
+    case "services/endpoints":
+      return at([name], "services/specs");
+    default:
+      return [];
+  }
 }
 
 /** The rule of Kubernetes for such names. */
 export function isNamespaceName(name: string): boolean {
   return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name);
-}
-
-const PROTOBUF = "k8s\0";
-const ENCRYPTED = "k8s:enc:";
-const CBOR = "\xd9\xd9\xf7";
-/** The field numbers of the object in its envelope, of its metadata, and of their `deletionTimestamp`. */
-const DELETION_PATH = [2, 1, 9];
-/** The name of the field, as a byte string or a text of 17 bytes. */
-const CBOR_DELETION = /[\x51\x71]deletionTimestamp/;
-const LENGTH_DELIMITED = 2;
-
-/** Kubernetes marks a namespace, a pod, or an object with finalizers before it deletes the key. It would delete such a value again. */
-export function isBeingDeleted(value: Uint8Array): boolean {
-  const start = binaryString(value.subarray(0, PROTOBUF.length));
-  try {
-    if (start === PROTOBUF) return DELETION_PATH.reduce(fieldOf, value.subarray(PROTOBUF.length)).length > 0;
-    if (start.startsWith(CBOR)) return CBOR_DELETION.test(binaryString(value));
-    if (!start.startsWith("{") || !Buffer.from(value).includes("deletionTimestamp")) return false;
-    const { metadata } = JSON.parse(Buffer.from(value).toString()) as {
-      metadata?: { deletionTimestamp?: unknown };
-    };
-    return typeof metadata?.deletionTimestamp === "string";
-  } catch {
-    return false; // no object of Kubernetes
-  }
-}
-
-/** Returns no bytes if the message lacks the field. @throws The bytes are no message. */
-function fieldOf(message: Uint8Array, wanted: number): Uint8Array {
-  const reader = new Reader(message);
-  while (reader.pos < reader.len) {
-    const tag = reader.uint32();
-    if (tag >>> 3 === wanted && (tag & 7) === LENGTH_DELIMITED) return reader.bytes();
-    reader.skipType(tag & 7);
-  }
-  return new Uint8Array(0);
 }
 
 /** Returns a warning if Kubernetes will or may delete some of these values again. @param remedy How to get earlier values. */
@@ -79,8 +145,4 @@ export function deletionWarning(keyValues: readonly KeyValue[], remedy: string):
   const which =
     marked.length === 1 ? `${first.keyText} has` : `${first.keyText} and ${marked.length - 1} more have`;
   return `${which} a deletionTimestamp, so Kubernetes will delete ${marked.length === 1 ? "it" : "them"} again. ${remedy}`;
-}
-
-export function isEncrypted({ value }: KeyValue): boolean {
-  return binaryString(value.subarray(0, ENCRYPTED.length)) === ENCRYPTED;
 }

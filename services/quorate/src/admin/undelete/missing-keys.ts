@@ -1,7 +1,6 @@
 import type { KeyRange, KeyValue, QuorateClient } from "@quorate/client";
 import type { BackupChoice } from "../restore/restore-flags";
 import { backupPages } from "./backup-pages";
-import { currentHeader } from "./past-keys";
 import { UNDO_LIMITS } from "./undo-plan";
 
 export interface MissingKeys {
@@ -20,8 +19,7 @@ export async function missingKeys(
 ): Promise<MissingKeys> {
   const keyValues: KeyValue[] = [];
   let [revision, bytes] = [0, 0];
-  const { clusterId } = await currentHeader({ range }, client);
-  for await (const page of backupPages(choice, range, clusterId)) {
+  for await (const page of backupPages(choice, range, client)) {
     revision = page.revision;
     const current = await Promise.all(
       page.keyValues.map(({ key }) => client.range(key, { countOnly: true })),

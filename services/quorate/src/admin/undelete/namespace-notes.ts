@@ -1,7 +1,8 @@
 import { textOf } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
-import { isBeingDeleted, placeInNamespace } from "./kubernetes-objects";
-import { isWrite, type UndoStep } from "./undo-plan";
+import { placeInNamespace } from "./kubernetes-objects";
+import { isBeingDeleted } from "./kubernetes-values";
+import { isWrite, type UndoStep } from "./undo-step";
 
 export interface Namespace {
   /** Of all keys of the API server. It ends with a slash. */
@@ -27,10 +28,6 @@ export async function namespaceNotes(
   if (has("persistentvolumeclaims"))
     notes.push(
       "A claim gets its volume back only if that still exists, as with the reclaim policy Retain. Otherwise the claim is Lost.",
-    );
-  if (has("services/specs"))
-    notes.push(
-      "A Service keeps its cluster IP and node ports. Check that no other one has taken them since.",
     );
   for (const definition of new Set(
     places.flatMap(({ resource, group }) => (group ? `${resource}.${group}` : [])),

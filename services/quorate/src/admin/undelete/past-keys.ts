@@ -1,12 +1,13 @@
 /** Finds the keys of an earlier time or revision: in the cluster's history if that still has them, and otherwise in the backups. */
+import { pause } from "@quorate/base";
 import { QuorateError, type KeyRange, type QuorateClient, type ResponseHeader } from "@quorate/client";
+import type { RevisionTime } from "@quorate/inspection";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
+import type { Moment } from "./as-of";
 import { backupPages, type KeyPage } from "./backup-pages";
-
-export type Moment = { readonly revision: number } | { readonly time: number };
 
 export interface KeySelection {
   readonly range: KeyRange;
@@ -19,6 +20,8 @@ export interface PastKeys {
   /** There is at least one page. */
   readonly pages: AsyncIterable<KeyPage>;
   readonly notes: readonly string[];
+  /** Reads the keys of a later revision in the same way. @throws {CommandError} */
+  readonly pagesAt: (revision: number) => Promise<AsyncIterable<KeyPage>>;
 }
 
 export interface PastRequest {
@@ -36,12 +39,29 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "inspection">;
 
 /** The backups know a time no better than this, in milliseconds. */
 const EXACT_MS = 2000;
+/** The newest revision gets its time within about a second. */
+const UNTIMED = { attempts: 6, pauseMs: 500 };
 
 /** @throws {CommandError} Neither source has that moment. */
 export async function pastKeys(request: PastRequest, client: Client): Promise<PastKeys> {
   const { moment, selection, hasBackups, needsBackups, findBackups } = request;
   const found = needsBackups ? undefined : await inHistory(moment, selection, client);
   const isRough = found?.knownUntil !== undefined;
+  const latest =
+    "time" in moment && !needsBackups ? await latestAt(moment.time, selection, client) : undefined;
+  const limited = async function* (pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
+    for await (const page of pages) {
+      const bound = "time" in moment ? Math.min(page.latestRevision ?? Infinity, latest ?? Infinity) : 0;
+      yield { ...page, latestRevision: bound === Infinity ? undefined : Math.max(bound, page.revision) };
+    }
+  };
+  let store: BackupChoice | undefined;
+  const pagesAt: PastKeys["pagesAt"] = async (revision) => {
+    if (!needsBackups && (await isReadable(revision, selection, client)))
+      return historyPages(revision, selection, client);
+    store ??= await findBackups(`Revision ${revision} is compacted`);
+    return chosenPages({ ...store, toRevision: `${revision}` }, selection, client);
+  };
   if (
     found !== undefined &&
     !(isRough && hasBackups) &&
@@ -54,16 +74,21 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
             `The history knows that time only roughly, so this is the state of ${timeText(found.knownUntil)}. ` +
               "For a later one, give a revision, or give --from: backups know each second.",
           ];
-    return { source: "history", pages: historyPages(found.revision, selection, client), notes };
+    return {
+      source: "history",
+      pages: limited(historyPages(found.revision, selection, client)),
+      notes,
+      pagesAt,
+    };
   }
-  const store = await findBackups(
+  store = await findBackups(
     found === undefined
       ? `The history doesn't reach back to ${"time" in moment ? timeText(moment.time) : "that revision"}`
       : `Revision ${found.revision} is compacted`,
   );
   const point = "time" in moment ? { toTime: timeText(moment.time) } : { toRevision: `${moment.revision}` };
-  const { clusterId } = await currentHeader(selection, client);
-  return { source: "backups", pages: chosenPages({ ...store, ...point }, selection, clusterId), notes: [] };
+  const pages = limited(chosenPages({ ...store, ...point }, selection, client));
+  return { source: "backups", pages, notes: [], pagesAt };
 }
 
 export async function currentHeader(
@@ -104,25 +129,45 @@ async function inHistory(
     if (moment.revision <= newest) return moment;
     throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
   }
-  const timeOf = async (revision: number) => {
-    const asked = withRetries((options) => client.inspection.revisionTimes([revision], options));
-    // etcd and earlier builds tell no times. Any other failure would lead the search to a wrong revision.
-    const times = await asked.catch((error: unknown) => {
-      if (!(error instanceof QuorateError) || error.code !== "UNIMPLEMENTED") throw error;
-    });
-    return times?.get(revision);
-  };
   // The oldest revisions may have no time, and the very newest may not have one yet.
   let [before, after, isTimed] = [0, newest + 1, false];
   while (after - before > 1) {
     const middle = Math.floor((before + after) / 2);
-    const time = await timeOf(middle);
+    const time = await periodOf(middle, client);
     if (time === undefined ? isTimed : time.latest > moment.time) after = middle;
     else [before, isTimed] = [middle, time !== undefined];
   }
   if (!isTimed) return undefined;
-  const until = after > newest ? moment.time : ((await timeOf(after))?.earliest ?? moment.time);
+  const until = after > newest ? moment.time : ((await periodOf(after, client))?.earliest ?? moment.time);
   return moment.time - until > EXACT_MS ? { revision: before, knownUntil: until } : { revision: before };
+}
+
+/** Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times. */
+async function latestAt(time: number, selection: KeySelection, client: Client): Promise<number | undefined> {
+  const { revision: newest } = await currentHeader(selection, client);
+  for (let attempt = 1; ; attempt += 1) {
+    let [before, after, isTimed, isSure] = [0, newest + 1, false, false];
+    while (after - before > 1) {
+      const middle = Math.floor((before + after) / 2);
+      const period = await periodOf(middle, client);
+      if (period === undefined ? isTimed : period.earliest > time)
+        [after, isSure] = [middle, period !== undefined];
+      else [before, isTimed] = [middle, isTimed || period !== undefined];
+    }
+    if (isSure) return before;
+    if (!isTimed) return undefined;
+    if (after > newest || attempt === UNTIMED.attempts) return newest;
+    await pause(UNTIMED.pauseMs);
+  }
+}
+
+async function periodOf(revision: number, client: Client): Promise<RevisionTime | undefined> {
+  const asked = withRetries((options) => client.inspection.revisionTimes([revision], options));
+  // etcd and earlier builds tell no times. Any other failure would lead a search to a wrong revision.
+  const times = await asked.catch((error: unknown) => {
+    if (!(error instanceof QuorateError) || error.code !== "UNIMPLEMENTED") throw error;
+  });
+  return times?.get(revision);
 }
 
 async function* historyPages(
@@ -145,8 +190,8 @@ async function* historyPages(
 async function* chosenPages(
   choice: BackupChoice,
   { range, has }: KeySelection,
-  ownId: bigint,
+  client: Client,
 ): AsyncGenerator<KeyPage> {
-  for await (const page of backupPages(choice, range, ownId))
+  for await (const page of backupPages(choice, range, client))
     yield { ...page, keyValues: page.keyValues.filter(({ key }) => has?.(key) ?? true) };
 }

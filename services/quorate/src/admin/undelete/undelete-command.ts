@@ -18,10 +18,16 @@ import {
 import { periodText, timeCell, timeJson } from "../../output/revision-times";
 import { keyRange } from "../../client/range-flags";
 import { bringBack, endedLeases, keysText, needsLease } from "./undelete-writes";
-import { deletionWarning, isEncrypted } from "./kubernetes-objects";
+import { deletionWarning, objectKeyOf } from "./kubernetes-objects";
+import { isEncrypted } from "./kubernetes-values";
 import { missingKeys } from "./missing-keys";
+import { checkResult } from "./result-check";
 import { undo, type UndoFlags } from "./undo";
 import { HISTORY_READ_MS, UNDO_LIMITS } from "./undo-plan";
+import { RISK_TEXTS } from "./undo-output";
+import { isWrite, type UndoStep } from "./undo-step";
+import { carryOut } from "./undo-writes";
+import { writeOrder } from "./write-order";
 import { printWarning } from "../../output/print-warning";
 import { wholeNumber } from "../../terminal/whole-number";
 
@@ -35,13 +41,18 @@ export function undeleteCommand(): Command {
     .argument("[key]", 'if you don\'t know it: --prefix ""', wordBytes)
     .option(
       "--as-of <time|revision>",
-      "put the keys back as they were then, such as 2026-01-31T12:00:00Z; reads the backups if the history is compacted",
+      "put the keys back as they were then, such as 10m (ago) or 2026-01-31T12:00:00Z; reads the backups if the history is compacted",
     )
     .option(
       "--kubernetes-namespace <name>",
       "with --as-of: all keys of this namespace; <key> is then the API server's prefix (/registry)",
     )
     .option("--plan <name>", "with --as-of: leave the keys alone that have changed since this plan was shown")
+    .option(
+      "--replace <prefix>",
+      "with --as-of: also overwrite the Kubernetes objects under this prefix that were created anew; may be repeated",
+      (start: string, others: readonly string[] = []) => [...others, start],
+    )
     .option(
       "--rev <revision>",
       "all keys that were deleted after this revision, in place of the last deletion",
@@ -62,9 +73,11 @@ export function undeleteCommand(): Command {
     .option("--yes", "write the keys again, with the values that they had")
     .action(async (key: Uint8Array | undefined, flags: UndeleteFlags, command: Command) => {
       const { asOf, kubernetesNamespace, plan } = flags;
-      if (asOf === undefined && (kubernetesNamespace ?? plan) !== undefined)
+      if (asOf === undefined && (kubernetesNamespace ?? plan ?? flags.replace) !== undefined)
         throw usageError(
-          "--kubernetes-namespace and --plan need --as-of, the time or revision to go back to.",
+          flags.replace
+            ? "--replace needs --as-of, the time or revision to go back to."
+            : "--kubernetes-namespace and --plan need --as-of, the time or revision to go back to.",
         );
       if (key === undefined && kubernetesNamespace === undefined)
         command.error("error: missing required argument 'key'", { code: "commander.missingArgument" });
@@ -82,12 +95,18 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
   await withClient(flags, async (client) => {
     const { keys: found, advice } = await (from === undefined
       ? inHistory(range, after, client)
-      : inBackup(range, { ...flags, from }, client));
+      : inBackup(range, { ...flags, from, givenClusterOf: flags.clusterOf }, client));
     const lastValues = found.map(({ previous }) => previous);
     const ended = await endedLeases(lastValues, client);
     const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));
     const values = keys.map(({ previous }) => previous);
-    const done = flags.yes === true ? await bringBack(values, client, ended) : undefined;
+    const objects = objectSteps(values);
+    const order = writeOrder(objects);
+    if (order.risk !== undefined) printWarning(RISK_TEXTS[order.risk]);
+    const ordered = new Set(objects.map(({ past }) => past));
+    const others = values.filter((one) => !ordered.has(one));
+    const written = flags.yes === true ? (await carryOut(order, client)).filter(isWrite) : [];
+    const done = flags.yes === true ? await bringBack(others, client, ended) : undefined;
     process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
     const leftOut = found.length - keys.length + (done?.leftOut ?? 0);
     if (leftOut > 0)
@@ -98,12 +117,24 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
         `${keysText(withoutLease)} whose lease has ended ${done ? "came" : "would come"} back without a lease. Such keys stay until they are deleted.\n`,
       );
     warnOfKubernetes(values, from === undefined);
-    if (format !== "simple" && format !== "table") return;
-    for (const line of [resultText(keys.length, done?.written), ...advice]) process.stderr.write(`${line}\n`);
+    const lines = [resultText(keys.length, done && done.written + written.length), ...advice];
     if (found.length === 0 && range.end === undefined)
-      process.stderr.write(
-        "Only this one key was looked for. Add --prefix for all keys that begin with it.\n",
-      );
+      lines.push("Only this one key was looked for. Add --prefix for all keys that begin with it.");
+    if (format === "simple" || format === "table")
+      for (const line of lines) process.stderr.write(`${line}\n`);
+    await checkResult(
+      written,
+      client,
+      "Give --as-of with a time before the deletion began, and include their owners.",
+    );
+  });
+}
+
+/** Objects of Kubernetes need an order. Its events have leases, but neither owners nor dependants. */
+function objectSteps(values: readonly KeyValue[]): UndoStep[] {
+  return values.flatMap((past) => {
+    const object = past.lease === 0n ? objectKeyOf(past) : undefined;
+    return object === undefined ? [] : [{ action: "create" as const, past, modRevision: 0, object }];
   });
 }
 

@@ -1,19 +1,24 @@
-import { binaryString, equalBytes } from "@quorate/base";
-import type { KeyValue, QuorateClient } from "@quorate/client";
-import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
+/** Compares the keys of the past with the cluster's. */
+import { binaryString } from "@quorate/base";
+import { QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
+import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
-import type { KeyPage } from "./backup-pages";
-import { currentHeader, isReadable, type KeySelection } from "./past-keys";
-import { endedLeases, needsLease } from "./undelete-writes";
+import { objectKeyOf } from "./kubernetes-objects";
+import { ownerKeysOf, withoutOrphans } from "./orphans";
+import { currentHeader, isReadable, type KeySelection, type PastKeys } from "./past-keys";
+import { endedLeases } from "./undelete-writes";
+import { actionFor, isAsBefore, isCreatedAnew, isUnchangedUntil, isWrite, type UndoStep } from "./undo-step";
 
-/** "changed": it has changed after the plan. "leased": its lease has ended, or it is a place in a lock. Both are left alone. */
-export type UndoAction = "create" | "overwrite" | "changed" | "leased";
-
-export interface UndoStep {
-  readonly action: UndoAction;
-  readonly past: KeyValue;
-  /** The revision of the key's last change, which it must still have when it is written; 0: it doesn't exist. */
-  readonly modRevision: number;
+export interface UndoRequest {
+  readonly selection: KeySelection;
+  /** The API server's prefix, if the user has chosen a namespace. */
+  readonly kubernetesPrefix: string | undefined;
+  /** The objects under these prefixes are overwritten even if they were created anew. */
+  readonly replaced: readonly string[];
+  /** The revision of a plan that the user has seen. */
+  readonly earlierPlanAt: number | undefined;
+  /** True if the plan is carried out before anybody has seen it. */
+  readonly isUnseen: boolean;
 }
 
 export interface UndoPlan {
@@ -21,6 +26,8 @@ export interface UndoPlan {
   readonly pastRevision: number;
   /** No key that has changed after this revision is written. */
   readonly plannedAt: number;
+  /** The revision before the first write of this undo, also of an attempt that was interrupted. */
+  readonly revisionBefore: number;
   /** For the keys that differ, in key order. */
   readonly steps: readonly UndoStep[];
   /** The number of keys that are as they were. */
@@ -29,7 +36,7 @@ export interface UndoPlan {
   readonly newer: number;
   /** True if an earlier plan's revision is compacted, so that nothing tells which keys were deleted after it. */
   readonly missesDeletions: boolean;
-  /** True if the keys come from backups with another cluster id. */
+  /** True if the keys come from backups that aren't known to be this cluster's past. */
   readonly isOfOtherCluster: boolean;
 }
 
@@ -39,72 +46,36 @@ export const HISTORY_READ_MS = 300_000;
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "deletedKeys">;
 
-/**
- * Decides what happens to one key; `undefined` if it is as it was.
- *
- * @param wasDeletedLater True if the key was deleted after the plan, also if it was missing at the plan and written in between.
- */
-export function actionFor(
-  past: KeyValue,
-  current: KeyValue | undefined,
-  { plannedAt, wasDeletedLater }: { readonly plannedAt: number; readonly wasDeletedLater: boolean },
-): UndoAction | undefined {
-  if (current !== undefined && isAsBefore(current, past)) return undefined;
-  if (current === undefined ? wasDeletedLater : current.modRevision > plannedAt) return "changed";
-  // Its owner has given the place up. If it came back, it would block the others.
-  if (past.lease !== 0n && needsLease(past)) return "leased";
-  return current === undefined ? "create" : "overwrite";
-}
-
-export function isAsBefore(current: KeyValue, past: KeyValue): boolean {
-  return current.lease === past.lease && equalBytes(current.value, past.value);
-}
-
-/**
- * Compares the keys of the past with the cluster's.
- *
- * @param earlierPlanAt The revision of a plan that the user has seen. Default: the current one.
- * @throws {CommandError} Too many keys differ.
- */
-export async function planUndo(
-  pages: AsyncIterable<KeyPage>,
-  selection: KeySelection,
-  earlierPlanAt: number | undefined,
-  client: Client,
-): Promise<UndoPlan> {
+/** @throws {CommandError} Too many keys differ. */
+export async function planUndo(past: PastKeys, request: UndoRequest, client: Client): Promise<UndoPlan> {
+  const { selection, earlierPlanAt } = request;
   const steps: UndoStep[] = [];
-  let [pastRevision, now, unchanged, existing, bytes] = [0, 0, 0, 0, 0];
+  let [pastRevision, latest, now, unchanged, existing, bytes] = [0, 0, 0, 0, 0, 0];
+  let [revisionBefore, isOfOtherCluster] = [0, false];
   let deletedLater: ReadonlySet<string> | undefined;
-  let pastClusterId: bigint | undefined;
-  const read = (key: Uint8Array, revision: number) =>
-    withRetries((options) => client.get(key, { ...options, revision }));
-  for await (const page of pages) {
-    [pastRevision, pastClusterId] = [page.revision, page.clusterId];
+  for await (const page of past.pages) {
     // Only now, because the first page of a backup may take so long that this revision would be compacted.
     if (now === 0) {
-      now = (await currentHeader(selection, client)).revision;
+      now = revisionBefore = (await currentHeader(selection, client)).revision;
       if ((earlierPlanAt ?? 0) > now)
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
         );
       if (earlierPlanAt !== undefined) deletedLater = await deletedAfter(earlierPlanAt, selection, client);
     }
-    const plannedAt = earlierPlanAt ?? now;
-    const compared = page.keyValues.map(async (past) => {
-      const current = await read(past.key, now);
-      const wasDeletedLater = deletedLater?.has(binaryString(past.key)) === true;
-      return {
-        past,
-        modRevision: current?.modRevision ?? 0,
-        action: actionFor(past, current, { plannedAt, wasDeletedLater }),
-      };
-    });
-    for (const { past, modRevision, action } of await Promise.all(compared)) {
-      if (modRevision > 0) existing += 1;
-      if (action === undefined) unchanged += 1;
+    [pastRevision, isOfOtherCluster] = [page.revision, page.isOfOtherCluster === true];
+    // Whoever has seen the plan has accepted its revision.
+    latest = earlierPlanAt === undefined || request.isUnseen ? (page.latestRevision ?? now) : pastRevision;
+    const context = { ...request, now, deletedLater, doubtUntil: latest > pastRevision ? latest : undefined };
+    for (const { step, current, undoneAt } of await Promise.all(
+      page.keyValues.map((one) => compared(one, context, client)),
+    )) {
+      if (current !== undefined) existing += 1;
+      if (undoneAt !== undefined) revisionBefore = Math.min(revisionBefore, undoneAt - 1);
+      if (step === undefined) unchanged += 1;
       else {
-        steps.push({ action, past, modRevision });
-        bytes += past.value.length;
+        steps.push(step);
+        bytes += step.past.value.length;
       }
     }
     if (steps.length > UNDO_LIMITS.keys || bytes > UNDO_LIMITS.bytes)
@@ -113,16 +84,105 @@ export async function planUndo(
       );
   }
   const newer = (await countKeys(selection, now, client)) - existing;
+  const certain = await withProofs(await withoutEndedLeases(steps, client), past, latest);
+  const allowed = certain.map((step): UndoStep =>
+    request.isUnseen && step.isUncertain === true ? { ...step, action: "uncertain" } : step,
+  );
   return {
-    pastRevision,
+    ...{ pastRevision, revisionBefore, unchanged, newer, isOfOtherCluster },
     plannedAt: earlierPlanAt ?? now,
-    steps: await withoutEndedLeases(steps, client),
-    unchanged,
-    newer,
+    steps: withoutOrphans(allowed, await currentValues(ownerKeysOf(allowed), client)),
     missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
-    isOfOtherCluster:
-      pastClusterId !== undefined && pastClusterId !== (await currentHeader(selection, client)).clusterId,
   };
+}
+
+interface Comparison extends UndoRequest {
+  readonly now: number;
+  readonly deletedLater: ReadonlySet<string> | undefined;
+  /** The revisions up to this one may be from before the given time. */
+  readonly doubtUntil: number | undefined;
+}
+
+/** @returns `undoneAt` is set if an interrupted attempt at the same plan has written the key at that revision. */
+async function compared(
+  past: KeyValue,
+  { now, deletedLater, doubtUntil, earlierPlanAt, kubernetesPrefix, replaced }: Comparison,
+  client: Client,
+): Promise<{ readonly step?: UndoStep; readonly current: KeyValue | undefined; readonly undoneAt?: number }> {
+  const current = await withRetries((options) => client.get(past.key, { ...options, revision: now }));
+  const plannedAt = earlierPlanAt ?? now;
+  if (current !== undefined && isAsBefore(current, past))
+    return current.modRevision > plannedAt ? { current, undoneAt: current.modRevision } : { current };
+  const object = objectKeyOf(past, kubernetesPrefix);
+  let isAnew = current !== undefined && current.createRevision !== past.createRevision;
+  if (isAnew && object !== undefined) {
+    isAnew = isCreatedAnew(past, current!, await firstValueOf(current!, client));
+    // It is back, and its controller has gone on from there.
+    if (!isAnew && current!.createRevision > plannedAt) return { current, undoneAt: current!.createRevision };
+  }
+  const action = actionFor(past, current, {
+    plannedAt,
+    wasDeletedLater: deletedLater?.has(binaryString(past.key)) === true,
+    isProtected: isAnew && object !== undefined && !replaced.some((start) => past.keyText.startsWith(start)),
+  })!;
+  const isUncertain =
+    action === "overwrite" && doubtUntil !== undefined && !isUnchangedUntil(doubtUntil, past, current!);
+  return {
+    current,
+    step: { action, past, modRevision: current?.modRevision ?? 0, object, isAnew, isUncertain },
+  };
+}
+
+/** Returns a key as it was created; `undefined` if that is compacted. */
+export async function firstValueOf(
+  current: KeyValue,
+  client: Pick<Client, "get">,
+): Promise<KeyValue | undefined> {
+  if (current.version === 1) return current;
+  try {
+    return await withRetries((options) =>
+      client.get(current.key, { ...options, revision: current.createRevision }),
+    );
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") return undefined;
+    throw error;
+  }
+}
+
+/** A key's value at the given time is certain if it was still the same at `latest`, the last revision that may be from before that time. */
+async function withProofs(steps: UndoStep[], past: PastKeys, latest: number): Promise<UndoStep[]> {
+  const open = steps.filter(({ isUncertain, modRevision }) => isUncertain === true && modRevision > latest);
+  if (open.length === 0) return steps;
+  const [byKey, proven] = [
+    new Map(open.map((step) => [binaryString(step.past.key), step])),
+    new Set<UndoStep>(),
+  ];
+  try {
+    for await (const { keyValues } of await past.pagesAt(latest))
+      for (const { key, modRevision } of keyValues) {
+        const step = byKey.get(binaryString(key));
+        if (step?.past.modRevision === modRevision) proven.add(step);
+      }
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error; // neither the history nor a backup has that revision
+  }
+  return steps.map((step) => (proven.has(step) ? { ...step, isUncertain: false } : step));
+}
+
+/** A key that the user may not read is left out. */
+async function currentValues(
+  keys: readonly string[],
+  client: Client,
+): Promise<Map<string, KeyValue | undefined>> {
+  const found = new Map<string, KeyValue | undefined>();
+  await forEachConcurrently(keys, async (key) => {
+    try {
+      found.set(key, await withRetries((options) => client.get(key, options)));
+    } catch (error) {
+      if (!(error instanceof QuorateError) || error.code !== "PERMISSION_DENIED") throw error;
+    }
+  });
+  return found;
 }
 
 /** Returns the keys as binary strings; `undefined` if the history can't tell all of them. */
@@ -137,10 +197,6 @@ async function deletedAfter(
   const later = keys.filter((key) => key.revision > revision);
   const isIncomplete = compactRevision > revision || (more && later.length === keys.length);
   return isIncomplete ? undefined : new Set(later.map(({ key }) => binaryString(key)));
-}
-
-export function isWrite({ action }: UndoStep): boolean {
-  return action === "create" || action === "overwrite";
 }
 
 export async function withoutEndedLeases(

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { KeyValue, operation, QuorateError, type QuorateClient } from "@quorate/client";
-import { actionFor, type UndoStep } from "./undo-plan";
+import { actionFor, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
+import { writeOrder } from "./write-order";
 
 const keyValue = (
   key: string,
@@ -41,7 +42,7 @@ function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer = fals
     for (const { past } of own) stored.set(past.keyText, keyValue(past.keyText, { modRevision: 50 }));
     transactions.push(own.map(({ past }) => past.keyText));
     // The repeated request then finds the keys changed.
-    return { succeeded: !losesAnswer };
+    return { succeeded: !losesAnswer, revision: 50, results: [] };
   };
   const client = {
     txn: () => ({
@@ -53,7 +54,9 @@ function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer = fals
     timeToLive: async () => undefined,
   } as unknown as QuorateClient;
   const run = async () =>
-    Object.fromEntries((await carryOut(steps, client)).map(({ past, action }) => [past.keyText, action]));
+    Object.fromEntries(
+      (await carryOut(writeOrder(steps), client)).map(({ past, action }) => [past.keyText, action]),
+    );
   return { stored, transactions, run };
 }
 

@@ -5,47 +5,45 @@ import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
 import type { OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { keyValueFields } from "../../output/kv-fields";
-import { keyValueJson } from "../../output/kv-json";
-import {
-  fieldLines,
-  jsonLine,
-  parseOutputFormat,
-  table,
-  textLine,
-  textLines,
-  type OutputFormat,
-} from "../../output/output-format";
+import { parseOutputFormat, textLine, type OutputFormat } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { BrokerConnection } from "../backup/broker-connection";
-import { countOf, timeOf, type BackupChoice } from "../restore/restore-flags";
+import { timeText } from "../restore/point-notes";
+import type { BackupChoice } from "../restore/restore-flags";
+import { momentOf, type Moment } from "./as-of";
+import { conflictWarnings } from "./conflicts";
 import { deletionWarning, isNamespaceName, KUBERNETES_PREFIX, placeInNamespace } from "./kubernetes-objects";
 import { namespaceNotes, type Namespace } from "./namespace-notes";
-import { pastKeys, type KeySelection, type Moment, type PastKeys } from "./past-keys";
+import { pastKeys, type KeySelection, type PastKeys } from "./past-keys";
+import { checkResult } from "./result-check";
+import { takeBackCommand } from "./take-back";
 import { keysText } from "./undelete-writes";
-import { isWrite, planUndo, type UndoAction, type UndoPlan, type UndoStep } from "./undo-plan";
+import { namesOf, renderPlan, RISK_TEXTS, summaryOf } from "./undo-output";
+import { planUndo, type UndoPlan } from "./undo-plan";
+import { isWrite, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
+import { writeOrder, type WriteOrder } from "./write-order";
 
 export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
   readonly asOf: string;
   readonly kubernetesNamespace?: string;
   readonly plan?: string;
+  readonly replace?: readonly string[];
   readonly rev?: string;
   readonly yes?: boolean;
 }
 
-/** A plan's name pins both its revisions, because the history forgets times as they age. It ends with a checksum of the keys and the time. */
+/**
+ * A plan's name pins both its revisions, because the history forgets times as they age. A checksum of the keys and the time follows, and for
+ * an age such as 10m the instant that it has meant.
+ */
 const PLAN_NAME =
-  /^(?<source>history|backups)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<asked>[0-9a-f]{4})$/;
+  /^(?<source>history|backups)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<asked>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?:-unseen)?$/;
+/** Ends the name of a plan that leaves uncertain keys alone, so that it still does after an interruption. */
+const UNSEEN = "-unseen";
 /** A write that takes longer than so many milliseconds is mentioned, because its retries may take minutes. */
 const SLOW_WRITE_MS = 5000;
-const ACTION_TEXTS: Readonly<Record<UndoAction, string>> = {
-  create: "create",
-  overwrite: "overwrite",
-  changed: "skip-changed",
-  leased: "skip-leased",
-};
 
 /** @param key With `--kubernetes-namespace` it is the API server's prefix, and may be missing. */
 export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promise<void> {
@@ -54,46 +52,102 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     throw usageError("--as-of chooses the state, so leave out --rev, --backup, --to-revision and --to-time.");
   const namespace = namespaceOf(key, flags);
   const selection = namespace ? keysOf(namespace) : { range: keyRange(key!, flags) };
-  const moment = momentOf(flags.asOf);
-  const asked = checksumOf(selection, namespace, moment);
+  const replaced = flags.replace ?? [];
+  const moment = pinned(momentOf(flags.asOf), flags.plan);
+  const asked = checksumOf(selection, namespace, moment, replaced);
   const earlier = flags.plan === undefined ? undefined : planNamed(flags.plan, asked);
+  const isUnseen = flags.plan?.endsWith(UNSEEN) ?? flags.yes === true;
+  if ("time" in moment) process.stderr.write(textLine(`Going back to ${timeText(moment.time)}.`));
   await withClient(flags, async (client, { cluster }) => {
     const request = {
-      moment: earlier?.source === "history" ? { revision: earlier.past } : moment,
+      moment: earlier?.source === "history" && !isUnseen ? { revision: earlier.past } : moment,
       selection,
       hasBackups: flags.from !== undefined,
       needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
       findBackups: (why: string) => backupsOf(flags, cluster, why),
     };
     const past = await pastKeys(request, client);
-    const plan = await planUndo(past.pages, selection, earlier?.plannedAt, client).catch(explainCompaction);
+    const wish = {
+      ...{ selection, replaced, kubernetesPrefix: namespace?.prefix, earlierPlanAt: earlier?.plannedAt },
+      isUnseen,
+    };
+    const plan = await planUndo(past, wish, client).catch(explainCompaction);
     if (earlier !== undefined && plan.pastRevision !== earlier.past)
       throw new CommandError(
         `--as-of doesn't lead to revision ${earlier.past} of that plan. Nothing was changed. Leave --plan out.`,
       );
-    const name = `${past.source}-${plan.pastRevision}-${plan.plannedAt}-${asked}`;
+    const instant = "time" in moment && moment.isRelative ? `-${moment.time}` : "";
+    const unseen = plan.steps.some(({ action }) => action === "uncertain") ? UNSEEN : "";
+    const name = `${past.source}-${plan.pastRevision}-${plan.plannedAt}-${asked}${instant}${unseen}`;
+    const order = writeOrder(plan.steps);
     await show(plan, past, { name, format, namespace, flags }, client);
-    if (flags.yes === true) report(await write(plan, name, client));
+    if (order.risk !== undefined) printWarning(RISK_TEXTS[order.risk]);
+    if (flags.yes === true) await carryOutAndCheck(plan, order, name, client);
   });
+}
+
+/** An age means the same instant as when the plan was shown. */
+function pinned(moment: Moment, plan = ""): Moment {
+  const time = PLAN_NAME.exec(plan)?.groups?.["time"];
+  return "time" in moment && moment.isRelative && time !== undefined
+    ? { ...moment, time: Number(time) }
+    : moment;
 }
 
 function checksumOf(
   { range: { start, end } }: KeySelection,
   namespace: Namespace | undefined,
   moment: Moment,
+  replaced: readonly string[],
 ): string {
-  const asked = JSON.stringify([[...start], end && [...end], namespace?.name, moment]);
+  const point = "time" in moment ? { time: moment.time } : moment;
+  const asked = JSON.stringify([[...start], end && [...end], namespace?.name, point, ...replaced]);
   return (crc32(utf8(asked)) & 0xffff).toString(16).padStart(4, "0");
 }
 
+/** @throws {CommandError} Some keys are not as they were. */
+async function carryOutAndCheck(
+  plan: UndoPlan,
+  order: WriteOrder,
+  name: string,
+  client: QuorateClient,
+): Promise<void> {
+  const { steps, revisionBefore } = plan;
+  const say = (line: string): void => void process.stderr.write(textLine(line));
+  if (steps.some(isWrite))
+    say(`To take this undo back: ${takeBackCommand(process.argv.slice(2), revisionBefore)}`);
+  if (steps.some(({ action }) => action === "create"))
+    say(
+      `That leaves the keys which it creates. Delete those with ${steps.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
+    );
+  const done = [...steps.filter((step) => !isWrite(step)), ...(await write(order, name, client))];
+  say(`${keysText(done.filter(isWrite).length)} came back.`);
+  const remedy =
+    "Their owners are back now, so run the command again without --plan and --yes. " +
+    "If that plan shows a replacement as skip-anew, delete the replacement, or give --replace.";
+  await checkResult(done, client, remedy);
+  const [changed, uncertain] = (["changed", "uncertain"] as const).map((wanted) =>
+    done.filter(({ action }) => action === wanted),
+  ) as [UndoStep[], UndoStep[]];
+  if (changed.length > 0)
+    throw new CommandError(
+      `Left alone ${keysText(changed.length)} that changed after the plan, such as ${changed[0]!.past.keyText}. For a new plan, run the command without --plan and --yes.`,
+    );
+  if (uncertain.length > 0)
+    throw new CommandError(
+      `Left alone ${keysText(uncertain.length)} that may have had a later value at that time: ${namesOf(uncertain)}. ` +
+        "Give a revision to --as-of, or run the command without --yes, and carry out its plan with --plan.",
+    );
+}
+
 /** @throws {CommandError} The cluster has failed, perhaps after some of the writes. */
-async function write({ steps }: UndoPlan, name: string, client: QuorateClient): Promise<UndoStep[]> {
+async function write(order: WriteOrder, name: string, client: QuorateClient): Promise<UndoStep[]> {
   const slow = setTimeout(
     () => process.stderr.write(textLine("The cluster is slow to answer. Still trying ...")),
     SLOW_WRITE_MS,
   );
   try {
-    return await carryOut(steps, client, () => slow.refresh());
+    return await carryOut(order, client, () => slow.refresh());
   } catch (error) {
     if (error instanceof QuorateError)
       process.stderr.write(
@@ -119,16 +173,6 @@ function keysOf(namespace: Namespace): KeySelection {
     range: prefix(namespace.prefix),
     has: (key) => placeInNamespace(textOf(key).slice(namespace.prefix.length), namespace.name) !== undefined,
   };
-}
-
-/** @throws {CommandError} */
-export function momentOf(text: string, now = Date.now()): Moment {
-  if (/^\d+$/.test(text)) return { revision: countOf("--as-of", text) };
-  const time = timeOf("--as-of", text, "a revision, or ");
-  // A wrong time zone would otherwise look like a plan with nothing to do.
-  if (time > now + 60_000)
-    throw usageError(`--as-of ${text} is in the future: it is ${new Date(now).toISOString()} now.`);
-  return { time };
 }
 
 function planNamed(
@@ -162,6 +206,7 @@ async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: str
   return {
     from,
     asOf: flags.asOf,
+    givenClusterOf: flags.clusterOf,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(encryptionKeyFile && { encryptionKeyFile }),
@@ -228,66 +273,5 @@ async function show(
     writes.map(({ past }) => past),
     "If that deletion is the mistake, choose an earlier --as-of",
   );
-  if (warning !== undefined) printWarning(warning);
-}
-
-export function summaryOf(
-  { pastRevision, steps, unchanged, newer, missesDeletions, isOfOtherCluster }: UndoPlan,
-  source: PastKeys["source"],
-): string[] {
-  const count = (action: UndoAction): number => steps.filter((step) => step.action === action).length;
-  const [leased, changed] = [count("leased"), count("changed")];
-  return [
-    `Back to revision ${pastRevision}, from the ${source}: ${keysText(count("create"))} to create, ${count("overwrite")} to overwrite, ${unchanged} unchanged.`,
-    ...(isOfOtherCluster
-      ? [
-          "These backups have another cluster id than this cluster. That is right only if it was restored or recovered since.",
-        ]
-      : []),
-    ...(leased > 0
-      ? [`${keysText(leased)} can't come back: the lease has expired, or the key is a place in a lock.`]
-      : []),
-    ...(changed > 0 ? [`${keysText(changed)} changed after the plan, and won't be written.`] : []),
-    ...(missesDeletions && count("create") > 0
-      ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
-      : []),
-    ...(newer > 0 ? [`${keysText(newer)} didn't exist then, and won't be deleted.`] : []),
-  ];
-}
-
-export function renderPlan(
-  { pastRevision, steps }: UndoPlan,
-  name: string,
-  format: OutputFormat,
-): Uint8Array {
-  const rows = steps.map(({ action, past }) => ({ action: ACTION_TEXTS[action], past }));
-  switch (format) {
-    case "simple":
-      return textLines(rows.map(({ action, past }) => `${action} ${past.keyText}`));
-    case "json":
-      return jsonLine({
-        plan: name,
-        revision: pastRevision,
-        keys: rows.map(({ action, past }) => ({ action, kv: keyValueJson(past) })),
-      });
-    case "fields":
-      return Buffer.concat(
-        rows.map(({ action, past }) => fieldLines([["Action", action], ...keyValueFields(past, "")])),
-      );
-    case "table":
-      return table(
-        ["ACTION", "KEY", "VALUE"],
-        rows.map(({ action, past }) => [action, past.keyText, past.text.split("\n")]),
-      );
-  }
-}
-
-/** @throws {CommandError} Some keys are not as they were, because they have changed after the plan. */
-function report(done: readonly UndoStep[]): void {
-  process.stderr.write(textLine(`${keysText(done.filter(isWrite).length)} came back.`));
-  const changed = done.filter(({ action }) => action === "changed");
-  if (changed.length > 0)
-    throw new CommandError(
-      `Left alone ${keysText(changed.length)} that changed after the plan, such as ${changed[0]!.past.keyText}. For a new plan, run the command without --plan and --yes.`,
-    );
+  for (const text of [warning ?? [], await conflictWarnings(writes, client)].flat()) printWarning(text);
 }

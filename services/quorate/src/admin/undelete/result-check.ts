@@ -1,0 +1,44 @@
+/** Checks that Kubernetes has left the objects of an undo in place. */
+import { pause } from "@quorate/base";
+import type { KeyValue, QuorateClient } from "@quorate/client";
+import { forEachConcurrently, withRetries } from "../../connection/retries";
+import { textLine } from "../../output/output-format";
+import { CommandError } from "../../terminal/command-error";
+import { isBeingDeleted } from "./kubernetes-values";
+import { keysText } from "./undelete-writes";
+import { isWrite, type UndoStep } from "./undo-step";
+
+/** The garbage collector and most controllers act within this many milliseconds. */
+const SETTLE_MS = 5000;
+
+/** Says what has happened to a written key; `undefined` if it is still the same object. */
+export function lossOf(
+  { writtenAt = Infinity }: UndoStep,
+  current: KeyValue | undefined,
+): string | undefined {
+  if (current === undefined) return "was deleted again";
+  if (current.createRevision > writtenAt) return "was replaced by a new object";
+  return isBeingDeleted(current.value) ? "is being deleted" : undefined;
+}
+
+/** @param remedy What to do about a loss. @throws {CommandError} An object is gone. */
+export async function checkResult(
+  done: readonly UndoStep[],
+  client: Pick<QuorateClient, "get">,
+  remedy: string,
+): Promise<void> {
+  // An event ends with its lease.
+  const objects = done.filter((step) => isWrite(step) && step.object !== undefined && step.past.lease === 0n);
+  if (objects.length === 0) return;
+  process.stderr.write(textLine(`Waiting ${SETTLE_MS / 1000} s to see whether Kubernetes keeps them ...`));
+  await pause(SETTLE_MS);
+  const losses: string[] = [];
+  await forEachConcurrently(objects, async (step) => {
+    const loss = lossOf(step, await withRetries((options) => client.get(step.past.key, options)));
+    if (loss !== undefined) losses.push(`${step.past.keyText} ${loss}`);
+  });
+  for (const loss of losses.sort()) process.stderr.write(textLine(loss));
+  if (losses.length > 0)
+    throw new CommandError(`Kubernetes didn't keep ${keysText(losses.length)}. ${remedy}`);
+  process.stderr.write(textLine("All are still there."));
+}

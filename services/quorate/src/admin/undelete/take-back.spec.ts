@@ -1,0 +1,28 @@
+import { takeBackCommand } from "./take-back";
+
+it("the command that takes an undo back has its keys and its connection, but no secret", () => {
+  const words = [
+    ...[
+      "undelete",
+      "--prefix",
+      "--as-of",
+      "10 minutes ago",
+      "--plan=history-1-2-abcd",
+      "--yes",
+      "--replace",
+      "/r",
+    ],
+    ...[
+      "--user",
+      "root:secret",
+      "--password=secret",
+      "--nats-url",
+      "nats://a:se@cret@h:1,nats://h:2",
+      "--",
+      "-my key",
+    ],
+  ];
+  expect(takeBackCommand(words, 77).replace(/.*?undelete/, "undelete")).toBe(
+    "undelete --prefix --user root --nats-url nats://h:1,nats://h:2 --as-of 77 --yes -- '-my key'",
+  );
+});

@@ -1,0 +1,22 @@
+import { commandName, shellWord } from "../../terminal/command-name";
+
+/** They choose what an undo reads and writes, and would be wrong for its reversal. The password must not be shown. */
+const DROPPED_WITH_VALUE = /^--(?:as-of|plan|replace|history|cluster-of|password)(?:=|$)/;
+
+/**
+ * Returns the command that takes an undo back: the same keys and the same connection, as of the revision before its first write.
+ *
+ * @param words The arguments of the undo, without the program.
+ */
+export function takeBackCommand(words: readonly string[], revision: number): string {
+  const end = words.includes("--") ? words.indexOf("--") : words.length;
+  const kept: string[] = [];
+  for (let at = 0; at < end; at += 1) {
+    const word = words[at]!;
+    if (DROPPED_WITH_VALUE.test(word)) at += word.includes("=") ? 0 : 1;
+    else if (word.startsWith("--user=") || words[at - 1] === "--user") kept.push(word.split(":")[0]!);
+    else if (word !== "--yes") kept.push(word.replaceAll(/(?<=:\/\/)[^,]*@/g, ""));
+  }
+  const all = [...kept, "--as-of", `${revision}`, "--yes", ...words.slice(end)];
+  return [commandName(), ...all.map(shellWord)].join(" ");
+}

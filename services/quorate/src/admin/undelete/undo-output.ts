@@ -1,0 +1,123 @@
+/** Shows the plan of an undo. */
+import { keyValueFields } from "../../output/kv-fields";
+import { keyValueJson } from "../../output/kv-json";
+import { fieldLines, jsonLine, table, textLines, type OutputFormat } from "../../output/output-format";
+import type { PastKeys } from "./past-keys";
+import { keysText } from "./undelete-writes";
+import type { UndoPlan } from "./undo-plan";
+import type { UndoAction, UndoStep } from "./undo-step";
+import type { WriteOrder } from "./write-order";
+
+const ACTION_TEXTS: Readonly<Record<UndoAction, string>> = {
+  create: "create",
+  overwrite: "overwrite",
+  changed: "skip-changed",
+  leased: "skip-leased",
+  anew: "skip-anew",
+  orphan: "skip-orphan",
+  uncertain: "skip-uncertain",
+};
+/** A note names so many keys. `-w json` and `-w table` mark all of them. */
+const NAMED_MAX = 10;
+
+export const RISK_TEXTS: Readonly<Record<NonNullable<WriteOrder["risk"]>, string>> = {
+  encrypted:
+    "There is no safe order for these writes: they need several transactions, and encrypted values hide their owners. " +
+    "Kubernetes may delete or replace an object meanwhile. To rule that out, stop kube-controller-manager and your operators first",
+  "too-large":
+    "There is no safe order for these writes: an owner and its dependants don't fit into one transaction, so its controller may replace some. " +
+    "To rule that out, stop kube-controller-manager and your operators first",
+};
+
+export function summaryOf(
+  { pastRevision, steps, unchanged, newer, missesDeletions, isOfOtherCluster }: UndoPlan,
+  source: PastKeys["source"],
+): string[] {
+  const all = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
+  const note = (chosen: readonly UndoStep[], text: (keys: string) => string): string[] =>
+    chosen.length === 0 ? [] : [text(keysText(chosen.length))];
+  const [creates, overwrites] = [all("create"), all("overwrite")];
+  const anew = overwrites.filter(({ isAnew }) => isAnew === true);
+  const uncertain = overwrites.filter(({ isUncertain }) => isUncertain === true);
+  return [
+    `Back to revision ${pastRevision}, from the ${source}: ${keysText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
+    ...(isOfOtherCluster
+      ? ["These backups are not known to be this cluster's past, so they may have another cluster's keys."]
+      : []),
+    ...note(
+      all("anew"),
+      (keys) =>
+        `Left alone because they were created anew, and are other objects now: ${keys}. ` +
+        "--replace PREFIX overwrites them, but Kubernetes then deletes what belongs to the new ones, such as the volume of a claim.",
+    ),
+    ...note(anew, (keys) => `To be overwritten although they were created anew: ${keys} (${namesOf(anew)}).`),
+    ...note(
+      all("orphan"),
+      (keys) =>
+        `Left alone because Kubernetes would delete them, if the owner that they had doesn't come back: ${keys}.`,
+    ),
+    ...note(
+      uncertain,
+      (keys) =>
+        `That time is not known exactly, so ${keys} may have had a later value by then (${namesOf(uncertain)}). --yes alone doesn't overwrite them.`,
+    ),
+    ...note(
+      all("leased"),
+      (keys) => `${keys} can't come back: the lease has expired, or the key is a place in a lock.`,
+    ),
+    ...note(all("changed"), (keys) => `${keys} changed after the plan, and won't be written.`),
+    ...(missesDeletions && creates.length > 0
+      ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
+      : []),
+    ...(newer > 0 ? [`${keysText(newer)} didn't exist then, and won't be deleted.`] : []),
+  ];
+}
+
+export function namesOf(steps: readonly UndoStep[]): string {
+  const names = steps.slice(0, NAMED_MAX).map(({ past }) => past.keyText);
+  return [...names, ...(steps.length > NAMED_MAX ? ["…"] : [])].join(", ");
+}
+
+/** The objects that were created anew come last, apart from the others. */
+export function renderPlan(
+  { pastRevision, steps }: UndoPlan,
+  name: string,
+  format: OutputFormat,
+): Uint8Array {
+  const isApart = ({ isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
+  const rows = steps
+    .toSorted((one, other) => isApart(one) - isApart(other))
+    .map((step) => ({ ...step, action: ACTION_TEXTS[step.action] }));
+  switch (format) {
+    case "simple":
+      return textLines(rows.map(({ action, past }) => `${action} ${past.keyText}`));
+    case "json":
+      return jsonLine({
+        plan: name,
+        revision: pastRevision,
+        keys: rows.map(({ action, past, isAnew, isUncertain }) => ({
+          action,
+          kv: keyValueJson(past),
+          ...(isAnew === true && { created_anew: true }),
+          ...(isUncertain === true && { uncertain: true }),
+        })),
+      });
+    case "fields":
+      return Buffer.concat(
+        rows.map(({ action, past }) => fieldLines([["Action", action], ...keyValueFields(past, "")])),
+      );
+    case "table":
+      return table(
+        ["ACTION", "KEY", "VALUE"],
+        rows.map(({ action, past, isAnew, isUncertain }) => [
+          [
+            action,
+            ...(isAnew === true ? ["(created anew)"] : []),
+            ...(isUncertain === true ? ["(uncertain)"] : []),
+          ],
+          past.keyText,
+          past.text.split("\n"),
+        ]),
+      );
+  }
+}

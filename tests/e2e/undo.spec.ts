@@ -1,0 +1,131 @@
+import { join } from "node:path";
+
+import { run } from "../harness/child-process";
+import { EtcdClient } from "../harness/etcd-client";
+import { eventually } from "../harness/eventually";
+import { MemberCluster } from "../harness/member-cluster";
+import { nodeExecutable, serviceMain } from "../harness/repository";
+import { temporaryFolder } from "../harness/temporary-folder";
+
+jest.setTimeout(120_000);
+
+// Goal: an undo overwrites nothing on a guess, reads no stranger's backups, and can be taken back.
+describe("an undo", () => {
+  const owned = new AsyncDisposableStack();
+  let own: MemberCluster;
+  let client: EtcdClient;
+  let folder: string;
+
+  async function started(): Promise<[MemberCluster, EtcdClient]> {
+    const members = owned.use(await MemberCluster.plan({ members: 1 }));
+    members.start("m1");
+    await members.leader();
+    return [
+      members,
+      owned.adopt(new EtcdClient({ address: members.planOf("m1").address }), (one) => one.close()),
+    ];
+  }
+
+  beforeAll(async () => {
+    [own, client] = await started();
+    folder = owned.use(await temporaryFolder("undo")).path;
+  });
+  afterAll(() => owned.disposeAsync());
+
+  const quorate = (...words: string[]) =>
+    run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 60_000 });
+  const undelete = (...words: string[]) =>
+    quorate("undelete", "--data-dir", own.planOf("m1").dataDir, ...words);
+  const backUp = (members: MemberCluster, target: string) =>
+    quorate("backup", "now", "--data-dir", members.planOf("m1").dataDir, "--target", join(folder, target));
+  const put = async (key: string, value: string, into = client): Promise<number> =>
+    Number((await into.put({ key: Buffer.from(key), value: Buffer.from(value) })).header!.revision);
+  const get = async (key: string) => (await client.range({ key: Buffer.from(key) })).kvs![0];
+  const valueOf = async (key: string) => Buffer.from((await get(key))?.value ?? "missing").toString();
+  const remove = (key: string) => client.deleteRange({ key: Buffer.from(key) });
+  const planIn = ({ stderr }: { stderr: string }): string => /--plan ([\w-]+)/.exec(stderr)![1]!;
+
+  /** Returns a time that the cluster can tell apart from the writes before and after it. */
+  async function distinctTime(): Promise<string> {
+    const time = Date.now() + 2500;
+    await eventually("that time to be over", { withinMs: 30_000 }, () => Date.now() > time + 2500);
+    return new Date(time).toISOString();
+  }
+
+  it("says which keys were created anew, leaves only those of Kubernetes alone, and can be taken back", async () => {
+    const keys = ["/plain", "/registry/persistentvolumeclaims/shop/data"];
+    let revision = 0;
+    for (const key of keys) revision = await put(key, "old");
+    for (const key of keys) await remove(key).then(() => put(key, "new"));
+    const asOf = ["--prefix", "/", "--as-of", `${revision}`, "--yes"];
+    expect(await undelete(...asOf)).toMatchObject({
+      exitCode: 0,
+      stdout: `overwrite ${keys[0]}\nskip-anew ${keys[1]}\n`,
+      stderr: expect.stringContaining("although they were created anew: 1 key (/plain)") as string,
+    });
+    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", "new"]);
+
+    const { stderr } = await undelete(...asOf, "--replace", "/registry/persistentvolumeclaims/");
+    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", "old"]);
+    const back = /To take this undo back: .*quorate (.*)/.exec(stderr)![1]!;
+    expect(await quorate(...back.split(" "))).toMatchObject({ exitCode: 0 });
+    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", "new"]);
+  });
+
+  it("writes a family of more than 128 objects at one revision, and names one that Kubernetes deletes again", async () => {
+    const keys = ["statefulsets/big/db", ...Array.from({ length: 200 }, (_, at) => `pods/big/db-${at}`)];
+    let revision = 0;
+    for (const key of keys) revision = await put(`/registry/${key}`, "{}");
+    for (const key of keys) await remove(`/registry/${key}`);
+    const undone = undelete("--kubernetes-namespace", "big", "--as-of", `${revision}`, "--yes");
+    const pod = await eventually("the undo", { withinMs: 60_000, everyMs: 50 }, () =>
+      get("/registry/pods/big/db-199"),
+    );
+    await remove("/registry/pods/big/db-7");
+    expect((await get("/registry/statefulsets/big/db"))?.createRevision).toEqual(pod.createRevision);
+    expect(await undone).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining("/registry/pods/big/db-7 was deleted again") as string,
+    });
+  });
+
+  it("overwrites only what is certain if the backups end before the time, unless its plan was seen", async () => {
+    for (const key of ["password", "mode"]) await put(`app/${key}`, "first");
+    await backUp(own, "early");
+    await put("app/password", "second");
+    const time = await distinctTime();
+    await client.compact({ revision: await put("app/mode", "wrong") });
+    const asOf = ["--prefix", "app/", "--as-of", time, "--from", join(folder, "early")];
+    expect(await undelete(...asOf, "--yes")).toMatchObject({
+      exitCode: 1,
+      stdout: "overwrite app/mode\nskip-uncertain app/password\n",
+    });
+    expect([await valueOf("app/mode"), await valueOf("app/password")]).toEqual(["first", "second"]);
+    expect(await undelete(...asOf, "--yes", "--plan", planIn(await undelete(...asOf)))).toMatchObject({
+      exitCode: 0,
+    });
+    expect(await valueOf("app/password")).toBe("first");
+  });
+
+  it("takes an age for the same instant when its plan is carried out", async () => {
+    await put("aged", "right");
+    const time = Date.parse(await distinctTime());
+    await put("aged", "wrong");
+    const asOf = ["aged", "--as-of", `${(Date.now() - time) / 1000 + 1} seconds ago`];
+    const plan = await undelete(...asOf);
+    const done = await undelete(...asOf, "--yes", "--plan", planIn(plan));
+    expect(done.stderr.split("\n")[0]).toBe(/^Going back to .*/.exec(plan.stderr)![0]);
+    expect(await valueOf("aged")).toBe("right");
+  });
+
+  it("reads another cluster's backups only if the user chooses them", async () => {
+    const [stranger, ofStranger] = await started();
+    await put("foreign", "value", ofStranger);
+    await backUp(stranger, "foreign");
+    const words = ["foreign", "--from", join(folder, "foreign"), "--yes"];
+    const refused = await undelete(...words);
+    expect([refused.exitCode, await valueOf("foreign")]).toEqual([1, "missing"]);
+    await undelete(...words, "--history", /give --history ([\w-]+)/.exec(refused.stderr)![1]!);
+    expect(await valueOf("foreign")).toBe("value");
+  });
+});
