@@ -19,6 +19,11 @@ export interface WatchListener {
   readonly restored: (revision: number) => void;
   /** Called when nobody has served the watch for some seconds. It goes on trying. */
   readonly interrupted?: (() => void) | undefined;
+  /**
+   * True if the listener takes progress as proof that it has all past events. A fan-out always guarantees that. At a client address the
+   * server may be an old etcd, where the guarantee costs more.
+   */
+  readonly needsReliableProgress?: boolean | undefined;
 }
 
 /** A connection to a client address of the cluster, without a broker. Requests have the same subjects and answers as on one. */

@@ -62,6 +62,7 @@ export class PastEvents implements AsyncDisposable {
   ) {
     this.revision = this.#done.promise;
     this.#connection = newWatchConnection(dependencies, {
+      needsReliableProgress: true,
       receive: (items, delivery) => {
         for (const item of items) this.#take(item);
         this.#connection.consumed(delivery);

@@ -26,6 +26,7 @@ import {
   grpcPathOf,
 } from "@quorate/protocol";
 import type { EndpointPool } from "./endpoint-pool";
+import { hasReliableProgress, isSelectedBy, UNFILTERED, UNFILTERED_ADVICE } from "./progress-fallback";
 
 type WatcherNumber = ReturnType<WatchStream["create"]>;
 type WatcherSpec = Parameters<WatchStream["create"]>[0] & { readonly progressNotify?: boolean };
@@ -53,6 +54,8 @@ const UNCONSUMED_BYTES_MAX = 1024 * 1024;
 /** A watch stream at a client address. When it breaks, it is opened again, and goes on after the last event. */
 export class EndpointWatch implements WatchStream {
   readonly #watchers = new Map<WatcherNumber, Watcher>();
+  /** The compacted watchers whose cancellation the server has yet to confirm. */
+  readonly #canceling = new Set<WatcherNumber>();
   #stream: GrpcStream | undefined;
   #created = 0;
   #delivery = 0;
@@ -63,6 +66,8 @@ export class EndpointWatch implements WatchStream {
   #session: LoginSession | undefined;
   /** True after a new login, until the stream has worked. */
   #hasRenewed = false;
+  /** True if the stream's watchers get all events of the store, because its server doesn't tell their progress reliably. */
+  #isUnfiltered = false;
 
   constructor(
     private readonly listener: EndpointWatchListener,
@@ -82,11 +87,12 @@ export class EndpointWatch implements WatchStream {
     const number = this.#created as WatcherNumber;
     const watcher = { spec, next };
     this.#watchers.set(number, watcher);
-    this.#stream?.send(createRequest(number, watcher));
+    this.#stream?.send(this.#createRequest(number, watcher));
     return number;
   }
 
   progress(): void {
+    if (this.#isUnfiltered) return;
     this.#stream?.send(etcdserverpb.WatchRequest.encode({ progressRequest: {} }).finish());
   }
 
@@ -112,6 +118,9 @@ export class EndpointWatch implements WatchStream {
       if (this.login !== undefined && (outdated !== undefined || !this.login.isReady))
         await this.login.renew(outdated ?? this.login.session);
       connection = await this.pool.connection();
+      // Asked for each stream, because members have different versions during an upgrade.
+      if (this.listener.needsReliableProgress === true && !this.#isClosed)
+        this.#isUnfiltered = !(await hasReliableProgress(connection, this.login?.session?.token));
     } catch (error) {
       return error instanceof AccessError ? this.#end(error) : this.#openLater();
     }
@@ -133,7 +142,11 @@ export class EndpointWatch implements WatchStream {
       needsLeader,
     );
     this.#stream = stream;
-    for (const [number, watcher] of this.#watchers) stream.send(createRequest(number, watcher));
+    for (const [number, watcher] of this.#watchers) stream.send(this.#createRequest(number, watcher));
+  }
+
+  #createRequest(number: WatcherNumber, { spec, next }: Watcher): Uint8Array {
+    return createRequest(number, { spec: this.#isUnfiltered ? { ...spec, ...UNFILTERED } : spec, next });
   }
 
   #openLater(): void {
@@ -157,6 +170,8 @@ export class EndpointWatch implements WatchStream {
     if (overQuota !== undefined) return this.#end(overQuota);
     const access = accessReasonOf(reason);
     if (access === undefined) return this.#end(new QuorateError("UNKNOWN", message, "definite"));
+    if (access === "permission-denied" && this.#isUnfiltered)
+      return this.#end(new AccessError(access, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`));
     if (this.#session === undefined || this.#hasRenewed || access === "permission-denied")
       return this.#end(new AccessError(access, "PERMISSION_DENIED", message));
     this.#hasRenewed = true;
@@ -176,6 +191,7 @@ export class EndpointWatch implements WatchStream {
     if (this.#isClosed) return;
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, message);
     const { canceled, compactRevision, cancelReason } = response;
+    if (canceled === true && this.#canceling.delete(watcherOf(response))) return;
     if (canceled === true && !(saturatingNumber(compactRevision ?? 0) > 0)) {
       return this.#fail(cancelReason || "the server gives no reason");
     }
@@ -190,7 +206,7 @@ export class EndpointWatch implements WatchStream {
   }
 
   #itemsOf(response: WatchResponse): WatchItem[] {
-    const number = Number(signedId(response.watchId ?? 0)) as WatcherNumber;
+    const number = watcherOf(response);
     const revision = saturatingNumber(response.header?.revision ?? 0) as Revision;
     const watcher = this.#watchers.get(number);
     if (watcher === undefined) {
@@ -198,7 +214,7 @@ export class EndpointWatch implements WatchStream {
       return number === -1 ? [{ kind: "progress", revision, watchers: [...this.#watchers.keys()] }] : [];
     }
     if (response.canceled === true) {
-      this.#watchers.delete(number);
+      this.#cancel(number);
       const compactRevision = saturatingNumber(response.compactRevision ?? 0) as Revision;
       return [{ kind: "compacted", watcher: number, compactRevision }];
     }
@@ -214,9 +230,29 @@ export class EndpointWatch implements WatchStream {
       return [{ kind: "progress", revision, watchers: [number] }];
     }
     watcher.next = (saturatingNumber(events.at(-1)?.kv?.modRevision ?? 0) + 1) as Revision;
-    const encoded = events.map((event) => mvccpb.Event.encode(event).finish());
+    const selected = this.#isUnfiltered
+      ? events.filter((event) => isSelectedBy(watcher.spec, event))
+      : events;
+    if (selected.length === 0)
+      return [{ kind: "progress", revision: (watcher.next - 1) as Revision, watchers: [number] }];
+    const encoded = selected.map((event) => mvccpb.Event.encode(event).finish());
     return [{ kind: "events", watchers: [number], revision, next: watcher.next, events: encoded }];
   }
+
+  /**
+   * etcd keeps a compacted watcher in its stream until the client cancels it. That watcher never catches up, and etcd answers a progress
+   * request only if all watchers of the stream have caught up.
+   */
+  #cancel(number: WatcherNumber): void {
+    this.#watchers.delete(number);
+    this.#canceling.add(number);
+    const cancelRequest = { watchId: wireId(BigInt(number)) };
+    this.#stream?.send(etcdserverpb.WatchRequest.encode({ cancelRequest }).finish());
+  }
+}
+
+function watcherOf({ watchId }: WatchResponse): WatcherNumber {
+  return Number(signedId(watchId ?? 0)) as WatcherNumber;
 }
 
 function createRequest(number: WatcherNumber, { spec, next }: Watcher): Uint8Array {

@@ -1,0 +1,61 @@
+/**
+ * A replay of past events ends when the server reports progress up to the current revision. Old releases of etcd can't be trusted with
+ * that. Most answer a progress request at once, ahead of the events, so the history looks empty. Some never answer for a range without events.
+ *
+ * There, a watcher asks for all events of the store, and the client filters them. Every revision has an event, so the events themselves
+ * show the progress. Waiting for a pause in the events would be cheaper, but a slow server would then shorten the history unnoticed.
+ */
+import { compareBytes, EMPTY_BYTES } from "@quorate/base";
+import type { WatchStream } from "@quorate/client";
+import { GrpcCode, type GrpcConnection } from "@quorate/grpc";
+import { decodeMessage, etcdserverpb, grpcPathOf, mvccpb } from "@quorate/protocol";
+
+type Selection = Pick<Parameters<WatchStream["create"]>[0], "range" | "noPut" | "noDelete">;
+
+export const UNFILTERED: Selection = {
+  range: { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) },
+  noPut: false,
+  noDelete: false,
+};
+
+export const UNFILTERED_ADVICE =
+  "Unless the server reports etcd 3.4.31, 3.5.13 or later, reading the history needs a user who may read all keys";
+
+const STATUS_TIMEOUT_MS = 5000;
+/** After these codes, the server may be of any version. Other errors are refusals, and the old releases tell their status to everybody. */
+const UNANSWERED: ReadonlySet<number> = new Set([
+  GrpcCode.CANCELLED,
+  GrpcCode.DEADLINE_EXCEEDED,
+  GrpcCode.INTERNAL,
+  GrpcCode.UNAVAILABLE,
+]);
+
+/** Asks the server for its version. False if it doesn't answer, because the fallback is correct with every server. */
+export async function hasReliableProgress(
+  connection: Pick<GrpcConnection, "call">,
+  token: string | undefined,
+): Promise<boolean> {
+  const path = grpcPathOf("etcdserverpb.Maintenance/Status");
+  const [code, bytes] = await new Promise<[number, Uint8Array]>((resolve) => {
+    connection.call(path, EMPTY_BYTES, { timeoutMs: STATUS_TIMEOUT_MS, token }, (status, answer) =>
+      resolve([status.code, answer ?? EMPTY_BYTES]),
+    );
+  });
+  if (code !== 0) return !UNANSWERED.has(code);
+  const { version } = decodeMessage("StatusResponse", etcdserverpb.StatusResponse, bytes);
+  const [major = 0, minor = 0, patch = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
+  if (major !== 3) return major > 3;
+  return minor > 5 || (minor === 5 && patch >= 13) || (minor === 4 && patch >= 31);
+}
+
+/** True if the server would have sent this event to a watcher with that range and those filters. */
+export function isSelectedBy(
+  { range: { key: start, rangeEnd: end }, noPut, noDelete }: Selection,
+  { type, kv }: mvccpb.Event.$Properties,
+): boolean {
+  if (type === mvccpb.Event.EventType.DELETE ? noDelete : noPut) return false;
+  const key = kv?.key ?? EMPTY_BYTES;
+  if (end === undefined) return compareBytes(key, start) === 0;
+  const isUnbounded = end.length === 1 && end[0] === 0;
+  return compareBytes(key, start) >= 0 && (isUnbounded || compareBytes(key, end) < 0);
+}
