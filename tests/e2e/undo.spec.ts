@@ -53,23 +53,24 @@ describe("an undo", () => {
   }
 
   it("says which keys were created anew, leaves only those of Kubernetes alone, and can be taken back", async () => {
-    const keys = ["/plain", "/registry/persistentvolumeclaims/shop/data"];
+    const keys = ["/registry/plain", "/registry/persistentvolumeclaims/shop/data"];
+    const [old, fresh] = ["k8s:enc:old", "k8s:enc:new"];
     let revision = 0;
-    for (const key of keys) revision = await put(key, "old");
-    for (const key of keys) await remove(key).then(() => put(key, "new"));
+    for (const key of keys) revision = await put(key, key.endsWith("plain") ? "old" : old);
+    for (const key of keys) await remove(key).then(() => put(key, fresh));
     const asOf = ["--prefix", "/", "--as-of", `${revision}`, "--yes"];
     expect(await undelete(...asOf)).toMatchObject({
       exitCode: 0,
       stdout: `overwrite ${keys[0]}\nskip-anew ${keys[1]}\n`,
-      stderr: expect.stringContaining("although they were created anew: 1 key (/plain)") as string,
+      stderr: expect.stringContaining("although they were created anew: 1 key (/registry/plain)") as string,
     });
-    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", "new"]);
+    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", fresh]);
 
     const { stderr } = await undelete(...asOf, "--replace", "/registry/persistentvolumeclaims/");
-    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", "old"]);
+    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", old]);
     const back = /To take this undo back: .*quorate (.*)/.exec(stderr)![1]!;
     expect(await quorate(...back.split(" "))).toMatchObject({ exitCode: 0 });
-    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", "new"]);
+    expect(await Promise.all(keys.map(valueOf))).toEqual(["old", fresh]);
   });
 
   it("writes a family of more than 128 objects at one revision, and names one that Kubernetes deletes again", async () => {
@@ -122,10 +123,32 @@ describe("an undo", () => {
     const [stranger, ofStranger] = await started();
     await put("foreign", "value", ofStranger);
     await backUp(stranger, "foreign");
-    const words = ["foreign", "--from", join(folder, "foreign"), "--yes"];
+    const words = ["foreign", "--from", join(folder, "foreign"), "--cluster-of", stranger.name, "--yes"];
     const refused = await undelete(...words);
     expect([refused.exitCode, await valueOf("foreign")]).toEqual([1, "missing"]);
     await undelete(...words, "--history", /give --history ([\w-]+)/.exec(refused.stderr)![1]!);
     expect(await valueOf("foreign")).toBe("value");
+  });
+
+  it("reads a restored cluster's source, but only up to the state from which it was made", async () => {
+    await put("copy/shared", "value");
+    await backUp(own, "source");
+    const [from, { dataDir }] = [["--from", join(folder, "source")], own.planOf("m1")];
+    const backup = /\S+-full-\w+/.exec((await quorate("backup", "list", ...from)).stdout)![0];
+    await put("copy/later", "value");
+    await backUp(own, "source");
+    await own.stop("m1");
+    await own.wipe("m1");
+    const flags = ["--same-members", "--name=m1", `--initial-cluster-token=${own.name}`, "--backup", backup];
+    expect(await quorate("restore", ...from, "--data-dir", dataDir, ...flags)).toMatchObject({ exitCode: 0 });
+    own.start("m1");
+    await own.leader();
+    await eventually("the restored member", { withinMs: 30_000 }, () => remove("copy/shared"));
+    const done = await undelete("--prefix", "copy/", ...from, "--yes");
+    expect([
+      done.stderr.includes("Warning"),
+      await valueOf("copy/shared"),
+      await valueOf("copy/later"),
+    ]).toEqual([false, "value", "missing"]);
   });
 });

@@ -26,8 +26,27 @@ export interface Overview {
   readonly watchFault?: string | undefined;
   /** Missing from earlier builds. */
   readonly serviceCounts?: ServiceCounts | undefined;
+  /** Missing until the gateway has heard a leader, and from earlier builds. */
+  readonly lineage?: LineageFacts | undefined;
   /** Missing for users without the role root, because it names keys, users and clients. */
   readonly details?: OverviewDetails;
+}
+
+/** Where a cluster's data come from, as far as its cluster id doesn't tell. */
+export interface LineageFacts {
+  /** Tells it from others with the same cluster id. */
+  readonly mark?: number | undefined;
+  /** The cluster from which a restore or a recovery has made it, with its id in hexadecimal, and the last revision that they share. */
+  readonly source?:
+    | {
+        readonly clusterId: string;
+        readonly mark?: number | undefined;
+        readonly rollbacks?: number | undefined;
+        readonly revision: number;
+      }
+    | undefined;
+  /** An earlier build has made it from another cluster, and hasn't noted how. */
+  readonly hasUnknownSource?: boolean;
 }
 
 /** The part of an overview that only administrators get. */

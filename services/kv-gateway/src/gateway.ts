@@ -225,6 +225,7 @@ export class Gateway {
     const { login } = this;
     this.inspection = new InspectionApi({
       clusterName: options.cluster,
+      lineage: () => tracker.lineage,
       queries,
       directory,
       maintenance,

@@ -1,7 +1,13 @@
 import { type Clock, EMPTY_BYTES, type Instant, type Timer } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import type { Subscription, Transport } from "@quorate/transport";
-import { decodeLeaderNotice, leaderLostAfterMs, type Room, type Subjects } from "@quorate/wire";
+import {
+  decodeLeaderNotice,
+  leaderLostAfterMs,
+  type LeaderNotice,
+  type Room,
+  type Subjects,
+} from "@quorate/wire";
 import { LeaderView, type LeaderAt, type LeaderReport, type MemberId } from "./leader-view";
 
 export interface KnownLeader extends LeaderAt {
@@ -24,6 +30,8 @@ const FULL_OF_LEASES_MS = 5000;
  * requests it with an empty message.
  */
 export class LeaderTracker {
+  /** From the last notice of a leader. */
+  lineage: LeaderNotice["lineage"];
   readonly #view = new LeaderView();
   readonly #listeners = new Set<() => void>();
   readonly #lossListeners = new Set<() => void>();
@@ -141,6 +149,7 @@ export class LeaderTracker {
     this.#toldLostAfterMs = notice.leaderLostAfterMs ?? 0;
     this.learn(notice);
     if (notice.sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
+    this.lineage = notice.lineage;
     this.#fullOfLeasesUntil =
       notice.isFullOfLeases === true ? this.clock.now() + FULL_OF_LEASES_MS : -Infinity;
     this.#room = notice.room && { ...notice.room, since: this.clock.now() };

@@ -11,6 +11,7 @@ import {
 } from "@quorate/inspection";
 import { quorate } from "@quorate/protocol";
 import {
+  type LeaderNotice,
   decodeEventsRequest,
   decodeRevisionTimesRequest,
   decodeUsageRequest,
@@ -33,10 +34,12 @@ import { withAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
 import { eventsIn, timesIn } from "./timeline";
 import { LastSeenServices } from "./last-seen-services";
+import { lineageFactsOf } from "./lineage-facts";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
   readonly clusterName: string | undefined;
+  readonly lineage: () => LeaderNotice["lineage"];
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;
   readonly maintenance: Pick<MaintenanceApi, "ask">;
@@ -196,7 +199,8 @@ export class InspectionApi {
     const activity = this.#lastSeen.activity(notes, overview.time);
     const queues = this.queues.length === 0 ? undefined : this.queues;
     const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity };
-    return { ...overview, cluster: this.dependencies.clusterName, members, watchFault, details };
+    const lineage = lineageFactsOf(this.dependencies.lineage());
+    return { ...overview, cluster: this.dependencies.clusterName, lineage, members, watchFault, details };
   }
 
   async #ask(members: readonly MemberId[]): Promise<StatusWithNotes[]> {

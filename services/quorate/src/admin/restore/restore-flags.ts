@@ -10,8 +10,6 @@ export interface BackupChoice {
   readonly from: string;
   /** `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
-  /** Set if the user has named that cluster for an undo, and so wants its keys. */
-  readonly givenClusterOf?: string | undefined;
   /** `undefined`: the newest history of that name. */
   readonly history?: string;
   readonly backup?: string;

@@ -1,29 +1,28 @@
 /** Reads keys from the backups of the running cluster's own history, and from no other unless the user has chosen it. */
 import { tmpdir } from "node:os";
-import { historyOfCluster, NoSuchBackupError, type History, type Manifest } from "@quorate/backup";
+import { NoSuchBackupError } from "@quorate/backup";
 import { equalBytes } from "@quorate/base";
 import { KeyValue, prefix, QuorateError, type KeyRange, type QuorateClient } from "@quorate/client";
+import type { LineageFacts } from "@quorate/inspection";
 import { scratchRange, type KeyLookup } from "@quorate/restore";
 import { withRetries } from "../../connection/retries";
+import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
-import type { BackupChoice } from "../restore/restore-flags";
+import { selectionOf, type BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
+import { isInPast, ownPastIn, type OwnPast } from "./own-past";
 
 export interface KeyPage {
   readonly revision: number;
   /** For a time: no later revision was written by then. `undefined`: unknown. */
   readonly latestRevision?: number | undefined;
-  /** Set if the keys are of backups that the user has chosen, and that aren't known to be this cluster's past. */
-  readonly isOfOtherCluster?: boolean;
   readonly keyValues: readonly KeyValue[];
 }
 
 type Client = Pick<QuorateClient, "range" | "inspection">;
 
-/** So many live keys are compared with the backups. */
-const COMPARED_KEYS = 100;
-/** Fewer equal keys prove no common past, because a script that sets up two clusters writes the same first keys into both. */
-const PROVING_KEYS = 20;
+/** So many live keys of the whole store, and as many of the range, are compared with the backups. */
+const COMPARED_KEYS = 50;
 
 /** Restores a backup into a temporary directory, and reads a range of it. @throws {CommandError} The backup can't be read. */
 export async function* backupPages(
@@ -35,32 +34,31 @@ export async function* backupPages(
     const { header } = await withRetries((options) =>
       client.range(range, { ...options, limit: 1, keysOnly: true }),
     );
-    const ownIn = (all: readonly History<Manifest>[]) =>
-      historyOfCluster(all, { clusterId: header.clusterId });
-    // A cluster that an earlier build has restored doesn't know its source.
-    await using opened = await openRestorePoint(choice, ownIn).catch((error: unknown) => {
-      if (!(error instanceof NoSuchBackupError) || choice.history !== undefined) throw error;
-      return openRestorePoint(choice).catch(() => Promise.reject(error));
-    });
-    const { revision, next, chain } = opened.point;
-    const own = ownIn(opened.histories);
-    const isChosen =
-      (choice.history ?? choice.backup ?? (own ? undefined : choice.givenClusterOf)) !== undefined;
-    const old = await unchangedSince(revision, range, client);
-    const isLikely =
-      own?.backups.includes(chain.at(-1)!) === true ||
-      old.length >= PROVING_KEYS ||
-      (await areInherited(old, client));
-    let isOwn = false;
+    const facts = await lineageFacts(client);
+    const pastIn = (all: OpenRestorePoint["histories"]): OwnPast[] => ownPastIn(all, header.clusterId, facts);
+    // Where the source is unknown, live keys must show whether a backup is the cluster's past.
+    const mayHaveSource = facts === undefined || facts.hasUnknownSource === true;
+    await using opened = await openOwn(choice, pastIn, mayHaveSource);
+    const { revision, next } = opened.point;
+    const old = (await liveSample(range, client)).filter(({ modRevision }) => modRevision <= revision);
     const check = (lookUp: KeyLookup): void => {
-      isOwn = isLikely && old.every((one) => isIn(lookUp, one));
-      if (!isOwn && !isChosen) throw notOwn(opened);
+      const fits = old.every((one) => isIn(lookUp, one));
+      if (fits && isInPast(pastIn(opened.histories), opened)) return;
+      const { id } = opened.history;
+      const doubt = `These backups are of the history ${id}, which is not known to be this cluster's past`;
+      if ((choice.history ?? choice.backup) === undefined && !(fits && mayHaveSource && old.length > 0))
+        throw new CommandError(
+          `${doubt}. Nothing was changed. To read them all the same, give --history ${id}.`,
+        );
+      printWarning(`${doubt}. They may have another cluster's keys`);
     };
     const request = { ...opened.state, scratchDirectory: tmpdir(), check };
-    for await (const page of scratchRange(request, { key: range.start, rangeEnd: range.end })) {
-      const keyValues = page.map((fields) => new KeyValue(fields));
-      yield { revision, latestRevision: next?.revision, isOfOtherCluster: !isOwn, keyValues };
-    }
+    for await (const page of scratchRange(request, { key: range.start, rangeEnd: range.end }))
+      yield {
+        revision,
+        latestRevision: next?.revision,
+        keyValues: page.map((fields) => new KeyValue(fields)),
+      };
   } catch (error) {
     // An error without a code is unexpected, and its stack is shown.
     if (error instanceof CommandError || !(error instanceof Error && "code" in error)) throw error;
@@ -68,35 +66,43 @@ export async function* backupPages(
   }
 }
 
-/**
- * Returns live keys that have not changed since a revision. A backup of that revision has them too, exactly if it is this cluster's past.
- * That tells more than ids: two clusters may share one, and a restored cluster has no backups of its own at first.
- */
-async function unchangedSince(
-  revision: number,
-  range: KeyRange,
-  client: Client,
-): Promise<readonly KeyValue[]> {
-  const read = async (keys: KeyRange): Promise<readonly KeyValue[]> => {
-    const wanted = { maxModRevision: revision, limit: COMPARED_KEYS };
-    return (await withRetries((options) => client.range(keys, { ...options, ...wanted }))).keyValues;
-  };
-  return await read(prefix("")).catch((error: unknown) => {
-    if (error instanceof QuorateError && error.code === "PERMISSION_DENIED") return read(range);
-    throw error;
+async function openOwn(
+  choice: BackupChoice,
+  pastIn: (histories: OpenRestorePoint["histories"]) => readonly OwnPast[],
+  mayHaveSource: boolean,
+): Promise<OpenRestorePoint> {
+  const open = (wanted: BackupChoice) => openRestorePoint(wanted, (all) => pastIn(all)[0]?.history);
+  const opened = await open(choice).catch((error: unknown) => {
+    if (!(error instanceof NoSuchBackupError) || !mayHaveSource) throw error;
+    return openRestorePoint(choice).catch(() => Promise.reject(error));
   });
+  // The newest state of a cluster without backups of its own is the one from which it was made.
+  const { revision = Infinity } = pastIn(opened.histories)[0] ?? {};
+  if (selectionOf(choice) !== "newest" || choice.history !== undefined || opened.point.revision <= revision)
+    return opened;
+  await opened[Symbol.asyncDispose]();
+  return await open({ ...choice, toRevision: `${revision}` });
 }
 
-/** A cluster knows no times of the revisions that it has got from a backup. */
-async function areInherited(keyValues: readonly KeyValue[], client: Client): Promise<boolean> {
-  if (keyValues.length === 0) return false;
-  const revisions = keyValues.map(({ modRevision }) => modRevision);
+/** `undefined` at etcd and at earlier builds. */
+async function lineageFacts(client: Client): Promise<LineageFacts | undefined> {
   try {
-    return (await withRetries((options) => client.inspection.revisionTimes(revisions, options))).size === 0;
+    return (await withRetries((options) => client.inspection.overview(options))).lineage;
   } catch (error) {
-    if (!(error instanceof QuorateError)) throw error;
-    return error.code === "UNIMPLEMENTED";
+    if (error instanceof QuorateError && error.code === "UNIMPLEMENTED") return undefined;
+    throw error;
   }
+}
+
+/** A backup of the cluster's past has each live key that hasn't changed since. That also finds a rollback which no agent has seen. */
+async function liveSample(range: KeyRange, client: Client): Promise<KeyValue[]> {
+  const read = async (keys: KeyRange): Promise<readonly KeyValue[]> =>
+    (await withRetries((options) => client.range(keys, { ...options, limit: COMPARED_KEYS }))).keyValues;
+  const anywhere = await read(prefix("")).catch((error: unknown) => {
+    if (error instanceof QuorateError && error.code === "PERMISSION_DENIED") return [];
+    throw error;
+  });
+  return [...anywhere, ...(await read(range))];
 }
 
 function isIn(lookUp: KeyLookup, { key, value, createRevision, modRevision }: KeyValue): boolean {
@@ -105,12 +111,5 @@ function isIn(lookUp: KeyLookup, { key, value, createRevision, modRevision }: Ke
     saved?.createRevision === createRevision &&
     saved.modRevision === modRevision &&
     equalBytes(saved.value, value)
-  );
-}
-
-function notOwn({ history }: OpenRestorePoint): CommandError {
-  return new CommandError(
-    `The backups of that moment are of the history ${history.id}, which is not known to be this cluster's past. Nothing was changed. ` +
-      `To read them all the same, give --history ${history.id}.`,
   );
 }

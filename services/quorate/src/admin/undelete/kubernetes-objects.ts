@@ -1,6 +1,12 @@
 /** What the key of a Kubernetes object tells. That works with encrypted values too. */
 import type { KeyValue } from "@quorate/client";
-import { isBeingDeleted, isOfApiServer, type OwnerReference } from "./kubernetes-values";
+import {
+  claimOfVolume,
+  isBeingDeleted,
+  isOfApiServer,
+  metaOf,
+  type OwnerReference,
+} from "./kubernetes-values";
 
 export const KUBERNETES_PREFIX = "/registry/";
 
@@ -28,6 +34,23 @@ const SPECIAL_RESOURCES: Readonly<Record<string, string>> = {
   ReplicationController: "controllers",
   Node: "minions",
 };
+
+/** They find the end of an unknown prefix. Of the objects outside namespaces, only these two kinds matter to an undo. */
+const PATH_IN_NAMESPACE = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
+const PATH_OUTSIDE = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
+/** Resources without a controller that would create objects for them. They seldom own anything. */
+const PASSIVE: ReadonlySet<string> = new Set([
+  ...[
+    "configmaps",
+    "secrets",
+    "persistentvolumeclaims",
+    "persistentvolumes",
+    "controllerrevisions",
+    "events",
+    "leases",
+  ],
+  ...["endpointslices", "services/endpoints", "roles", "rolebindings"],
+]);
 
 /**
  * After the prefix, the key of an object is `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and
@@ -61,17 +84,31 @@ export function placeInNamespace(path: string, namespace: string): ObjectPlace |
 /**
  * `undefined` for a key that is not of Kubernetes.
  *
- * @param given The API server's prefix, if the user has named it. Otherwise a value in its format shows that the first segment is one.
+ * @param given The API server's prefix, if the user has said that the keys are of Kubernetes. Otherwise the value must show that.
  */
-export function objectKeyOf({ keyText, value }: KeyValue, given = KUBERNETES_PREFIX): ObjectKey | undefined {
-  const guessed = isOfApiServer(value) ? /^\/?[^/]+\//.exec(keyText)?.[0] : undefined;
-  const prefix = keyText.startsWith(given) ? given : guessed;
-  if (prefix === undefined) return undefined;
+export function objectKeyOf({ keyText, value }: KeyValue, given?: string): ObjectKey | undefined {
+  const isUsual = keyText.startsWith(KUBERNETES_PREFIX);
+  if (given === undefined && !isOfApiServer(value, isUsual)) return undefined;
+  const prefix =
+    given ??
+    (isUsual
+      ? KUBERNETES_PREFIX
+      : keyText.replace(PATH_OUTSIDE.test(keyText) ? PATH_OUTSIDE : PATH_IN_NAMESPACE, ""));
   const path = keyText.slice(prefix.length);
   return {
     prefix,
     ...(splitPath(path) ?? { resource: "", group: undefined, namespace: undefined, name: path }),
   };
+}
+
+export function isPassive({ resource }: ObjectKey): boolean {
+  return PASSIVE.has(resource);
+}
+
+/** The objects without which Kubernetes deletes this one. For a volume that may be its claim. `undefined` if the value can't be read. */
+export function ownersOf({ resource }: ObjectKey, value: Uint8Array): readonly OwnerReference[] | undefined {
+  const claim = resource === "persistentvolumes" ? claimOfVolume(value) : undefined;
+  return claim?.deletesVolume === true ? [claim] : metaOf(value)?.owners;
 }
 
 /**
@@ -80,8 +117,8 @@ export function objectKeyOf({ keyText, value }: KeyValue, given = KUBERNETES_PRE
  * `isCertain` is false for a custom resource, whose definition may choose any plural.
  */
 export function keysOfOwner(
-  { prefix, namespace }: ObjectKey,
-  { apiVersion, kind, name }: OwnerReference,
+  { prefix, namespace: own }: ObjectKey,
+  { apiVersion, kind, name, namespace = own }: OwnerReference,
 ): { readonly keys: readonly string[]; readonly isCertain: boolean } {
   const group = apiVersion.includes("/") ? apiVersion.split("/")[0]! : "";
   const isCertain = BUILT_IN_GROUPS.includes(group);

@@ -5,7 +5,7 @@ import { objectKeyOf } from "./kubernetes-objects";
 import { addressesOfService, metaOf } from "./kubernetes-values";
 import { ownerKeysOf, withoutOrphans } from "./orphans";
 import { lossOf } from "./result-check";
-import { isCreatedAnew, type UndoStep } from "./undo-step";
+import { isCreatedAnew, isHarmful, type UndoStep } from "./undo-step";
 import { writeOrder } from "./write-order";
 
 interface Fields extends Partial<Pick<UndoStep, "action" | "isAnew">> {
@@ -25,7 +25,18 @@ function step(path: string, createRevision: number, fields: Fields = {}): UndoSt
     ...{ key: Buffer.from(`/registry/${path}`), value: Buffer.from((fields.value ?? json).padEnd(bytes)) },
     ...{ createRevision, modRevision: changedAt, version: 1, lease: 0n },
   });
-  return { action, past, modRevision: action === "create" ? 0 : 99, object: objectKeyOf(past), isAnew };
+  return {
+    action,
+    past,
+    modRevision: action === "create" ? 0 : 99,
+    object: objectKeyOf(past, "/registry/"),
+    isAnew,
+  };
+}
+
+function volume(uid: string, persistentVolumeReclaimPolicy = "Retain"): UndoStep {
+  const spec = { claimRef: { namespace: "shop", name: "data", uid }, persistentVolumeReclaimPolicy };
+  return step("persistentvolumes/disk", 3, { value: JSON.stringify({ metadata: {}, spec }) });
 }
 
 const nameOf = ({ past }: UndoStep): string => past.keyText.split("/").at(-1)!;
@@ -78,7 +89,7 @@ describe("the order of an undo", () => {
 
 describe("an object whose owner doesn't come back", () => {
   const actions = (steps: readonly UndoStep[]): string[] =>
-    withoutOrphans(steps, new Map(ownerKeysOf(steps).map((key) => [key, undefined]))).map(
+    withoutOrphans(steps, new Map(ownerKeysOf(steps).map((key) => [key, undefined])), 10).map(
       ({ action }) => action,
     );
   const anew = { action: "anew", isAnew: true } as const;
@@ -103,8 +114,74 @@ describe("an object whose owner doesn't come back", () => {
       actions([set, claim("overwrite")]),
       actions([set, claim("create")]),
       actions([claim("overwrite")]),
-    ]).toEqual([["anew", "orphan"], ["anew", "create"], ["overwrite"]]);
+    ]).toEqual([["anew", "orphan"], ["anew", "create"], ["orphan"]]);
+    const secret = step("secrets/shop/password", 3, { ...SECRET, action: "overwrite" });
+    const restarted = step("pods/shop/db-0", 4, anew);
+    expect(
+      [
+        [set, secret],
+        [set, { ...secret, isChosen: true }],
+        [restarted, secret],
+      ].map((steps) => actions(steps)[1]),
+    ).toEqual(["orphan", "overwrite", "overwrite"]);
   });
+
+  it("is a live one whose owner can't be found, unless it has that owner now", () => {
+    const owners = [{ apiVersion: "example.com/v1", kind: "Database", name: "db", uid: "u1" }];
+    const value = JSON.stringify({ metadata: { uid: "u2", ownerReferences: owners } });
+    const [live, missing] = (["overwrite", "create"] as const).map((action) =>
+      step("configmaps/shop/c", 3, { value, action }),
+    );
+    expect([live!, { ...live!, liveOwners: ["u1"] }, missing!].flatMap((one) => actions([one]))).toEqual([
+      "orphan",
+      "overwrite",
+      "create",
+    ]);
+  });
+
+  it("is a volume that would be deleted with its claim", () => {
+    const claim = step("persistentvolumeclaims/shop/data", 2, anew);
+    expect(["Delete", "Retain"].map((policy) => actions([claim, volume("data", policy)])[1])).toEqual([
+      "orphan",
+      "create",
+    ]);
+  });
+});
+
+it("an overwrite is harmful if it marks a live object, or takes a volume from its claim", () => {
+  const [pod, marked] = [
+    step("pods/shop/a", 2),
+    step("pods/shop/a", 2, { value: '{"metadata":{"deletionTimestamp":"now"}}' }),
+  ];
+  const pairs = [
+    [marked, pod],
+    [pod, marked],
+    [volume("old"), volume("new")],
+    [volume("old", "Delete"), volume("old")],
+  ] as const;
+  expect(pairs.map(([past, live]) => isHarmful(past.object!, past.past, live.past))).toEqual([
+    true,
+    false,
+    true,
+    false,
+  ]);
+});
+
+it.each([
+  ["/registry/services/api", "10.0.0.1", undefined],
+  ["/jobs/a/b", '{"metadata":{}}', undefined],
+  ["/kubernetes.io/pods/shop/web", "k8s:enc:", "/kubernetes.io/ pods"],
+  ["/a/b/services/specs/shop/web", "k8s\0", "/a/b/ services/specs"],
+  ["/a/b/namespaces/shop", "k8s\0", "/a/b/ namespaces"],
+  [
+    "/k/example.com/databases/shop/db",
+    '{"apiVersion":"v","kind":"D","metadata":{"uid":"u"}}',
+    "/k/ databases",
+  ],
+])("the key %s is of Kubernetes only with its format", (key, value, expected) => {
+  const { past } = step("", 2);
+  const found = objectKeyOf(new KeyValue({ ...past, key: Buffer.from(key), value: Buffer.from(value) }));
+  expect(found && `${found.prefix} ${found.resource}`).toBe(expected);
 });
 
 it("an object that an earlier undo has brought back is not created anew", () => {

@@ -8,6 +8,8 @@ export interface OwnerReference {
   readonly kind: string;
   readonly name: string;
   readonly uid: string;
+  /** Only the claim of a volume has one. Other owners are in their dependant's namespace, or in none. */
+  readonly namespace?: string;
 }
 
 export interface ObjectMeta {
@@ -33,11 +35,17 @@ const FIELD = {
   owner: { kind: 1, name: 3, uid: 4, apiVersion: 5 },
   service: { ports: 1, clusterIP: 3, healthCheckNodePort: 12, clusterIPs: 18 },
   port: { nodePort: 5 },
+  volume: { claimRef: 4, reclaimPolicy: 5 },
+  claimRef: { namespace: 2, name: 3, uid: 4 },
 };
 
 interface JsonObject {
+  readonly apiVersion?: unknown;
+  readonly kind?: unknown;
   readonly metadata?: { uid?: unknown; deletionTimestamp?: unknown; ownerReferences?: OwnerReference[] };
   readonly spec?: {
+    claimRef?: { namespace?: string; name?: string; uid?: string };
+    persistentVolumeReclaimPolicy?: string;
     clusterIP?: string;
     clusterIPs?: string[];
     healthCheckNodePort?: number;
@@ -45,13 +53,21 @@ interface JsonObject {
   };
 }
 
+/** A plan asks for each value several times. */
+const METAS = new WeakMap<Uint8Array, ObjectMeta | undefined>();
+
 /** `undefined` if the value is encrypted, is CBOR, or is no object. */
 export function metaOf(value: Uint8Array): ObjectMeta | undefined {
+  if (!METAS.has(value)) METAS.set(value, decodedMeta(value));
+  return METAS.get(value);
+}
+
+function decodedMeta(value: Uint8Array): ObjectMeta | undefined {
   return decoded(value, {
     protobuf: (object) => {
       const metadata = bytesOf(object, FIELD.object.metadata);
       const owners = fieldsOf(metadata, FIELD.metadata.ownerReferences).map((owner) => {
-        const text = (name: keyof OwnerReference): string =>
+        const text = (name: keyof typeof FIELD.owner): string =>
           textOf(bytesOf(owner as Uint8Array, FIELD.owner[name]));
         return { apiVersion: text("apiVersion"), kind: text("kind"), name: text("name"), uid: text("uid") };
       });
@@ -72,6 +88,32 @@ export function metaOf(value: Uint8Array): ObjectMeta | undefined {
 export function isBeingDeleted(value: Uint8Array): boolean {
   if (startsWith(value, CBOR)) return CBOR_DELETION.test(binaryString(value));
   return metaOf(value)?.isBeingDeleted === true;
+}
+
+/** The claim to which a volume is bound, and whether the volume is deleted with it. `undefined` if it has none, or can't be read. */
+export function claimOfVolume(
+  value: Uint8Array,
+): (OwnerReference & { readonly deletesVolume: boolean }) | undefined {
+  const found = decoded(value, {
+    protobuf: (object) => {
+      const spec = bytesOf(object, FIELD.object.spec);
+      const text = (field: keyof typeof FIELD.claimRef): string =>
+        textOf(bytesOf(bytesOf(spec, FIELD.volume.claimRef), FIELD.claimRef[field]));
+      const policy = textOf(bytesOf(spec, FIELD.volume.reclaimPolicy));
+      return { namespace: text("namespace"), name: text("name"), uid: text("uid"), policy };
+    },
+    json: ({
+      spec: {
+        claimRef: { namespace = "", name = "", uid = "" } = {},
+        persistentVolumeReclaimPolicy = "",
+      } = {},
+    }) => ({
+      ...{ namespace, name, uid, policy: persistentVolumeReclaimPolicy },
+    }),
+  });
+  if (!found?.uid) return undefined;
+  const { policy, ...claim } = found;
+  return { ...claim, apiVersion: "v1", kind: "PersistentVolumeClaim", deletesVolume: policy !== "Retain" };
 }
 
 /** What only one Service may have, such as `cluster IP 10.0.0.7` and `node port 30080`. */
@@ -108,9 +150,20 @@ export function encryptionKeyOf(value: Uint8Array): string | undefined {
   return /^k8s:enc:([^:]+:[^:]+:[^:]+):/.exec(binaryString(value.subarray(0, 512)))?.[1];
 }
 
-/** True for a value that only an API server writes. Its JSON looks like anybody's. */
-export function isOfApiServer(value: Uint8Array): boolean {
-  return startsWith(value, PROTOBUF) || startsWith(value, ENCRYPTED);
+/**
+ * True for a value in a format of the API server.
+ *
+ * @param isLikely The key suggests an API server, so JSON needs only `metadata`.
+ */
+export function isOfApiServer(value: Uint8Array, isLikely: boolean): boolean {
+  if (startsWith(value, PROTOBUF) || startsWith(value, ENCRYPTED)) return true;
+  const isObject = ({ apiVersion, kind, metadata }: JsonObject): boolean =>
+    isLikely
+      ? metadata !== undefined
+      : [apiVersion, kind, metadata?.uid].every((field) => typeof field === "string");
+  return (
+    (isLikely && startsWith(value, CBOR)) || decoded(value, { protobuf: () => true, json: isObject }) === true
+  );
 }
 
 function decoded<T>(

@@ -1,61 +1,82 @@
 /**
- * Leaves out the objects whose owners don't come back. Kubernetes deletes an object when none of its owners exists with the UID that it names.
- * For a missing object that is useless. But to overwrite a live one, which a new owner has adopted since, would get it deleted.
+ * Leaves out the objects that Kubernetes would delete once they are written. It deletes an object when none of its owners exists with the UID
+ * that it names. For a missing object that is only useless. But a live one, which a new owner has adopted since, would be lost.
  */
 import type { KeyValue } from "@quorate/client";
-import { keysOfNamesakes, keysOfOwner, type ObjectKey } from "./kubernetes-objects";
+import { isPassive, keysOfNamesakes, keysOfOwner, ownersOf, type ObjectKey } from "./kubernetes-objects";
 import { metaOf, type OwnerReference } from "./kubernetes-values";
 import { isWrite, type UndoStep } from "./undo-step";
 
 /** Returns the keys outside `steps` that {@link withoutOrphans} must know. */
 export function ownerKeysOf(steps: readonly UndoStep[]): string[] {
   const known = new Set(steps.map(({ past }) => past.keyText));
-  const keys = steps.flatMap((step) => {
-    const { object, past } = step;
-    const owners = object !== undefined && isWrite(step) ? (metaOf(past.value)?.owners ?? []) : [];
-    return owners
-      .map((owner) => keysOfOwner(object!, owner).keys)
-      .filter((all) => !all.some((key) => known.has(key)));
+  const candidates = steps.filter(isWrite).flatMap(({ object, past }) => {
+    if (object === undefined) return [];
+    return (
+      ownersOf(object, past.value)?.map((owner) => keysOfOwner(object, owner).keys) ?? [
+        keysOfNamesakes(object),
+      ]
+    );
   });
-  return [...new Set(keys.flat())];
+  return [...new Set(candidates.filter((keys) => !keys.some((key) => known.has(key))).flat())];
 }
 
 /** @param live The current values of {@link ownerKeysOf}, as far as they could be read. */
 export function withoutOrphans(
   steps: readonly UndoStep[],
   live: ReadonlyMap<string, KeyValue | undefined>,
+  pastRevision: number,
 ): UndoStep[] {
   const objects = steps.filter(({ object }) => object !== undefined);
-  const metas = new Map(objects.map((step) => [step, metaOf(step.past.value)]));
+  const uidOf = ({ past }: UndoStep): string | undefined => metaOf(past.value)?.uid;
   const byKey = new Map(objects.map((step) => [step.past.keyText, step]));
-  const byUid = new Map(
-    objects.flatMap((step) => (metas.get(step)?.uid ? [[metas.get(step)!.uid, step]] : [])),
-  );
+  const byUid = new Map(objects.flatMap((step) => (uidOf(step) ? [[uidOf(step), step]] : [])));
   const orphans = new Set<UndoStep>();
   // A step that is left alone stands for the old object only if that still exists.
   const isGone = (step: UndoStep): boolean =>
     (!isWrite(step) || orphans.has(step)) && (step.modRevision === 0 || step.isAnew === true);
-  const isOwnerGone = (object: ObjectKey, owner: OwnerReference): boolean => {
+  const isNew = (found: KeyValue | undefined): boolean => (found?.createRevision ?? 0) > pastRevision;
+
+  /** `undefined` if it is unknown. */
+  const exists = (object: ObjectKey, owner: OwnerReference): boolean | undefined => {
     const { keys, isCertain } = keysOfOwner(object, owner);
     const step = byUid.get(owner.uid) ?? keys.map((key) => byKey.get(key)).find(Boolean);
-    if (step !== undefined) return isGone(step) || (metas.get(step)?.uid ?? owner.uid) !== owner.uid;
+    if (step !== undefined) return !isGone(step) && (uidOf(step) ?? owner.uid) === owner.uid;
     const found = keys.map((key) => live.get(key)).find(Boolean);
-    if (found === undefined) return isCertain && keys.every((key) => live.has(key));
-    return (metaOf(found.value)?.uid ?? owner.uid) !== owner.uid;
+    if (found === undefined) return isCertain && keys.every((key) => live.has(key)) ? false : undefined;
+    const uid = metaOf(found.value)?.uid;
+    if (uid !== undefined) return uid === owner.uid;
+    return isNew(found) ? undefined : true;
   };
-  const isOrphan = (step: UndoStep, mayHaveLostOwner: boolean): boolean => {
-    const [object, meta] = [step.object!, metas.get(step)];
-    if (meta !== undefined)
-      return meta.owners.length > 0 && meta.owners.every((one) => isOwnerGone(object, one));
-    // Any object may own an encrypted one. A missing claim comes back all the same, because most claims have no owner.
-    if (step.action === "overwrite") return mayHaveLostOwner && object.resource !== "namespaces";
-    const namesakes = keysOfNamesakes(object).flatMap((key) => byKey.get(key) ?? []);
-    return object.resource !== "persistentvolumeclaims" && namesakes.length > 0 && namesakes.every(isGone);
+
+  // Any object may own an encrypted one, but pods and passive objects seldom do.
+  const isOwnerReplaced = objects.some(
+    (step) =>
+      step.isAnew === true && isGone(step) && !isPassive(step.object!) && step.object!.resource !== "pods",
+  );
+  const mayLoseEncrypted = (step: UndoStep): boolean => {
+    const keys = keysOfNamesakes(step.object!);
+    const namesakes = keys.flatMap((key) => byKey.get(key) ?? []);
+    const isNamesakeGone =
+      (namesakes.length > 0 && namesakes.every(isGone)) || keys.some((key) => isNew(live.get(key)));
+    // A missing claim comes back all the same, because most claims have no owner.
+    if (step.action === "create") return isNamesakeGone && step.object!.resource !== "persistentvolumeclaims";
+    const holdsData = step.object!.resource.startsWith("persistentvolume");
+    return step.object!.resource !== "namespaces" && (holdsData || isNamesakeGone || isOwnerReplaced);
   };
-  const mayHaveLostOwner = objects.some((step) => step.isAnew === true && isGone(step));
+
+  const isOrphan = (step: UndoStep): boolean => {
+    const owners = ownersOf(step.object!, step.past.value);
+    if (owners === undefined) return step.isChosen !== true && mayLoseEncrypted(step);
+    if (owners.length === 0) return false;
+    const found = owners.map((owner) => exists(step.object!, owner));
+    if (step.action === "create") return found.every((one) => one === false);
+    // A live object needs proof, unless it keeps an owner that it has now.
+    return !found.includes(true) && !owners.some(({ uid }) => step.liveOwners?.includes(uid));
+  };
   for (let count = -1; count < orphans.size;) {
     count = orphans.size;
-    for (const step of objects) if (isWrite(step) && isOrphan(step, mayHaveLostOwner)) orphans.add(step);
+    for (const step of objects) if (isWrite(step) && isOrphan(step)) orphans.add(step);
   }
   return steps.map((step) => (orphans.has(step) ? { ...step, action: "orphan" } : step));
 }

@@ -1,7 +1,9 @@
 import { commandName, shellWord } from "../../terminal/command-name";
 
 /** They choose what an undo reads and writes, and would be wrong for its reversal. The password must not be shown. */
-const DROPPED_WITH_VALUE = /^--(?:as-of|plan|replace|history|cluster-of|password)(?:=|$)/;
+const DROPPED_WITH_VALUE = /^--(?:as-of|plan|history|cluster-of|password)(?:=|$)/;
+/** Their values may hold credentials. */
+const WITH_URLS = /^--(?:nats-url|endpoints|from)(?:=|$)/;
 
 /**
  * Returns the command that takes an undo back: the same keys and the same connection, as of the revision before its first write.
@@ -12,10 +14,12 @@ export function takeBackCommand(words: readonly string[], revision: number): str
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   const kept: string[] = [];
   for (let at = 0; at < end; at += 1) {
-    const word = words[at]!;
+    const [word, before = ""] = [words[at]!, words[at - 1]];
     if (DROPPED_WITH_VALUE.test(word)) at += word.includes("=") ? 0 : 1;
-    else if (word.startsWith("--user=") || words[at - 1] === "--user") kept.push(word.split(":")[0]!);
-    else if (word !== "--yes") kept.push(word.replaceAll(/(?<=:\/\/)[^,]*@/g, ""));
+    else if (word.startsWith("--user=") || before === "--user") kept.push(word.split(":")[0]!);
+    else if (WITH_URLS.test(word) || (WITH_URLS.test(before) && !before.includes("=")))
+      kept.push(word.replaceAll(/(?<=:\/\/)[^,]*@/g, ""));
+    else if (word !== "--yes") kept.push(word);
   }
   const all = [...kept, "--as-of", `${revision}`, "--yes", ...words.slice(end)];
   return [commandName(), ...all.map(shellWord)].join(" ");

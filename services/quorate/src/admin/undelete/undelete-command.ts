@@ -18,6 +18,7 @@ import {
 import { periodText, timeCell, timeJson } from "../../output/revision-times";
 import { keyRange } from "../../client/range-flags";
 import { bringBack, endedLeases, keysText, needsLease } from "./undelete-writes";
+import { conflictWarnings } from "./conflicts";
 import { deletionWarning, objectKeyOf } from "./kubernetes-objects";
 import { isEncrypted } from "./kubernetes-values";
 import { missingKeys } from "./missing-keys";
@@ -50,7 +51,7 @@ export function undeleteCommand(): Command {
     .option("--plan <name>", "with --as-of: leave the keys alone that have changed since this plan was shown")
     .option(
       "--replace <prefix>",
-      "with --as-of: also overwrite the Kubernetes objects under this prefix that were created anew; may be repeated",
+      "with --as-of: also overwrite the Kubernetes objects under this prefix that the plan leaves alone, as those that were created anew; may be repeated",
       (start: string, others: readonly string[] = []) => [...others, start],
     )
     .option(
@@ -95,7 +96,7 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
   await withClient(flags, async (client) => {
     const { keys: found, advice } = await (from === undefined
       ? inHistory(range, after, client)
-      : inBackup(range, { ...flags, from, givenClusterOf: flags.clusterOf }, client));
+      : inBackup(range, { ...flags, from }, client));
     const lastValues = found.map(({ previous }) => previous);
     const ended = await endedLeases(lastValues, client);
     const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));
@@ -103,6 +104,7 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
     const objects = objectSteps(values);
     const order = writeOrder(objects);
     if (order.risk !== undefined) printWarning(RISK_TEXTS[order.risk]);
+    for (const warning of await conflictWarnings(objects, client)) printWarning(warning);
     const ordered = new Set(objects.map(({ past }) => past));
     const others = values.filter((one) => !ordered.has(one));
     const written = flags.yes === true ? (await carryOut(order, client)).filter(isWrite) : [];
@@ -118,6 +120,10 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
       );
     warnOfKubernetes(values, from === undefined);
     const lines = [resultText(keys.length, done && done.written + written.length), ...advice];
+    if (done !== undefined && keys.length > 0)
+      lines.push(
+        `To take this back, delete them with ${objects.length > 0 ? "kubectl delete" : "quorate del"}.`,
+      );
     if (found.length === 0 && range.end === undefined)
       lines.push("Only this one key was looked for. Add --prefix for all keys that begin with it.");
     if (format === "simple" || format === "table")

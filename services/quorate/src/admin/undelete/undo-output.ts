@@ -15,6 +15,7 @@ const ACTION_TEXTS: Readonly<Record<UndoAction, string>> = {
   leased: "skip-leased",
   anew: "skip-anew",
   orphan: "skip-orphan",
+  harmful: "skip-harmful",
   uncertain: "skip-uncertain",
 };
 /** A note names so many keys. `-w json` and `-w table` mark all of them. */
@@ -30,7 +31,7 @@ export const RISK_TEXTS: Readonly<Record<NonNullable<WriteOrder["risk"]>, string
 };
 
 export function summaryOf(
-  { pastRevision, steps, unchanged, newer, missesDeletions, isOfOtherCluster }: UndoPlan,
+  { pastRevision, steps, unchanged, newer, missesDeletions }: UndoPlan,
   source: PastKeys["source"],
 ): string[] {
   const all = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
@@ -38,12 +39,9 @@ export function summaryOf(
     chosen.length === 0 ? [] : [text(keysText(chosen.length))];
   const [creates, overwrites] = [all("create"), all("overwrite")];
   const anew = overwrites.filter(({ isAnew }) => isAnew === true);
-  const uncertain = overwrites.filter(({ isUncertain }) => isUncertain === true);
+  const uncertain = [...overwrites, ...all("uncertain")].filter(({ isUncertain }) => isUncertain === true);
   return [
     `Back to revision ${pastRevision}, from the ${source}: ${keysText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
-    ...(isOfOtherCluster
-      ? ["These backups are not known to be this cluster's past, so they may have another cluster's keys."]
-      : []),
     ...note(
       all("anew"),
       (keys) =>
@@ -54,7 +52,13 @@ export function summaryOf(
     ...note(
       all("orphan"),
       (keys) =>
-        `Left alone because Kubernetes would delete them, if the owner that they had doesn't come back: ${keys}.`,
+        `Left alone because an owner is gone, so Kubernetes would delete them: ${keys}. ` +
+        "An encrypted object hides its owner, so there this is a precaution, which --replace PREFIX overrides.",
+    ),
+    ...note(
+      all("harmful"),
+      (keys) =>
+        `Left alone because the old value would delete a live object, or take a volume from its claim: ${keys}. --replace PREFIX overrides this.`,
     ),
     ...note(
       uncertain,

@@ -1,13 +1,21 @@
 /** Compares the keys of the past with the cluster's. */
-import { binaryString } from "@quorate/base";
+import { binaryString, minOf } from "@quorate/base";
 import { QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
-import { objectKeyOf } from "./kubernetes-objects";
+import { objectKeyOf, ownersOf } from "./kubernetes-objects";
 import { ownerKeysOf, withoutOrphans } from "./orphans";
 import { currentHeader, isReadable, type KeySelection, type PastKeys } from "./past-keys";
 import { endedLeases } from "./undelete-writes";
-import { actionFor, isAsBefore, isCreatedAnew, isUnchangedUntil, isWrite, type UndoStep } from "./undo-step";
+import {
+  actionFor,
+  isAsBefore,
+  isCreatedAnew,
+  isHarmful,
+  isUnchangedUntil,
+  isWrite,
+  type UndoStep,
+} from "./undo-step";
 
 export interface UndoRequest {
   readonly selection: KeySelection;
@@ -17,7 +25,7 @@ export interface UndoRequest {
   readonly replaced: readonly string[];
   /** The revision of a plan that the user has seen. */
   readonly earlierPlanAt: number | undefined;
-  /** True if the plan is carried out before anybody has seen it. */
+  /** True if the plan is carried out without a dry run, so that nobody has accepted an inexact time. */
   readonly isUnseen: boolean;
 }
 
@@ -36,8 +44,8 @@ export interface UndoPlan {
   readonly newer: number;
   /** True if an earlier plan's revision is compacted, so that nothing tells which keys were deleted after it. */
   readonly missesDeletions: boolean;
-  /** True if the keys come from backups that aren't known to be this cluster's past. */
-  readonly isOfOtherCluster: boolean;
+  /** The keys that an interrupted attempt at the same plan has written. */
+  readonly resumed: readonly UndoStep[];
 }
 
 /** The values are in memory until they are written. */
@@ -51,28 +59,28 @@ export async function planUndo(past: PastKeys, request: UndoRequest, client: Cli
   const { selection, earlierPlanAt } = request;
   const steps: UndoStep[] = [];
   let [pastRevision, latest, now, unchanged, existing, bytes] = [0, 0, 0, 0, 0, 0];
-  let [revisionBefore, isOfOtherCluster] = [0, false];
+  const resumed: UndoStep[] = [];
   let deletedLater: ReadonlySet<string> | undefined;
   for await (const page of past.pages) {
     // Only now, because the first page of a backup may take so long that this revision would be compacted.
     if (now === 0) {
-      now = revisionBefore = (await currentHeader(selection, client)).revision;
+      now = (await currentHeader(selection, client)).revision;
       if ((earlierPlanAt ?? 0) > now)
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
         );
       if (earlierPlanAt !== undefined) deletedLater = await deletedAfter(earlierPlanAt, selection, client);
     }
-    [pastRevision, isOfOtherCluster] = [page.revision, page.isOfOtherCluster === true];
+    pastRevision = page.revision;
     // Whoever has seen the plan has accepted its revision.
     latest = earlierPlanAt === undefined || request.isUnseen ? (page.latestRevision ?? now) : pastRevision;
     const context = { ...request, now, deletedLater, doubtUntil: latest > pastRevision ? latest : undefined };
-    for (const { step, current, undoneAt } of await Promise.all(
+    for (const { step, current } of await Promise.all(
       page.keyValues.map((one) => compared(one, context, client)),
     )) {
       if (current !== undefined) existing += 1;
-      if (undoneAt !== undefined) revisionBefore = Math.min(revisionBefore, undoneAt - 1);
-      if (step === undefined) unchanged += 1;
+      if (step?.writtenAt !== undefined) resumed.push(step);
+      if (step === undefined || step.writtenAt !== undefined) unchanged += 1;
       else {
         steps.push(step);
         bytes += step.past.value.length;
@@ -89,9 +97,10 @@ export async function planUndo(past: PastKeys, request: UndoRequest, client: Cli
     request.isUnseen && step.isUncertain === true ? { ...step, action: "uncertain" } : step,
   );
   return {
-    ...{ pastRevision, revisionBefore, unchanged, newer, isOfOtherCluster },
+    ...{ pastRevision, unchanged, newer, resumed },
+    revisionBefore: minOf([now, ...resumed.map(({ writtenAt }) => writtenAt! - 1)]),
     plannedAt: earlierPlanAt ?? now,
-    steps: withoutOrphans(allowed, await currentValues(ownerKeysOf(allowed), client)),
+    steps: withoutOrphans(allowed, await currentValues(ownerKeysOf(allowed), client), pastRevision),
     missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
   };
 }
@@ -103,34 +112,38 @@ interface Comparison extends UndoRequest {
   readonly doubtUntil: number | undefined;
 }
 
-/** @returns `undoneAt` is set if an interrupted attempt at the same plan has written the key at that revision. */
+/** @returns No step if the key is as it was, and one with `writtenAt` if an interrupted attempt at the same plan has written it. */
 async function compared(
   past: KeyValue,
   { now, deletedLater, doubtUntil, earlierPlanAt, kubernetesPrefix, replaced }: Comparison,
   client: Client,
-): Promise<{ readonly step?: UndoStep; readonly current: KeyValue | undefined; readonly undoneAt?: number }> {
+): Promise<{ readonly step?: UndoStep; readonly current: KeyValue | undefined }> {
   const current = await withRetries((options) => client.get(past.key, { ...options, revision: now }));
   const plannedAt = earlierPlanAt ?? now;
-  if (current !== undefined && isAsBefore(current, past))
-    return current.modRevision > plannedAt ? { current, undoneAt: current.modRevision } : { current };
+  if (current !== undefined && isAsBefore(current, past) && current.modRevision <= plannedAt)
+    return { current };
   const object = objectKeyOf(past, kubernetesPrefix);
+  const known = { past, object, modRevision: current?.modRevision ?? 0 };
+  const doneAt = (writtenAt: number) => ({
+    current,
+    step: { ...known, action: "create" as const, writtenAt },
+  });
+  if (current !== undefined && isAsBefore(current, past)) return doneAt(current.modRevision);
   let isAnew = current !== undefined && current.createRevision !== past.createRevision;
   if (isAnew && object !== undefined) {
     isAnew = isCreatedAnew(past, current!, await firstValueOf(current!, client));
     // It is back, and its controller has gone on from there.
-    if (!isAnew && current!.createRevision > plannedAt) return { current, undoneAt: current!.createRevision };
+    if (!isAnew && current!.createRevision > plannedAt) return doneAt(current!.createRevision);
   }
-  const action = actionFor(past, current, {
-    plannedAt,
-    wasDeletedLater: deletedLater?.has(binaryString(past.key)) === true,
-    isProtected: isAnew && object !== undefined && !replaced.some((start) => past.keyText.startsWith(start)),
-  })!;
+  const isChosen = replaced.some((start) => past.keyText.startsWith(start));
+  const isGuarded = object !== undefined && !isChosen;
+  const wasDeletedLater = deletedLater?.has(binaryString(past.key)) === true;
+  let action = actionFor(past, current, { plannedAt, wasDeletedLater, isProtected: isGuarded && isAnew })!;
+  if (action === "overwrite" && isGuarded && isHarmful(object, past, current!)) action = "harmful";
   const isUncertain =
     action === "overwrite" && doubtUntil !== undefined && !isUnchangedUntil(doubtUntil, past, current!);
-  return {
-    current,
-    step: { action, past, modRevision: current?.modRevision ?? 0, object, isAnew, isUncertain },
-  };
+  const liveOwners = object && current && ownersOf(object, current.value)?.map(({ uid }) => uid);
+  return { current, step: { ...known, action, isAnew, isChosen, isUncertain, liveOwners } };
 }
 
 /** Returns a key as it was created; `undefined` if that is compacted. */

@@ -2,7 +2,7 @@
 import { equalBytes } from "@quorate/base";
 import type { KeyValue } from "@quorate/client";
 import type { ObjectKey } from "./kubernetes-objects";
-import { metaOf } from "./kubernetes-values";
+import { claimOfVolume, isBeingDeleted, metaOf } from "./kubernetes-values";
 import { needsLease } from "./undelete-writes";
 
 /**
@@ -11,9 +11,11 @@ import { needsLease } from "./undelete-writes";
  * - "leased": its lease has ended, or it is a place in a lock;
  * - "anew": it is another object of Kubernetes now;
  * - "orphan": its owner doesn't come back;
+ * - "harmful": the old value would get a live object deleted, or take a volume from its claim;
  * - "uncertain": it may have had another value at the given time, and nobody has seen the plan.
  */
-export type UndoAction = "create" | "overwrite" | "changed" | "leased" | "anew" | "orphan" | "uncertain";
+export type UndoAction =
+  "create" | "overwrite" | "changed" | "leased" | "anew" | "orphan" | "harmful" | "uncertain";
 
 export interface UndoStep {
   readonly action: UndoAction;
@@ -24,6 +26,10 @@ export interface UndoStep {
   readonly object?: ObjectKey | undefined;
   /** The key was deleted and created again. */
   readonly isAnew?: boolean;
+  /** The user has named it with `--replace`. */
+  readonly isChosen?: boolean;
+  /** The UIDs of the owners that the live object has. */
+  readonly liveOwners?: readonly string[] | undefined;
   /** `past` may have been replaced before the given time. */
   readonly isUncertain?: boolean;
   /** The revision at which the undo has written it. */
@@ -73,6 +79,13 @@ export function isCreatedAnew(past: KeyValue, current: KeyValue, first: KeyValue
   return uid
     ? uid !== metaOf(current.value)?.uid
     : first === undefined || !equalBytes(first.value, past.value);
+}
+
+/** Whether to overwrite a live object would mark it for deletion, or release the volume of a claim. */
+export function isHarmful({ resource }: ObjectKey, past: KeyValue, current: KeyValue): boolean {
+  if (isBeingDeleted(past.value) && !isBeingDeleted(current.value)) return true;
+  const claim = resource === "persistentvolumes" ? claimOfVolume(current.value) : undefined;
+  return claim !== undefined && claim.uid !== claimOfVolume(past.value)?.uid;
 }
 
 /** True if the key's only change since `past` came after this revision. */

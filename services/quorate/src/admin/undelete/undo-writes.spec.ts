@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { KeyValue, operation, QuorateError, type QuorateClient } from "@quorate/client";
+import { objectKeyOf } from "./kubernetes-objects";
 import { actionFor, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
 import { writeOrder } from "./write-order";
@@ -82,6 +83,24 @@ describe("the writes of an undo", () => {
       leased: "leased",
     });
     expect(stored.get("pod")?.text).toBe("new");
+  });
+
+  it("leave out a live object whose owner has been created anew since the plan", async () => {
+    const object = (path: string, metadata: object, modRevision: number): UndoStep => {
+      const past = keyValue(`/registry/${path}`, { value: JSON.stringify({ metadata }) });
+      return {
+        action: modRevision === 0 ? "create" : "overwrite",
+        past,
+        modRevision,
+        object: objectKeyOf(past),
+      };
+    };
+    const set = object("statefulsets/shop/db", { uid: "old" }, 0);
+    const claim = object("persistentvolumeclaims/shop/data", { ownerReferences: [{ uid: "old" }] }, 30);
+    const { stored, run } = cluster([set, claim]);
+    stored.set(set.past.keyText, keyValue(set.past.keyText, { createRevision: 40, modRevision: 40 }));
+    stored.set(claim.past.keyText, keyValue(claim.past.keyText, { modRevision: 30 }));
+    expect(Object.values(await run())).toEqual(["changed", "orphan"]);
   });
 
   it("count as done if only their answer was lost", async () => {

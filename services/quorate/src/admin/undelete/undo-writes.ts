@@ -1,108 +1,138 @@
+/**
+ * Writes the transactions of an undo, each key only if it hasn't changed since the plan.
+ *
+ * A cluster allows 128 conditions in a transaction, which is too few for an owner with all its dependants. So a larger one is nested: each key
+ * gets a transaction of its own, with conditions on itself and on its owners. All of them run at one revision.
+ */
 import { pause, pushAll } from "@quorate/base";
 import { compare, operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
 import { forEachConcurrently, withRetries } from "../../connection/retries";
 import { firstValueOf, withoutEndedLeases } from "./undo-plan";
 import { isAsBefore, isCreatedAnew, isWrite, type UndoStep } from "./undo-step";
-import { opensNamespace, type WriteOrder } from "./write-order";
+import { NESTING, opensNamespace, type WriteOrder } from "./write-order";
 
-/** A cluster allows 128 operations by default. A nested transaction gets what its parent leaves of those, so 64 of them hold 64 each. */
-const [OPERATIONS_MAX, NESTED_OPERATIONS] = [128, 64];
+const FLAT_KEYS_MAX = 128;
 /** Time for the controllers' caches to get the objects, before their namespace lets them create any, in milliseconds. */
 const CACHE_MS = 1000;
 
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
 
 /**
- * Writes the keys of a plan, each only if it hasn't changed since.
- *
  * @param progress Called after each transaction.
  * @returns The steps, each with what was really done.
  */
 export async function carryOut(
-  { transactions }: Pick<WriteOrder, "transactions">,
+  order: WriteOrder,
   client: Client,
   progress?: () => void,
 ): Promise<UndoStep[]> {
-  const done: UndoStep[] = [];
-  for (const steps of transactions) {
-    if (done.length > 0 && steps.some(opensNamespace)) await pause(CACHE_MS);
-    pushAll(done, await write(steps, client));
+  const writer = new UndoWriter(order, client);
+  for (const steps of order.transactions) {
+    if (writer.done.length > 0 && steps.some(opensNamespace)) await pause(CACHE_MS);
+    await writer.write(steps);
     progress?.();
   }
-  return done;
+  return writer.done;
 }
 
-/** @returns The revision, or `undefined` if a key has changed. Of nested transactions, the others have then written their keys. */
-async function commit(steps: readonly UndoStep[], client: Client): Promise<number | undefined> {
-  const planOf = (part: readonly UndoStep[]) => ({
-    conditions: part.map(({ past, modRevision }) => compare.modRevision(past.key, "=", modRevision)),
-    then: part.map(({ past }) => operation.put(past.key, past.value, { lease: past.lease })),
-    otherwise: [],
-  });
-  const parts = Array.from({ length: Math.ceil(steps.length / NESTED_OPERATIONS) }, (_, at) =>
-    steps.slice(at * NESTED_OPERATIONS, (at + 1) * NESTED_OPERATIONS),
-  );
-  const plan =
-    steps.length <= OPERATIONS_MAX
-      ? planOf(steps)
-      : { conditions: [], then: parts.map((part) => operation.txn(planOf(part))) };
-  const transaction = client
-    .txn()
-    .if(...plan.conditions)
-    .then(...plan.then);
-  // The conditions make a repetition harmless.
-  const { succeeded, revision, results } = await withRetries((options) => transaction.commit(options));
-  return succeeded && results.every((result) => result.kind !== "txn" || result.succeeded)
-    ? revision
-    : undefined;
-}
+class UndoWriter {
+  readonly done: UndoStep[] = [];
+  /** The objects that don't come back after all, because somebody has deleted or replaced them meanwhile. */
+  readonly #lost = new Set<UndoStep>();
 
-async function write(steps: readonly UndoStep[], client: Client): Promise<UndoStep[]> {
-  if (steps.length === 0) return [];
-  try {
-    const writtenAt = await commit(steps, client);
-    return writtenAt === undefined
-      ? await writeUnchanged(steps, client)
-      : steps.map((step) => ({ ...step, writtenAt }));
-  } catch (error) {
-    if (!(error instanceof QuorateError)) throw error;
-    if (error.code === "NOT_FOUND") {
-      const checked = await withoutEndedLeases(steps, client);
-      if (checked.every(isWrite)) throw error;
-      return [...checked.filter((step) => !isWrite(step)), ...(await write(checked.filter(isWrite), client))];
+  constructor(
+    private readonly order: WriteOrder,
+    private readonly client: Client,
+  ) {}
+
+  async write(wanted: readonly UndoStep[]): Promise<void> {
+    const steps = wanted.filter((step) => !this.#leavesOrphan(step));
+    if (steps.length === 0) return;
+    try {
+      const { revision: writtenAt, written } = await this.#commit(steps);
+      pushAll(
+        this.done,
+        steps.filter((_, at) => written[at]).map((step) => ({ ...step, writtenAt })),
+      );
+      await this.write(await this.#stillUnchanged(steps.filter((_, at) => !written[at])));
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      if (error.code === "NOT_FOUND") {
+        const checked = await withoutEndedLeases(steps, this.client);
+        if (checked.every(isWrite)) throw error;
+        pushAll(
+          this.done,
+          checked.filter((step) => !isWrite(step)),
+        );
+        return await this.write(checked.filter(isWrite));
+      }
+      // The cluster may allow less in one transaction.
+      if (error.code !== "INVALID_ARGUMENT" || steps.length === 1) throw error;
+      const half = Math.ceil(steps.length / 2);
+      await this.write(steps.slice(0, half));
+      await this.write(steps.slice(half));
     }
-    // The cluster may allow less in one transaction.
-    if (error.code !== "INVALID_ARGUMENT" || steps.length === 1) throw error;
-    const half = Math.ceil(steps.length / 2);
-    return [...(await write(steps.slice(0, half), client)), ...(await write(steps.slice(half), client))];
   }
-}
 
-/** Finds the keys for which a transaction has failed, and writes the others. */
-async function writeUnchanged(steps: readonly UndoStep[], client: Client): Promise<UndoStep[]> {
-  const now = new Map<UndoStep, KeyValue | undefined>();
-  await forEachConcurrently(steps, async (step) => {
-    now.set(step, await withRetries((options) => client.get(step.past.key, options)));
-  });
-  const [left, settled]: [UndoStep[], UndoStep[]] = [[], []];
-  for (const step of steps) {
-    const current = now.get(step);
-    if ((current?.modRevision ?? 0) === step.modRevision) left.push(step);
-    // A nested transaction, or an attempt whose answer was lost, may have written it.
-    else if (current !== undefined && (await wasWritten(step, current, client)))
-      settled.push({ ...step, writtenAt: current.modRevision });
-    else settled.push({ ...step, action: "changed" });
+  #leavesOrphan(step: UndoStep): boolean {
+    if (this.order.owners.get(step)?.some((owner) => this.#lost.has(owner)) !== true) return false;
+    if (step.action === "create") this.#lost.add(step);
+    this.done.push({ ...step, action: "orphan" });
+    return true;
   }
-  return [...settled, ...(await write(left, client))];
-}
 
-/** A controller may change an object as soon as it is back. */
-async function wasWritten(
-  { past, object, action }: UndoStep,
-  current: KeyValue,
-  client: Client,
-): Promise<boolean> {
-  if (isAsBefore(current, past)) return true;
-  if (object === undefined || action !== "create") return false;
-  return !isCreatedAnew(past, current, await firstValueOf(current, client));
+  async #commit(
+    steps: readonly UndoStep[],
+  ): Promise<{ readonly revision: number; readonly written: boolean[] }> {
+    const isUnchanged = ({ past, modRevision }: UndoStep) => compare.modRevision(past.key, "=", modRevision);
+    const put = ({ past }: UndoStep) => operation.put(past.key, past.value, { lease: past.lease });
+    // The conditions make a repetition harmless.
+    const commit = (transaction: ReturnType<Client["txn"]>) =>
+      withRetries((options) => transaction.commit(options));
+    if (steps.length <= FLAT_KEYS_MAX) {
+      const flat = this.client.txn().if(...steps.map(isUnchanged));
+      const { revision, succeeded } = await commit(flat.then(...steps.map(put)));
+      return { revision, written: steps.map(() => succeeded) };
+    }
+    const together = new Set(steps);
+    const singles = steps.map((step) => {
+      const needed = new Set([step]);
+      for (const one of needed)
+        for (const owner of this.order.owners.get(one) ?? []) if (together.has(owner)) needed.add(owner);
+      const conditions = [...needed].slice(0, NESTING.conditions).map(isUnchanged);
+      return operation.txn({ conditions, then: [put(step)], otherwise: [] });
+    });
+    const parts = Array.from({ length: Math.ceil(singles.length / NESTING.keys) }, (_, at) =>
+      operation.txn({
+        conditions: [],
+        then: singles.slice(at * NESTING.keys, (at + 1) * NESTING.keys),
+        otherwise: [],
+      }),
+    );
+    const { revision, results } = await commit(this.client.txn().then(...parts));
+    const outcomes = results.flatMap((part) => (part.kind === "txn" ? part.results : []));
+    return { revision, written: outcomes.map((one) => one.kind === "txn" && one.succeeded) };
+  }
+
+  /** Settles the keys whose conditions have failed, and returns the others. */
+  async #stillUnchanged(steps: readonly UndoStep[]): Promise<UndoStep[]> {
+    const unchanged = new Set<UndoStep>();
+    await forEachConcurrently(steps, async (step) => {
+      const current = await withRetries((options) => this.client.get(step.past.key, options));
+      if ((current?.modRevision ?? 0) === step.modRevision) return void unchanged.add(step);
+      const isSame = current !== undefined && (await this.#isSameObject(step, current));
+      if (!isSame) this.#lost.add(step);
+      // An attempt whose answer was lost may have written it, and a controller may have changed it since.
+      const isWritten =
+        current !== undefined && (isAsBefore(current, step.past) || (isSame && step.action === "create"));
+      this.done.push(
+        isWritten ? { ...step, writtenAt: current.modRevision } : { ...step, action: "changed" },
+      );
+    });
+    return steps.filter((step) => unchanged.has(step));
+  }
+
+  async #isSameObject({ past, object }: UndoStep, current: KeyValue): Promise<boolean> {
+    return object !== undefined && !isCreatedAnew(past, current, await firstValueOf(current, this.client));
+  }
 }

@@ -123,12 +123,14 @@ async function carryOutAndCheck(
   const done = [...steps.filter((step) => !isWrite(step)), ...(await write(order, name, client))];
   say(`${keysText(done.filter(isWrite).length)} came back.`);
   const remedy =
-    "Their owners are back now, so run the command again without --plan and --yes. " +
-    "If that plan shows a replacement as skip-anew, delete the replacement, or give --replace.";
-  await checkResult(done, client, remedy);
+    "Run the command without --plan and --yes for a new plan. If the objects were marked for deletion, choose an earlier --as-of. " +
+    "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
+  await checkResult([...plan.resumed, ...done], client, remedy);
   const [changed, uncertain] = (["changed", "uncertain"] as const).map((wanted) =>
     done.filter(({ action }) => action === wanted),
   ) as [UndoStep[], UndoStep[]];
+  const held = done.filter(({ action }) => ["anew", "orphan", "harmful"].includes(action));
+  if (held.length > 0) printWarning(`${keysText(held.length)} didn't come back: ${namesOf(held)}`);
   if (changed.length > 0)
     throw new CommandError(
       `Left alone ${keysText(changed.length)} that changed after the plan, such as ${changed[0]!.past.keyText}. For a new plan, run the command without --plan and --yes.`,
@@ -206,7 +208,6 @@ async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: str
   return {
     from,
     asOf: flags.asOf,
-    givenClusterOf: flags.clusterOf,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(encryptionKeyFile && { encryptionKeyFile }),

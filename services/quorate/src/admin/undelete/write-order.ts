@@ -9,13 +9,15 @@
  * than what it owns, and was always created before its dependant was last changed.
  */
 import { pushAll } from "@quorate/base";
-import { keysOfNamesakes, keysOfOwner } from "./kubernetes-objects";
+import { isPassive, keysOfNamesakes, keysOfOwner, ownersOf } from "./kubernetes-objects";
 import { metaOf } from "./kubernetes-values";
 import { isWrite, type UndoStep } from "./undo-step";
 
 export interface WriteOrder {
   /** In a transaction, owners come first. So it may be split anywhere if the cluster allows less. */
   readonly transactions: readonly (readonly UndoStep[])[];
+  /** For each object, the others without which it must not be written. */
+  readonly owners: ReadonlyMap<UndoStep, readonly UndoStep[]>;
   /** Why a controller may still see half an undo; `undefined` if none can. */
   readonly risk: "encrypted" | "too-large" | undefined;
 }
@@ -25,17 +27,13 @@ interface Limit {
   readonly bytes: number;
 }
 
-/** Within the default limits of a cluster. For more than 128 keys, transactions are nested: see `undo-writes.ts`. */
+/** Nested transactions share the 128 operations that a cluster allows by default: see `undo-writes.ts`. */
+export const NESTING = { parts: 56, keys: 64, conditions: 8 };
+/** Within the default limits of a cluster. */
 const PLAIN: Limit = { keys: 128, bytes: 1024 * 1024 };
-const NESTED: Limit = { keys: 64 * 64, bytes: 1.4 * 1024 * 1024 };
-/** The bytes that a request needs for each key beside the key and its value. */
-const OVERHEAD_BYTES = 48;
-
-/** Resources without a controller that would create objects for them. They seldom own anything. */
-const PASSIVE: ReadonlySet<string> = new Set([
-  ...["configmaps", "secrets", "persistentvolumeclaims", "controllerrevisions", "events", "leases"],
-  ...["endpointslices", "services/endpoints", "roles", "rolebindings"],
-]);
+const NESTED: Limit = { keys: NESTING.parts * NESTING.keys, bytes: 1.4 * 1024 * 1024 };
+/** The bytes that a request needs for each condition beside its key. */
+const OVERHEAD_BYTES = 32;
 
 export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const writes = steps.filter(isWrite).sort((a, b) => a.past.createRevision - b.past.createRevision);
@@ -45,9 +43,9 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   );
   const objects = writes.filter(({ object }) => object !== undefined);
   const unreadable = new Set(objects.filter(({ past }) => metaOf(past.value) === undefined));
-  const owners = ownersAmong(objects);
-  const families = familiesOf(objects, owners).map((members) => {
-    const roots = members.filter((step) => unreadable.has(step) && owners.get(step)!.length === 0);
+  const { owners, relatives } = ownersAmong(objects);
+  const families = familiesOf(objects, relatives).map((members) => {
+    const roots = members.filter((step) => unreadable.has(step) && relatives.get(step)!.length === 0);
     return { members, place: roots.reduce((last, step) => Math.max(last, placeOf(step)), rankOf(members)) };
   });
   const ordered = families.sort((a, b) => a.place - b.place).map(({ members }) => members);
@@ -60,7 +58,7 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
     members.some(({ object }) => !closed.has(object!.namespace ?? ""));
   const isUnknown = first.length > 1 && inner.flat().some((step) => unreadable.has(step));
   const risk = isUnknown ? "encrypted" : ordered.some(isSplit) ? "too-large" : undefined;
-  return { transactions: [...plain, ...first, ...last], risk };
+  return { transactions: [...plain, ...first, ...last], owners, risk };
 }
 
 /** True for the step after which controllers can create objects in a namespace again. */
@@ -73,28 +71,38 @@ function rankOf(members: readonly UndoStep[]): number {
   const resources = members.map(({ object }) => object!.resource);
   // A namespace that is being deleted loses its mark first. And the token of a missing service account is deleted.
   if (resources.includes("namespaces") || resources.includes("serviceaccounts")) return -2;
-  return resources.every((resource) => PASSIVE.has(resource)) ? -1 : 0;
+  return members.every(({ object }) => isPassive(object!)) ? -1 : 0;
 }
 
-/** The revision after which no unknown owner of an unreadable object was created, as far as its own dependants can wait that long. */
+/**
+ * The place of an encrypted object in the order of creation. One that may own others stays at its creation. A passive one waits for all that
+ * were created before its last change, because any of them may have adopted it.
+ */
 function placeOf({ past, object }: UndoStep): number {
-  return PASSIVE.has(object!.resource) ? past.modRevision : past.createRevision;
+  return isPassive(object!) ? past.modRevision : past.createRevision;
 }
 
-/** For each object, the others that own it or would replace it. */
-function ownersAmong(objects: readonly UndoStep[]): Map<UndoStep, UndoStep[]> {
-  const metas = objects.map(({ past }) => metaOf(past.value));
-  const byUid = new Map(objects.flatMap((step, at) => (metas[at]?.uid ? [[metas[at].uid, step]] : [])));
+/** For each object, the others that own it. `relatives` also has the controllers that would replace it. */
+function ownersAmong(
+  objects: readonly UndoStep[],
+): Record<"owners" | "relatives", Map<UndoStep, UndoStep[]>> {
+  const uidOf = ({ past }: UndoStep): string | undefined => metaOf(past.value)?.uid;
+  const byUid = new Map(objects.flatMap((step) => (uidOf(step) ? [[uidOf(step), step]] : [])));
   const byKey = new Map(objects.map((step) => [step.past.keyText, step]));
   const withKeys = (keys: readonly string[]): UndoStep[] => keys.flatMap((key) => byKey.get(key) ?? []);
-  return new Map(
-    objects.map((step, at) => {
-      const named = (metas[at]?.owners ?? []).flatMap(
-        (owner) => byUid.get(owner.uid) ?? withKeys(keysOfOwner(step.object!, owner).keys),
-      );
-      return [step, [...named, ...withKeys(keysOfNamesakes(step.object!))]];
-    }),
-  );
+  const [owners, relatives] = [new Map<UndoStep, UndoStep[]>(), new Map<UndoStep, UndoStep[]>()];
+  for (const step of objects) {
+    const object = step.object!;
+    const namesakes = withKeys(keysOfNamesakes(object));
+    const named = ownersOf(object, step.past.value)?.flatMap(
+      (owner) => byUid.get(owner.uid) ?? withKeys(keysOfOwner(object, owner).keys),
+    );
+    // A missing claim comes back in any case, because most claims have no owner.
+    const isFreeClaim = object.resource === "persistentvolumeclaims" && step.action === "create";
+    owners.set(step, named ?? (isFreeClaim ? [] : namesakes));
+    relatives.set(step, [...(named ?? []), ...namesakes]);
+  }
+  return { owners, relatives };
 }
 
 /** Groups the objects that are linked by ownership. In a family each object follows its owners, and a claim follows them at once. */
@@ -142,6 +150,9 @@ function packed(groups: readonly (readonly UndoStep[])[], limit: Limit): UndoSte
   return transactions;
 }
 
-function sizeOf({ past }: UndoStep): number {
-  return 2 * past.key.length + past.value.length + OVERHEAD_BYTES;
+/** An object may also have conditions on its owner and on that one's owner. */
+function sizeOf({ past, object }: UndoStep): number {
+  return (
+    past.key.length + past.value.length + (object === undefined ? 1 : 3) * (past.key.length + OVERHEAD_BYTES)
+  );
 }

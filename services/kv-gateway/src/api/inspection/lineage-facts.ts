@@ -1,0 +1,15 @@
+import { hexId } from "@quorate/base";
+import type { LineageFacts } from "@quorate/inspection";
+import type { LeaderNotice } from "@quorate/wire";
+
+export function lineageFactsOf(lineage: LeaderNotice["lineage"]): LineageFacts | undefined {
+  if (lineage === undefined) return undefined;
+  const { mark, origin, restoredIndex, ancestors } = lineage;
+  const [ancestor] = ancestors;
+  const recovered = ancestor?.fork && { ...ancestor, rollbacks: undefined, revision: ancestor.fork.revision };
+  const source = origin ?? recovered;
+  if (source === undefined)
+    return { mark, hasUnknownSource: restoredIndex !== undefined || ancestor !== undefined };
+  const { clusterId, rollbacks, revision } = source;
+  return { mark, source: { clusterId: hexId(clusterId), mark: source.mark, rollbacks, revision } };
+}
