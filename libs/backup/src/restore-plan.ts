@@ -228,7 +228,7 @@ function newestSound(
 
 /** Finds a backup without a readable manifest that may lead to a later state than `point`. Only its id tells its time. */
 function unreadAfter(
-  { problems }: Contents,
+  { problems, histories }: Contents,
   head: History<Manifest>,
   point: RestorePoint,
   target: RestoreTarget,
@@ -237,10 +237,8 @@ function unreadAfter(
   if (isExact) return undefined;
   const until = target === "newest" ? Infinity : target.time;
   const second = Math.floor(point.createdAt / 1000) * 1000;
-  const unread = problems.filter(
-    ({ id, error, manifest }) =>
-      error.code === "backup-unreadable" && !manifest && !point.chain.some((one) => one.id === id),
-  );
+  const listed = new Set(histories.flatMap(({ made }) => made.map(({ id }) => id)));
+  const unread = problems.filter(({ id, error }) => error.code === "backup-unreadable" && !listed.has(id));
   const later = unread.findLast(({ id }) => {
     const { time, revision } = partsOfId(id)!;
     return time <= until && (time > second || (time === second && revision > point.revision));
