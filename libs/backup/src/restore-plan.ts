@@ -2,7 +2,7 @@
  * Chooses the history and the backups for a restore. It never guesses between clusters that ran at the same time, and never passes off an
  * older state as the one that was asked for.
  */
-import { isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lifecycle";
+import { ancestorIn, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lifecycle";
 import { chainTo, findChain, linksOf, timelineOf, type RestorePoint, type RestoreTarget } from "./chain";
 import { NoSuchBackupError } from "./errors";
 import type { History } from "./histories";
@@ -136,13 +136,26 @@ function pointIn(contents: Contents, scope: History<Manifest>[], target: Restore
   let refusal: NoSuchBackupError | undefined;
   for (const { backups } of scope) {
     try {
-      return chainTo(backups, target);
+      const point = chainTo(backups, target);
+      if (refusal === undefined || !hasReused(head, makerOf(contents.histories, point), target.revision))
+        return point;
     } catch (error) {
       if (!(error instanceof NoSuchBackupError)) throw error;
       refusal ??= error;
     }
   }
   throw refusal!;
+}
+
+/** Whether `head` may have had other data at this revision than its predecessor `other`. */
+function hasReused(head: History<Manifest>, other: History<Manifest>, revision: number): boolean {
+  if (!head.predecessors.has(other) || revision > (head.backups.at(-1)?.revision ?? 0)) return false;
+  let at = head;
+  for (; at.source !== undefined && revision <= at.source.revision; at = at.source.history)
+    if (at.source.history === other) return false;
+  // A recovery skips the revisions that it has lost. One by an earlier build doesn't say where it has begun.
+  const replaced = ancestorIn(at.lineage, other.lineage);
+  return replaced === undefined || revision >= (replaced.nextRevision ?? Infinity);
 }
 
 /** The earliest time at which a history is known to have run. */
