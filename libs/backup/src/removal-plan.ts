@@ -64,7 +64,10 @@ function heldBy<B extends BackupRecord>(
   // Only a recovery proves that its source is gone. That of a restore may just be idle.
   for (let at = own; at.source !== undefined; at = at.source.history) {
     const { lineage, made } = at.source.history;
-    if (isSameCluster(at.lineage, lineage) || supersedes(at.lineage, lineage)) continue;
+    if (isSameCluster(at.lineage, lineage)) continue;
+    // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after each removal.
+    for (const backup of made) if (backup.createdAt > at.branch.since) held.add(backup);
+    if (supersedes(at.lineage, lineage)) continue;
     const last = [...linksOf(made.filter(({ id }) => !spoiled.has(id))).values()].at(-1);
     if (last !== undefined) held.add(last.backup);
   }
