@@ -108,8 +108,10 @@ export class BackupRepository {
     await store.write(this.#name(id, "data"), counted, { isUrgent });
     const facts = { ...head, ...(await end()) };
     const lineageBlob = encodeLineage(id, facts, key);
+    const { lineage, branch, stream } = head;
     const manifest: Manifest = {
       ...facts,
+      ...(lineage && branch && !stream && { label: { mark: lineage.mark, rollbacks: branch.rollbacks } }),
       ...(head.stream && { lineageText: lineageBlob && textOf(lineageBlob) }),
       data: { bytes: counted.bytes, sha256: counted.sha256 },
       encryption: key && { algorithm: "aes-256-gcm", keyId: key.id },

@@ -93,7 +93,8 @@ function grouped<B extends BackupRecord>(sorted: readonly B[], running?: Running
   const labelOf = labeller(sorted, running);
   const groups = Map.groupBy(sorted, (backup) => idOf(backup.clusterId, labelOf(backup)));
   const drafts = [...groups].map(([id, made]) => {
-    const [{ clusterId, createdAt }, { mark, branch }] = [made[0]!, labelOf(made[0]!)];
+    const { clusterId, createdAt } = made[0]!;
+    const { mark, branch } = labelOf(made.find((backup) => backup.branch) ?? made[0]!);
     const newest = made.findLast(({ lineage }) => lineage !== undefined)?.lineage;
     // Agents and members of earlier builds drop the origin.
     const origin = made.find(({ lineage }) => lineage?.origin !== undefined)?.lineage?.origin;
@@ -116,8 +117,8 @@ interface Label {
 }
 
 /**
- * Earlier builds name no branch, the earliest no mark either, and a blob `lineage` can get lost. The other backups of the chain then tell.
- * Failing that, it is the first branch of the oldest cluster with this id.
+ * Earlier builds name no branch, the earliest no mark either, and a blob `lineage` can get lost. The manifest's label or the other backups of
+ * the chain then tell. Failing that, it is the first branch of the oldest cluster with this id.
  */
 function labeller(sorted: readonly BackupRecord[], running?: RunningCluster): (of: BackupRecord) => Label {
   const chains = new Map<string, string>();
@@ -132,9 +133,9 @@ function labeller(sorted: readonly BackupRecord[], running?: RunningCluster): (o
     marks.set(chain, lineage.mark);
     if (time < (oldest.get(clusterId)?.time ?? Infinity)) oldest.set(clusterId, { mark: lineage.mark, time });
   }
-  return ({ id, clusterId, lineage, branch }) => ({
-    mark: lineage?.mark ?? marks.get(chains.get(id)!) ?? oldest.get(clusterId)?.mark,
-    branch: branch ?? branches.get(chains.get(id)!) ?? FIRST_BRANCH,
+  return ({ id, clusterId, lineage, branch, label }) => ({
+    mark: lineage?.mark ?? label?.mark ?? marks.get(chains.get(id)!) ?? oldest.get(clusterId)?.mark,
+    branch: branch ?? branches.get(chains.get(id)!) ?? { ...FIRST_BRANCH, rollbacks: label?.rollbacks ?? 0 },
   });
 }
 

@@ -68,7 +68,18 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
   /** In a stream, the contents of the blob `lineage` stand here. That saves a request. */
   readonly lineageText?: string | undefined;
+  /** Outside of a stream, this names its history even if the blob `lineage` is lost. */
+  readonly label?: HistoryLabel | undefined;
 }
+
+/** Tells apart the histories of one cluster id. */
+export interface HistoryLabel {
+  readonly mark: number | undefined;
+  readonly rollbacks: number;
+}
+
+/** Earlier builds refuse an unknown field, but take any version. So the label is stored behind that, as SemVer's build metadata. */
+const LABEL = /\+history\.(\d{1,10})\.(\d{1,10})$/;
 
 /** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
@@ -167,6 +178,7 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
     lineage: _lineage,
     branch: _branch,
     endDigest: _digest,
+    label,
     clusterId,
     memberId,
     members,
@@ -174,6 +186,7 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
   } = manifest;
   const body = JSON.stringify({
     ...rest,
+    ...(label && { version: `${rest.version}+history.${label.mark ?? 0}.${label.rollbacks}` }),
     ...(rest.stream && { marks: packMarks(rest.marks) }),
     clusterId: hexId(clusterId),
     memberId: hexId(memberId),
@@ -237,8 +250,13 @@ function parse(name: string, body: string): Manifest {
   const continues = "stream" in rest ? rest.sinceRevision > 0 : parent !== undefined;
   if ((rest.kind === "incremental") !== continues || (!continues && rest.sinceRevision > 0))
     throw new BackupDamagedError(name, "its manifest has no parent");
+  const label = LABEL.exec(rest.version);
   return {
     ...rest,
+    ...(label && {
+      version: rest.version.slice(0, label.index),
+      label: { mark: Number(label[1]) || undefined, rollbacks: Number(label[2]) },
+    }),
     parent,
     hashKv,
     encryption,

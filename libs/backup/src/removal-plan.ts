@@ -82,7 +82,7 @@ function heldBy<B extends BackupRecord>(
     links?.has(backup.id) === false ||
     // Its lineage is unknown, so it may be another cluster's.
     unread.some(({ id }) => id === backup.id) ||
-    (backup.lineage?.mark === undefined && hasNamesake(backup));
+    ((backup.lineage ?? backup.label)?.mark === undefined && hasNamesake(backup));
 }
 
 /** Leaves out of `unwanted` what any other backup needs, with or without the spoiled ones. */

@@ -164,6 +164,9 @@ export class BackupRun {
       return this.#makeFullInstead("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#makeFullInstead("the last backup has another encryption key");
+    // Without its digest, a rollback since that backup would go unseen, and the chain would join two histories.
+    if (parent.label !== undefined && parent.endDigest === undefined)
+      return this.#makeFullInstead("the lineage of the last backup is lost");
     if (lastOrderIn(view.lineage) > lastOrderIn(parent.lineage)) return this.#makeFullInstead(KEPT_IN_PLACE);
     const link = linksOf(catalog.backups).get(parent.id);
     if (link === undefined) return this.#makeFullInstead("a backup that the last one continues is missing");
