@@ -33,6 +33,8 @@ export interface BackupLineage {
   readonly branch?: Branch | undefined;
   /** A hash of the events of its last revision. A cluster with other events at that revision doesn't continue this backup. */
   readonly endDigest?: string | undefined;
+  /** No member that answered had a leader. So the cluster may have had later revisions at the time of the backup. */
+  readonly isLeaderless?: boolean | undefined;
 }
 
 const FORMAT = 1;
@@ -61,17 +63,28 @@ const schema = z.object({
   origin: fork.extend({ clusterId: id, mark: count.optional(), rollbacks: count.optional() }).optional(),
   branch: z.object({ rollbacks: count, since: count, forks: z.array(fork) }).optional(),
   endDigest: z.string().optional(),
+  isLeaderless: z.boolean().optional(),
 });
 
 /** The manifest has the cluster id. @returns `undefined` if there is nothing else to say. */
 export function encodeLineage(
   backup: string,
-  { lineage, branch, endDigest }: BackupLineage,
+  { lineage, branch, endDigest, isLeaderless }: BackupLineage,
   key: BackupKey | undefined,
 ): Uint8Array | undefined {
   if (lineage === undefined) return undefined;
   const { mark, ancestors, outlived, origin } = lineage;
-  const fields = { format: FORMAT, backup, mark, ancestors, outlived, origin, branch, endDigest };
+  const fields = {
+    format: FORMAT,
+    backup,
+    mark,
+    ancestors,
+    outlived,
+    origin,
+    branch,
+    endDigest,
+    isLeaderless,
+  };
   return sealed(
     JSON.stringify(fields, (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value)),
     key,
@@ -93,8 +106,9 @@ export function decodeLineage(
   if ((of.encryption === undefined || key !== undefined) && !isSealed(body, seal, key)) return {};
   const found = schema.safeParse(jsonIn(body)).data;
   if (found?.backup !== of.id) return {};
-  const { mark, ancestors, outlived, origin, branch, endDigest } = found;
-  return { lineage: { clusterId: of.clusterId, mark, ancestors, outlived, origin }, branch, endDigest };
+  const { mark, ancestors, outlived, origin, branch, endDigest, isLeaderless } = found;
+  const lineage = { clusterId: of.clusterId, mark, ancestors, outlived, origin };
+  return { lineage, branch, endDigest, isLeaderless };
 }
 
 function jsonIn(text: string): unknown {

@@ -21,7 +21,7 @@ export interface StreamPlace {
 }
 
 /** The facts known before the first row of a backup. */
-export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch"> {
+export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless"> {
   readonly formatVersion: BackupFormat;
   readonly id: string;
   readonly kind: BackupKind;
@@ -173,11 +173,12 @@ export function isBackupId(text: string): boolean {
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
 export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): Uint8Array {
-  // The blob `lineage` has the first three.
+  // The blob `lineage` has the first four.
   const {
     lineage: _lineage,
     branch: _branch,
     endDigest: _digest,
+    isLeaderless: _isLeaderless,
     label,
     clusterId,
     memberId,

@@ -1,14 +1,20 @@
 import type { Manifest, RevisionMark } from "./manifest";
 
+/** With `isLeaderless` the revision has existed at that time, but may not have been the newest. */
+type Mark = RevisionMark & Pick<Manifest, "isLeaderless">;
+
 /** The newest revision of a cluster over time, from the marks of its backups. */
 export class Timeline {
   /** Oldest first, with rising times and revisions. */
-  readonly #marks: readonly RevisionMark[];
+  readonly #marks: readonly Mark[];
 
-  constructor(manifests: readonly Pick<Manifest, "createdAt" | "revision" | "marks">[]) {
+  constructor(manifests: readonly Pick<Manifest, "createdAt" | "revision" | "marks" | "isLeaderless">[]) {
     this.#marks = withoutJumps(
       manifests
-        .flatMap(({ createdAt, revision, marks }) => [...marks, { time: createdAt, revision }])
+        .flatMap(({ createdAt: time, revision, marks, isLeaderless }): Mark[] => [
+          ...marks,
+          { time, revision, isLeaderless },
+        ])
         .toSorted((one, other) => one.revision - other.revision || one.time - other.time),
     );
   }
@@ -23,7 +29,7 @@ export class Timeline {
     const mark = this.#marks[at];
     if (mark === undefined) return undefined;
     // At the exact time of a mark the revision is certain.
-    const next = mark.time === time ? mark : this.#marks[at + 1];
+    const next = this.#marks.slice(at).find((one) => one.time >= time && one.isLeaderless !== true);
     return {
       time: mark.time,
       revision: mark.revision,
@@ -41,9 +47,9 @@ export class Timeline {
  * Drops marks of a clock that was ahead. A higher revision is always written later. If its mark has an earlier time, the clock was
  * set back between the two, so the mark of the lower revision is wrong.
  */
-function withoutJumps(marks: readonly RevisionMark[]): readonly RevisionMark[] {
+function withoutJumps(marks: readonly Mark[]): readonly Mark[] {
   let earliest = Infinity;
-  const kept: RevisionMark[] = [];
+  const kept: Mark[] = [];
   for (const mark of marks.toReversed()) {
     if (mark.time > earliest) continue;
     earliest = mark.time;

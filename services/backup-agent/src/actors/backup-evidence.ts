@@ -87,8 +87,19 @@ export class BackupEvidence {
     if (this.#ledAt <= since) return { reason: "no-leader", text: "no member that answers has a leader" };
     const fault = listingFault() ?? (this.#isSaved ? undefined : targetFault());
     if (fault !== undefined) return { reason: "target", text: fault };
-    const text = this.#fits ? this.chainFault : "the cluster is not yet known to continue its backups";
+    const unbounded = this.isLagUnknown
+      ? "the last backup is from a member that was cut off, and lacks writes"
+      : undefined;
+    const text = this.#fits
+      ? (this.chainFault ?? unbounded)
+      : "the cluster is not yet known to continue its backups";
     return text === undefined ? undefined : { reason: "chain", text };
+  }
+
+  /** True if writes are unsaved that may be of any age, because the date of the last backup says nothing about its state. */
+  get isLagUnknown(): boolean {
+    const { newestRestorable } = this.dependencies.catalog;
+    return newestRestorable?.isLeaderless === true && this.#lastSaved() < 0 && this.#sightings.length > 0;
   }
 
   /** Says why the own history can't be restored as far as it was backed up; `undefined` if it can. */

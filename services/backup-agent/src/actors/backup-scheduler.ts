@@ -196,8 +196,8 @@ export class BackupScheduler {
   #repair(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
     const fault = catalog.running && evidence.chainFault;
-    if (fault === undefined || !this.#takeExtraRun("repair")) return undefined;
-    if (evidence.hasLoss) {
+    if ((fault === undefined && !evidence.isLagUnknown) || !this.#takeExtraRun("repair")) return undefined;
+    if (fault !== undefined && evidence.hasLoss) {
       metrics().runs.failed.value += 1;
       health.fail("the newest backups can't be restored", new Error(fault));
     }

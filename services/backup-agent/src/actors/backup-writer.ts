@@ -148,6 +148,7 @@ export class BackupWriter {
           }),
       clusterId: view.clusterId,
       lineage: view.lineage,
+      ...(!view.hasLeader && { isLeaderless: true }),
       branch: { ...branch, since: branch.since === Infinity ? createdAt : branch.since },
       memberId: reading.member,
       members: view.members.map(({ id, name, role }) => ({ id, name, learner: isLearnerRole(role) })),
