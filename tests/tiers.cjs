@@ -25,6 +25,7 @@ const TIERS = {
     "tests/mutants/all-mutants.spec.ts",
     "tests/drill/verdict.spec.ts",
     "tests/simulation/cluster.spec.ts",
+    "tests/simulation/backups/",
     "tests/e2e/essentials.spec.ts",
   ],
   /** `npm run test:integration`. */

@@ -5,5 +5,6 @@ const entryPoints = {
   "simulate.bundle": "tests/simulation/simulate.ts",
   "seed-worker.bundle": "tests/simulation/seed-worker.ts",
   "simulate-lives.bundle": "tests/simulation/life/simulate-lives.ts",
+  "simulate-backups.bundle": "tests/simulation/backups/simulate-backups.ts",
 };
 await bundle(entryPoints, process.argv[2] ?? "tests/dist/simulation", { target: "node20", sourcemap: true });

@@ -25,6 +25,7 @@ const ENTRIES = [
   ...[
     "simulation/simulate.ts",
     "simulation/life/simulate-lives.ts",
+    "simulation/backups/simulate-backups.ts",
     "mutants/run-mutants.ts",
     "drill/drill.ts",
   ],

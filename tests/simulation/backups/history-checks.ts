@@ -1,0 +1,52 @@
+/** Agents find each rollback that can be proven, invent none, and make no full backups without a reason. */
+import { isSameCluster } from "@quorate/lifecycle";
+import type { AgentFacts } from "./participants";
+import { isOwnTo, type TrueBackup } from "./ledger";
+import { CALM_MS, SECOND } from "./times";
+import type { World } from "./world";
+
+/** A new backup shares its branch with abandoned ones only if the cluster has compacted the last revision of those. */
+export function checkBranch(world: World, backup: TrueBackup): void {
+  const { life, compactRevision } = backup.state;
+  if ((backup.manifest.stream?.pieces ?? 1) > 1) return;
+  const abandoned = world.ledger.stored.filter(
+    (other) =>
+      other.rollbacks === backup.rollbacks &&
+      isSameCluster(other.state.life.lineage, life.lineage) &&
+      !isOwnTo(life, other) &&
+      // An agent may finish a backup of the data from before a rollback.
+      !other.state.life.inherits(backup.state),
+  );
+  const provable = abandoned.find(
+    (other) => other.state.last.revision >= compactRevision && world.ledger.isWhole(other, "manifest"),
+  );
+  if (provable !== undefined)
+    return world.report(`${backup.id} is in one history with ${provable.id}, which a rollback has abandoned`);
+  for (const other of abandoned) other.adoptedBy.add(life);
+  if (abandoned.length > 0) world.count("a rollback can't be proven");
+}
+
+export function checkRollbackWarning(world: World, { name, site: { lives } }: AgentFacts): void {
+  world.count("a rollback is found");
+  // The data may have been replaced again while the agent compared them.
+  const isTrue = lives
+    .slice(-2)
+    .some(({ life }) =>
+      [...world.ledger.backups.values()].some(
+        ({ state }) => isSameCluster(state.life.lineage, life.lineage) && !life.continues(state),
+      ),
+    );
+  if (!isTrue) world.report(`${name} reports a rollback that has not happened`);
+}
+
+/** In calm times, two full backups of a cluster are in different periods of its schedule. */
+export function checkFullBackup(world: World, { settings }: AgentFacts, backup: TrueBackup): void {
+  const periodOf = ({ manifest }: TrueBackup): number =>
+    Math.floor(manifest.createdAt / (settings.fullSeconds * SECOND));
+  if (backup.manifest.kind !== "full" || world.calmMs < CALM_MS) return;
+  const previous = [...world.ledger.backups.values()].findLast(
+    (other) => other !== backup && other.manifest.kind === "full" && other.state.life === backup.state.life,
+  );
+  if (previous && previous.at > world.disturbedAt + CALM_MS / 2 && periodOf(previous) === periodOf(backup))
+    world.report(`the full backup ${backup.id} follows ${previous.id} without a reason`);
+}

@@ -1,0 +1,145 @@
+/** Knows what each backup really holds, and which can be restored. It shares no code with the product's search for chains. */
+import { decodeManifest, type Manifest } from "@quorate/backup";
+import { textOf } from "@quorate/base";
+import type { AgentFacts } from "./participants";
+import { CLUSTER } from "./members";
+import type { Target } from "./target";
+import type { Life, State } from "./truth";
+
+export interface TrueBackup {
+  readonly id: string;
+  readonly manifest: Manifest;
+  /** The state with which it ends. */
+  readonly state: State;
+  /** The branch to which its agent has assigned it. */
+  readonly rollbacks: number;
+  /** The ticked time at which it was complete. */
+  readonly at: number;
+  /** The name of its agent. */
+  readonly maker: string;
+  /** How far its agent's clock was ahead, in milliseconds. */
+  readonly clockErrorMs: number;
+  /** Retention has removed it while it was whole. */
+  isExpired: boolean;
+  /** The sizes with which its blobs were written, by their names. */
+  readonly sizes: ReadonlyMap<string, number>;
+  /** Lives that have abandoned it by a rollback which no agent could prove. They take it for their own. */
+  readonly adoptedBy: Set<Life>;
+}
+
+export class Ledger {
+  /** All that were ever made, in that order. */
+  readonly backups = new Map<string, TrueBackup>();
+  /** The states at which pieces end. A merged backup ends where its last piece does. */
+  readonly #pieceEnds = new Map<string, State>();
+  readonly #written = new Map<string, Uint8Array>();
+
+  constructor(private readonly target: Target) {}
+
+  /** Is told of each blob that an agent has written. @returns The backup that is complete with it. */
+  note({ site, name: maker }: AgentFacts, name: string, at: number): TrueBackup | undefined {
+    this.#written.set(name, this.target.blobs.get(name)!.bytes);
+    const [, id = "", part] = name.split("/");
+    if (part !== "manifest") return undefined;
+    const manifest = decodeManifest(id, this.#written.get(name)!, undefined);
+    const { stream, revision, appliedIndex, lineageText } = manifest;
+    const end = `${stream?.id} ${appliedIndex}`;
+    const state =
+      (stream?.pieces ?? 1) > 1
+        ? this.#pieceEnds.get(end)!
+        : site.sentStates.get(`${revision} ${appliedIndex}`)!;
+    if (manifest.kind === "incremental") this.#pieceEnds.set(end, state);
+    const [label = ""] = (lineageText ?? textOf(this.#written.get(blobOf(id, "lineage"))!)).split("\n");
+    const { rollbacks } = (JSON.parse(label) as { branch: { rollbacks: number } }).branch;
+    const sizes = new Map<string, number>();
+    for (const blob of ["data", "lineage", "manifest"].map((one) => blobOf(id, one))) {
+      if (this.#written.has(blob)) sizes.set(blob, this.#written.get(blob)!.length);
+      this.#written.delete(blob);
+    }
+    const backup = {
+      id,
+      manifest,
+      state,
+      rollbacks,
+      at,
+      maker,
+      sizes,
+      adoptedBy: new Set<Life>(),
+      clockErrorMs: site.clockErrorMs,
+      isExpired: false,
+    };
+    this.backups.set(id, backup);
+    return backup;
+  }
+
+  /** The backups that have a manifest, whole or not. */
+  get stored(): TrueBackup[] {
+    return [...this.backups.values()].filter(({ id }) => this.target.blobs.has(blobOf(id, "manifest")));
+  }
+
+  /** The backups whose manifests and data can be read. */
+  get usable(): TrueBackup[] {
+    return this.stored.filter((backup) => this.isWhole(backup, "manifest") && this.isWhole(backup, "data"));
+  }
+
+  /** True if all blobs of all stored backups can be read. */
+  get isSound(): boolean {
+    if ([...this.target.blobs.keys()].some((name) => this.target.isRefused(name))) return false;
+    return this.stored.every((backup) =>
+      ["manifest", "data", "lineage"].every((part) => this.isWhole(backup, part)),
+    );
+  }
+
+  isWhole({ id, sizes }: TrueBackup, part: string): boolean {
+    const name = blobOf(id, part);
+    return this.target.blobs.get(name)?.bytes.length === sizes.get(name) && !this.target.isRefused(name);
+  }
+}
+
+export function blobOf(id: string, part: string): string {
+  return `${CLUSTER}/${id}/${part}`;
+}
+
+/** Returns those of `backups` that the others lead to. */
+export function restorableOf(backups: readonly TrueBackup[]): Set<TrueBackup> {
+  const found = new Map<string, TrueBackup>();
+  /** For each stream, the last log entry that is reached so far. */
+  const reached = new Map<string, number>();
+  const isFull = ({ manifest }: TrueBackup): number => Number(manifest.kind === "full");
+  for (const backup of backups.toSorted(
+    (a, b) => a.state.index - b.state.index || isFull(b) - isFull(a) || a.at - b.at,
+  )) {
+    const { kind, parent, stream, appliedIndex } = backup.manifest;
+    const isReached = stream
+      ? (reached.get(stream.id) ?? -1) >= stream.sinceIndex
+      : found.has(parent?.id ?? "");
+    if (kind !== "full" && !isReached) continue;
+    found.set(backup.id, backup);
+    if (stream) reached.set(stream.id, appliedIndex);
+  }
+  return new Set(found.values());
+}
+
+/** Whether another of `backups` has all log entries of this piece. Of two with the same entries, the lower id counts. */
+export function isMerged({ manifest: piece }: TrueBackup, backups: readonly TrueBackup[]): boolean {
+  const { stream: own } = piece;
+  if (own === undefined || piece.kind === "full") return false;
+  return backups.some(({ manifest: { id, kind, stream, appliedIndex } }) => {
+    if (kind === "full" || stream?.id !== own.id) return false;
+    if (stream.sinceIndex === own.sinceIndex && appliedIndex === piece.appliedIndex) return id < piece.id;
+    return stream.sinceIndex <= own.sinceIndex && appliedIndex >= piece.appliedIndex;
+  });
+}
+
+export function isOwnTo(life: Life, backup: TrueBackup): boolean {
+  return life.inherits(backup.state) || isAdoptedBy(life, backup);
+}
+
+/** A copy of a life takes over its mistake. */
+export function isAdoptedBy(life: Life, backup: TrueBackup): boolean {
+  return backup.adoptedBy.has(life) || (life.source !== undefined && isAdoptedBy(life.source.life, backup));
+}
+
+export function newestRevisionOf(backups: Iterable<TrueBackup>): number {
+  return [...backups].reduce((newest, { state }) => Math.max(newest, state.last.revision), 0);
+}

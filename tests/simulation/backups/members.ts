@@ -1,0 +1,86 @@
+import { EMPTY_BYTES } from "@quorate/base";
+import { parseClusterName } from "@quorate/protocol";
+import type { MemberId } from "@quorate/raft";
+import type { Transport } from "@quorate/transport";
+import {
+  chainChunk,
+  decodeBackupRequest,
+  encodeLeaderNotice,
+  encodeNodeAnswer,
+  encodeNodeStatus,
+  encodeSnapshotChunk,
+  encodeSnapshotGone,
+  encodeSnapshotRows,
+  ResponseEncoder,
+  Subjects,
+  type LeaderNotice,
+  type NodeStatus,
+} from "@quorate/wire";
+import { rowsOf } from "./rows";
+import type { State } from "./truth";
+
+/** All clusters have this name. */
+export const CLUSTER = "c";
+export const SUBJECTS = new Subjects(parseClusterName(CLUSTER));
+
+/** What the agents of a site can learn from its members. */
+export interface MemberViews {
+  readonly members: readonly MemberId[];
+  readonly leader: MemberId | undefined;
+  /** `undefined`: the member doesn't answer. */
+  stateOf(member: MemberId): State | undefined;
+  /** Is told of each state that a member sends. */
+  sent(state: State): void;
+}
+
+/** Answers the requests of agents to one member, in the real wire format. */
+export function serveMember(member: MemberId, transport: Transport, views: MemberViews): void {
+  const serve = (
+    subject: string,
+    answer: (state: State, payload: Uint8Array) => Uint8Array | undefined,
+  ): void => {
+    transport.subscribe(subject, ({ payload, reply }) => {
+      const state = views.stateOf(member);
+      const bytes = state && reply !== undefined && answer(state, payload);
+      if (bytes) transport.publish(reply, bytes);
+    });
+  };
+  transport.subscribe(SUBJECTS.leader, ({ payload }) => {
+    const lineage = payload.length === 0 ? views.stateOf(member)?.life.lineage : undefined;
+    const notice = { sender: member, term: 1, leader: views.leader, member: undefined, lineage };
+    if (lineage !== undefined) transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
+  });
+  serve(SUBJECTS.node(member, "status"), (state) => encodeNodeStatus(statusOf(member, state, views)));
+  serve(SUBJECTS.node(member, "maintenance"), ({ life, last: { revision, id }, compactRevision }) => {
+    const encoder = new ResponseEncoder({ clusterId: life.lineage.clusterId, memberId: member });
+    const hash = { revision, hash: id, compactRevision, upTo: revision };
+    const bytes = encoder.hashKv(hash as Parameters<ResponseEncoder["hashKv"]>[0], 1);
+    return encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] });
+  });
+  serve(SUBJECTS.node(member, "backup"), (state, payload) => {
+    const request = decodeBackupRequest(Uint8Array.from(payload));
+    if (request.kind === "close") return undefined;
+    const { transfer, sequence, since } = request;
+    if (sequence > 0) return encodeSnapshotGone(transfer, sequence);
+    views.sent(state);
+    const columns = rowsOf(state, since);
+    const rows = encodeSnapshotRows(columns);
+    const summary = {
+      ...{ rows: columns.flatMap(({ keys }) => keys).length, bytes: rows.length },
+      ...{ index: state.index, term: 1, revision: state.last.revision, effectHash: state.last.id },
+    };
+    return encodeSnapshotChunk({ transfer, sequence, rows, chain: chainChunk(EMPTY_BYTES, rows), summary });
+  });
+}
+
+function statusOf(memberId: MemberId, state: State, { members, leader }: MemberViews): NodeStatus {
+  const { life, last, index, compactRevision } = state;
+  return {
+    ...{ clusterId: life.lineage.clusterId, memberId, revision: last.revision, compactRevision, leader },
+    ...{ term: 1, lastIndex: index, commitIndex: index, appliedIndex: index, effectHash: last.id },
+    ...{ incarnation: 1, dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [] },
+    ...{ repairing: false, version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },
+    members: members.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], role: "voter" })),
+    integrity: { stateScrubs: 0, logScrubs: 0, hashChecks: 0 },
+  } as unknown as NodeStatus;
+}

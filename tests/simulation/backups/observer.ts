@@ -1,0 +1,71 @@
+import type { AgentFacts, AgentObserver } from "./participants";
+import { checkBranch, checkFullBackup, checkRollbackWarning } from "./history-checks";
+import { checkDeletion } from "./removal-checks";
+import { RetentionChecks } from "./retention-checks";
+import type { World } from "./world";
+
+/** Checks what an agent does, at the moment at which it does it. */
+export class Observer implements AgentObserver {
+  readonly #retention: RetentionChecks;
+  /** For each backup, the agents that may delete its data while it has no manifest: its writer, and those that have removed that. */
+  readonly #owners = new Map<string, Set<AgentFacts>>();
+  readonly #answers = new Map<AgentFacts, number>();
+
+  constructor(private readonly world: World) {
+    this.#retention = new RetentionChecks(world);
+  }
+
+  wrote(agent: AgentFacts, name: string): void {
+    const { world } = this;
+    this.#ownersOf(name).add(agent);
+    const backup = world.ledger.note(agent, name, world.time.now());
+    if (backup === undefined) return;
+    const {
+      id,
+      state,
+      rollbacks,
+      manifest: { stream },
+    } = backup;
+    const place = stream ? `, stream ${stream.id.slice(-4)} after ${stream.sinceIndex}` : "";
+    world.trace(
+      `  ${agent.name} stores ${id} of ${state.life.name}, branch ${rollbacks}, index ${state.index}${place}`,
+    );
+    checkBranch(world, backup);
+    checkFullBackup(world, agent, backup);
+  }
+
+  refusedWrite(agent: AgentFacts): void {
+    this.#retention.expectRemoval(agent, "a full target is pruned");
+  }
+
+  logged(agent: AgentFacts, message: string, facts: { readonly because?: string } = {}): void {
+    if (facts.because?.startsWith("another cluster has begun")) this.#answersStranger(agent);
+    if (message === "backed up") this.#retention.expectRemoval(agent, "expired backups are removed");
+    if (message.startsWith("the cluster was rolled back")) checkRollbackWarning(this.world, agent);
+  }
+
+  deleting(agent: AgentFacts, name: string): void {
+    const [, id = "", part] = name.split("/");
+    if (part === "manifest") {
+      this.world.trace(`  ${agent.name} deletes ${id}`);
+      this.#ownersOf(name).add(agent);
+      this.#retention.checkExpired(agent, id);
+    }
+    checkDeletion(this.world, agent, name, this.#ownersOf(name).has(agent));
+  }
+
+  /** An agent makes one more full backup for each other history, whenever it finds that alive. */
+  #answersStranger(agent: AgentFacts): void {
+    const { world } = this;
+    const count = (this.#answers.get(agent) ?? 0) + 1;
+    this.#answers.set(agent, count);
+    if (count < new Set([...world.ledger.backups.values()].map(({ state }) => state.life)).size)
+      world.disturb();
+  }
+
+  #ownersOf(name: string): Set<AgentFacts> {
+    const [, id = ""] = name.split("/");
+    if (!this.#owners.has(id)) this.#owners.set(id, new Set());
+    return this.#owners.get(id)!;
+  }
+}

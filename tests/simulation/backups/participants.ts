@@ -1,0 +1,39 @@
+/** What the checks know of sites and agents. */
+import type { RetentionPolicy } from "@quorate/backup";
+import type { Life, State } from "./truth";
+
+export interface AgentSettings {
+  readonly isContinuous: boolean;
+  readonly fullSeconds: number;
+  readonly incrementalSeconds: number;
+  readonly retention: RetentionPolicy;
+}
+
+/** See `Site`. */
+export interface SiteFacts {
+  readonly name: string;
+  readonly life: Life;
+  readonly lives: readonly { readonly life: Life; readonly at: number }[];
+  readonly sentStates: ReadonlyMap<string, State>;
+  readonly writeChance: number;
+  readonly clockErrorMs: number;
+  readonly partition: object | undefined;
+  readonly isRunning: boolean;
+  date(): number;
+}
+
+/** See `AgentProcess`. */
+export interface AgentFacts {
+  readonly name: string;
+  readonly site: SiteFacts;
+  readonly settings: AgentSettings;
+  readonly access: { readonly listedAt: number };
+}
+
+/** Is told of what an agent does. `name` is that of a blob. */
+export interface AgentObserver {
+  wrote(agent: AgentFacts, name: string): void;
+  refusedWrite(agent: AgentFacts): void;
+  deleting(agent: AgentFacts, name: string): void;
+  logged(agent: AgentFacts, message: string, facts?: object): void;
+}

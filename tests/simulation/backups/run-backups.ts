@@ -1,0 +1,79 @@
+import { setImmediate as turn } from "node:timers/promises";
+import type { AgentStatus } from "@quorate/backup-agent";
+import { randomChance, randomInteger, randomPick } from "@quorate/base";
+import { AGENT_ACCIDENTS, skipTime, type Accident } from "./agent-accidents";
+import { CLUSTER_ACCIDENTS, foundCluster } from "./cluster-accidents";
+import { Observer } from "./observer";
+import { checkRestores } from "./restore-checks";
+import type { Site } from "./site";
+import { checkStatus } from "./status-checks";
+import { TARGET_ACCIDENTS } from "./target-accidents";
+import { CALM_MS, NOTICE_MS, SECOND } from "./times";
+import { World, type Trace } from "./world";
+
+const ACCIDENTS = {
+  ...CLUSTER_ACCIDENTS,
+  ...AGENT_ACCIDENTS,
+  ...TARGET_ACCIDENTS,
+};
+export type AccidentKind = keyof typeof ACCIDENTS;
+
+export interface RunOptions {
+  /** Only these accidents happen. By default the seed chooses some. */
+  readonly focus?: readonly AccidentKind[];
+  readonly trace?: Trace | undefined;
+}
+
+const STEPS_OF_A_KIND = 3;
+/** The pauses between accidents, in milliseconds. Some are too short for an agent to notice the last one. */
+const PAUSES_MS = [
+  0,
+  700,
+  4 * SECOND,
+  15 * SECOND,
+  40 * SECOND,
+  40 * SECOND,
+  NOTICE_MS + 10 * SECOND,
+  CALM_MS + 10 * SECOND,
+];
+const CHECK_MS = 25 * SECOND;
+
+/** Plays one seed. @returns The world at its end. @throws {Violation} */
+export async function runBackups(seed: number, { focus, trace }: RunOptions = {}): Promise<World<Site>> {
+  const world = new World<Site>(seed, (observed) => new Observer(observed), trace);
+  const { prng } = world;
+  // A seed has only some kinds of accidents, so that these meet each other often.
+  const all = Object.keys(ACCIDENTS) as AccidentKind[];
+  const kinds =
+    focus ?? Array.from({ length: randomPick(prng, [2, 3, 3, 5, 10]) }, () => randomPick(prng, all));
+  foundCluster(world);
+  await watch(world, 30 * SECOND);
+  for (let step = 0; step < STEPS_OF_A_KIND * Math.max(2, kinds.length); step += 1) {
+    for (const site of world.sites) site.copies.push(site.life.state);
+    const [kind, site] = [randomPick(prng, kinds), randomPick(prng, [...world.sites])];
+    world.disturb();
+    if (randomChance(prng, 0.4)) skipTime(world);
+    world.trace(`${site.name}: ${kind}`);
+    world.count(kind);
+    const accident: Accident = ACCIDENTS[kind];
+    await accident(world, site);
+    await watch(world, randomPick(prng, PAUSES_MS) + randomInteger(prng, 0, 500));
+    await turn(); // lets the process see signals and deadlines
+  }
+  while (world.calmMs < CALM_MS + CHECK_MS) await watch(world, CHECK_MS);
+  return world;
+}
+
+/** Lets time pass, with checks on the way and at the end. */
+async function watch(world: World<Site>, ms: number): Promise<void> {
+  const end = world.time.now() + ms;
+  do {
+    await world.pass(Math.min(CHECK_MS, end - world.time.now()));
+    // No time passes during a check, so the statuses, the target and the truth are of one moment.
+    const statuses = new Map<Site, AgentStatus | undefined>();
+    for (const site of world.sites) statuses.set(site, await site.status());
+    const contents = await world.repository.list();
+    for (const [site, status] of statuses) await checkStatus(world, site, status, contents);
+    await checkRestores(world, contents);
+  } while (world.time.now() < end);
+}

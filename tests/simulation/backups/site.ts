@@ -1,0 +1,104 @@
+import type { AgentStatus } from "@quorate/backup-agent";
+import { EMPTY_BYTES, randomPick, textOf, utf8 } from "@quorate/base";
+import type { MemberId } from "@quorate/raft";
+import type { Transport } from "@quorate/transport";
+import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import { AgentProcess } from "./agent-process";
+import { serveMember, SUBJECTS, type MemberViews } from "./members";
+import type { AgentSettings, SiteFacts } from "./participants";
+import type { Life, State } from "./truth";
+import type { World } from "./world";
+
+/** The machines of one cluster, with their own brokers and agents. Accidents give them other data. */
+export class Site implements MemberViews, SiteFacts {
+  readonly name: string;
+  readonly network: MemoryNetwork;
+  readonly members: readonly MemberId[];
+  readonly agents = new Set<AgentProcess>();
+  /** Old copies of its data directory. */
+  readonly copies: State[] = [];
+  /** Its lives, the present one last, with the times at which they began. */
+  readonly lives: { readonly life: Life; readonly at: number }[] = [];
+  /** The last state that its members have sent, for each revision and log index. */
+  readonly sentStates = new Map<string, State>();
+  /** The chance of a write in each second. */
+  writeChance: number;
+  clockErrorMs = 0;
+  /** Set while the agents reach no member, or only one that has stopped at `state`. The others take writes meanwhile. */
+  partition: { readonly at: number; readonly state: State | undefined } | undefined;
+  /** When the last partition began and ended. */
+  lastPartition = { from: -Infinity, to: -Infinity };
+  /** The state at which the last member hangs. */
+  lagging: State | undefined;
+  /** Its members are starting until this time. */
+  #startsUntil = 0;
+  readonly #client: Transport;
+
+  constructor(
+    private readonly world: World,
+    life: Life,
+    public settings: AgentSettings,
+  ) {
+    const { time, prng } = world;
+    this.name = `site${world.draw()}`;
+    this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
+    this.members = randomPick(prng, [[1n], [1n], [1n, 2n, 3n]]) as bigint[] as MemberId[];
+    this.writeChance = randomPick(prng, [0, 0.03, 0.1, 0.4]);
+    this.lives.push({ life, at: time.now() });
+    this.#client = this.network.connect("client");
+    for (const member of this.members) serveMember(member, this.network.connect(`n${member}`), this);
+  }
+
+  get life(): Life {
+    return this.lives.at(-1)!.life;
+  }
+
+  get leader(): MemberId | undefined {
+    return this.partition === undefined ? this.members[0] : undefined;
+  }
+
+  get isRunning(): boolean {
+    return this.world.time.now() >= this.#startsUntil;
+  }
+
+  /** By the clocks of its machines. */
+  date(): number {
+    return this.world.date() + this.clockErrorMs;
+  }
+
+  stateOf(member: MemberId): State | undefined {
+    if (!this.isRunning) return undefined;
+    if (this.partition !== undefined) return member === this.members[0] ? this.partition.state : undefined;
+    return (member === this.members[2] ? this.lagging : undefined) ?? this.life.state;
+  }
+
+  sent(state: State): void {
+    this.sentStates.set(`${state.last.revision} ${state.index}`, state);
+  }
+
+  /** Stops all members, and starts them on other data. */
+  restartWith(life: Life, downMs: number): void {
+    const at = this.world.time.now();
+    this.lives.push({ life, at });
+    this.#startsUntil = at + downMs;
+    this.partition = this.lagging = undefined;
+  }
+
+  startAgent(isUnrelated = false): void {
+    this.agents.add(new AgentProcess(this.world, this, isUnrelated));
+  }
+
+  requestBackup(full: boolean): void {
+    this.#client.publish(SUBJECTS.api("backup", "now"), utf8(JSON.stringify({ full })), { reply: "nobody" });
+  }
+
+  /** Takes no virtual time. @returns `undefined` if no agent is active. */
+  async status(): Promise<AgentStatus | undefined> {
+    let status: AgentStatus | undefined;
+    this.#client.request(SUBJECTS.api("backup", "status"), EMPTY_BYTES, { timeoutMs: 1 }, (result) => {
+      if (result.kind === "answer") status = JSON.parse(textOf(result.payload)) as AgentStatus;
+    });
+    await this.world.pass(0);
+    return status;
+  }
+}

@@ -1,0 +1,96 @@
+import { BlobStoreError, type BlobInfo, type BlobStore, type BlobUnreadableError } from "@quorate/backup";
+import { pause, type Clock } from "@quorate/base";
+import { CLUSTER } from "./members";
+import { joined, type Target } from "./target";
+
+export interface TargetAccessDependencies {
+  readonly target: Target;
+  /** Its timers end with the process. */
+  readonly clock: Clock;
+  readonly drawDelayMs: () => number;
+  /** Called before and after each effect. False: the process was killed. */
+  readonly survives: () => boolean;
+  readonly wrote: (name: string) => void;
+  readonly refusedWrite: () => void;
+  readonly deleting: (name: string) => void;
+}
+
+const RETRIES_MS = 60_000;
+const PAGE = 50;
+const NEVER = new Promise<never>(() => undefined);
+
+/** One agent's way to the target: requests take time, fail in an outage, and end with the process. */
+export class TargetAccess implements BlobStore {
+  readonly place: string;
+  /** When its last complete listing began. It can't know of later damage. */
+  listedAt = -Infinity;
+  /** When each request that is being retried began. */
+  readonly retried = new Set<{ readonly at: number }>();
+
+  constructor(private readonly dependencies: TargetAccessDependencies) {
+    this.place = dependencies.target.place;
+  }
+
+  get trouble(): string | undefined {
+    return this.retried.size > 0 ? "it is down" : undefined;
+  }
+
+  async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
+    const { target, wrote, refusedWrite } = this.dependencies;
+    const bytes = await joined(content);
+    return await this.#request(() => {
+      try {
+        const info = target.put(name, bytes);
+        wrote(name);
+        return info;
+      } catch (error) {
+        refusedWrite();
+        throw error;
+      }
+    });
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    yield* await this.#request(() => this.dependencies.target.read(name));
+  }
+
+  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
+    const { target, clock } = this.dependencies;
+    const at = await this.#request(() => clock.now());
+    let count = 0;
+    for (const blob of target.listNow(prefix, skipped)) {
+      yield blob;
+      if ((count += 1) % PAGE === 0) await this.#request(() => undefined);
+    }
+    if (prefix === `${CLUSTER}/`) this.listedAt = at;
+  }
+
+  delete(name: string): Promise<void> {
+    const { target, deleting } = this.dependencies;
+    return this.#request(() => {
+      if (target.blobs.has(name)) deleting(name);
+      target.remove(name);
+    });
+  }
+
+  sweep(): Promise<number> {
+    return this.#request(() => 0);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {}
+
+  async #request<T>(effect: () => T): Promise<T> {
+    const { target, clock, drawDelayMs, survives } = this.dependencies;
+    await pause(drawDelayMs(), clock);
+    const request = { at: clock.now() };
+    while (target.outage?.hangs === true && clock.now() - request.at < RETRIES_MS) {
+      this.retried.add(request);
+      await pause(2000, clock);
+    }
+    this.retried.delete(request);
+    if (target.outage !== undefined) throw new BlobStoreError(this.place, "it is down");
+    if (!survives()) return NEVER;
+    const result = effect();
+    return survives() ? result : NEVER;
+  }
+}

@@ -1,0 +1,87 @@
+/** What happens to the target. */
+import { planDiscard } from "@quorate/backup";
+import { randomChance, randomPick } from "@quorate/base";
+import { restartAgents, type Accident } from "./agent-accidents";
+import { isMerged, restorableOf } from "./ledger";
+import { folderOf } from "./target";
+import { Violation } from "./violation";
+import { SECOND } from "./times";
+import type { World } from "./world";
+
+/** Does something to a blob. Those of the newest backups and of full ones matter most. */
+function damage(harm: (world: World, name: string) => void): Accident {
+  return (world) => {
+    const names = [...world.target.blobs.keys()];
+    const fulls = names.filter((name) => name.includes("-full-"));
+    const likely = randomPick(world.prng, [names, names.slice(-6), fulls.slice(-3)]);
+    if (likely.length === 0) return;
+    const name = randomPick(world.prng, likely);
+    world.trace(`it is ${name}`);
+    world.damagedAt = world.time.now();
+    harm(world, name);
+  };
+}
+
+function endLater(world: World, seconds: readonly number[], what: string, end: () => void): void {
+  world.time.setTimer(randomPick(world.prng, seconds) * SECOND, () => {
+    world.trace(what);
+    world.disturb();
+    end();
+  });
+}
+
+function refuse(world: World, name: string): void {
+  world.target.refused.add(name);
+  if (randomChance(world.prng, 0.5)) return;
+  endLater(world, [20, 150, 400], `${name} can be read again`, () => {
+    world.target.refused.delete(name);
+    world.damagedAt = world.time.now();
+  });
+}
+
+export const TARGET_ACCIDENTS = {
+  "a blob is lost": damage(({ target }, name) => target.blobs.delete(name)),
+  "a backup is lost": damage(({ target }, name) => {
+    for (const other of target.blobs.keys())
+      if (folderOf(other) === folderOf(name)) target.blobs.delete(other);
+  }),
+  "a blob is truncated": damage(({ target }, name) => {
+    const blob = target.blobs.get(name)!;
+    target.blobs.set(name, { ...blob, bytes: blob.bytes.subarray(0, blob.bytes.length >> 1) });
+  }),
+  "a blob is refused": damage(refuse),
+  "a folder is refused": damage((world, name) => refuse(world, folderOf(name))),
+  "a blob only looks unreadable": damage(({ target }, name) => target.suspected.add(name)),
+  "the target is down": (world) => {
+    const { target } = world;
+    if (target.outage !== undefined) return;
+    target.outage = { at: world.time.now(), hangs: randomChance(world.prng, 0.6) };
+    endLater(world, [5, 45, 45, 200], "the target is back", () => (target.outage = undefined));
+  },
+  "the target is full": (world, site) => {
+    const { target } = world;
+    if (target.capacityBytes < Infinity) return;
+    target.capacityBytes = target.usedBytes;
+    endLater(world, [30, 200, 400], "the target has room", () => (target.capacityBytes = Infinity));
+    if (randomChance(world.prng, 0.3)) return;
+    world.trace(`${site.name} keeps fewer backups`);
+    site.settings = { ...site.settings, retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 } };
+    restartAgents(site);
+  },
+  "the operator discards a history": async (world) => {
+    const { repository, ledger, target } = world;
+    const contents = await repository.list();
+    if (contents.histories.length < 2 || target.refused.size > 0) return;
+    const history = randomPick(world.prng, contents.histories);
+    world.trace(`it is ${history.id}`);
+    world.damagedAt = world.time.now();
+    const [{ usable }, gone] = [ledger, new Set(history.made.map(({ id }) => id))];
+    for (const backup of planDiscard(contents, [history]).toReversed()) await repository.remove(backup);
+    const after = restorableOf(ledger.usable);
+    const lost = [...restorableOf(usable)].find(
+      (one) => !gone.has(one.id) && !after.has(one) && !isMerged(one, usable),
+    );
+    if (lost !== undefined)
+      throw new Violation(`discarding ${history.id} breaks ${lost.id} of another history`);
+  },
+} satisfies Record<string, Accident>;

@@ -1,0 +1,102 @@
+import {
+  BlobExistsError,
+  BlobMissingError,
+  BlobStoreError,
+  BlobUnreadableError,
+  type BlobInfo,
+  type BlobStore,
+} from "@quorate/backup";
+
+export interface Blob {
+  readonly bytes: Uint8Array;
+  readonly modifiedAt: number;
+}
+
+/** The target that all clusters share, with its damage. Its requests take no time: `target-access.ts` adds that for the agents. */
+export class Target implements BlobStore {
+  readonly place = "the target";
+  readonly blobs = new Map<string, Blob>();
+  /** Blobs that can't be read, and folders that can't be listed. */
+  readonly refused = new Set<string>();
+  /** Blobs that a listing calls unreadable, though they can be read. */
+  readonly suspected = new Set<string>();
+  capacityBytes = Infinity;
+  /** Set while the agents can't reach it. With `hangs` a request is retried for a minute, as on S3. */
+  outage: { readonly at: number; readonly hangs: boolean } | undefined;
+
+  /** @param date Returns the true date. */
+  constructor(private readonly date: () => number) {}
+
+  get usedBytes(): number {
+    return [...this.blobs.values()].reduce((sum, { bytes }) => sum + bytes.length, 0);
+  }
+
+  isRefused(name: string): boolean {
+    return this.refused.size > 0 && (this.refused.has(name) || this.refused.has(folderOf(name)));
+  }
+
+  async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
+    return this.put(name, await joined(content));
+  }
+
+  put(name: string, bytes: Uint8Array): BlobInfo {
+    if (this.blobs.has(name)) throw new BlobExistsError(name);
+    if (this.capacityBytes < Infinity && this.usedBytes + bytes.length > this.capacityBytes)
+      throw new BlobStoreError(this.place, "it is full");
+    this.blobs.set(name, { bytes, modifiedAt: this.date() });
+    return { name, bytes: bytes.length, modifiedAt: this.date() };
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    const blob = this.blobs.get(name);
+    if (blob === undefined) throw new BlobMissingError(name);
+    if (this.isRefused(name)) throw new BlobUnreadableError(this.place, name, "permission denied");
+    yield Uint8Array.from(blob.bytes);
+  }
+
+  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
+    yield* this.listNow(prefix, skipped);
+  }
+
+  /** Looks at each blob only when its turn comes, because a listing is no snapshot. */
+  *listNow(prefix: string, skipped?: (folder: BlobUnreadableError) => void): Generator<BlobInfo> {
+    for (const name of [...this.blobs.keys()].filter((one) => one.startsWith(prefix)).sort()) {
+      const blob = this.blobs.get(name);
+      if (blob === undefined) continue;
+      if (this.refused.size > 0 && this.refused.has(folderOf(name))) {
+        const refusal = new BlobUnreadableError(this.place, folderOf(name), "permission denied");
+        if (skipped === undefined) throw refusal;
+        skipped(refusal);
+        continue;
+      }
+      const mayBeUnreadable = this.refused.has(name) || this.suspected.has(name);
+      yield { name, bytes: blob.bytes.length, modifiedAt: blob.modifiedAt, mayBeUnreadable };
+    }
+  }
+
+  async delete(name: string): Promise<void> {
+    this.remove(name);
+  }
+
+  remove(name: string): void {
+    if (this.refused.has(folderOf(name))) throw new BlobStoreError(this.place, "permission denied");
+    this.blobs.delete(name);
+    this.refused.delete(name);
+  }
+
+  async sweep(): Promise<number> {
+    return 0; // unfinished blobs are not stored
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {}
+}
+
+export function folderOf(name: string): string {
+  return name.slice(0, name.lastIndexOf("/"));
+}
+
+export async function joined(content: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for await (const part of content) parts.push(Uint8Array.from(part));
+  return Buffer.concat(parts);
+}

@@ -1,0 +1,4 @@
+/** A promise about backups is broken. */
+export class Violation extends Error {
+  override readonly name = "Violation";
+}
