@@ -3,6 +3,8 @@ import type { Mutant } from "./mutant";
 const BACKUP = { suites: ["unit:backup"], unsimulated: "nobody makes backups there" } as const;
 const DATA = "libs/backup/src/data-file.ts";
 const REPOSITORY = "libs/backup/src/backup-repository.ts";
+const SIMULATED = { suites: ["backups"], unsimulated: BACKUP.unsimulated } as const;
+const AGENT = "services/backup-agent/src";
 
 /** Planted bugs in the checks of backups and in their retention. */
 export const BACKUP_MUTANTS: readonly Mutant[] = [
@@ -133,5 +135,118 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     find: "fulls.findLast(({ createdAt }) => createdAt <= start) ?? fulls[0]",
     replace: "fulls.find(({ createdAt }) => createdAt > start) ?? fulls[0]",
     ...BACKUP,
+  },
+  {
+    name: "backup-strangers-expire",
+    breaks: "an agent removes only backups of its own history",
+    file: `${AGENT}/actors/old-backups.ts`,
+    find: "planExpiry(catalog, own, this.retention, wall.wallNow())",
+    replace:
+      "planExpiry({ histories: [], problems: [] }, { ...own, backups: catalog.histories.flatMap(({ made }) => made) }, this.retention, wall.wallNow())",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-rivals-not-refused",
+    breaks: "a person chooses between clusters that ran at the same time",
+    file: "libs/backup/src/restore-plan.ts",
+    find: "wish.history === undefined && rivals.length > 0",
+    replace: "false",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-emptied-disk-continues",
+    breaks: "a cluster on an emptied disk has a history of its own",
+    file: "libs/backup/src/histories.ts",
+    find: "(backup) => idOf(backup.clusterId, labelOf(backup))",
+    replace: "(backup) => idOf(backup.clusterId, { ...labelOf(backup), mark: undefined })",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-rollback-unnoticed",
+    breaks: "a rollback begins a new history",
+    file: `${AGENT}/actors/history-tracker.ts`,
+    find: "if (last?.clusterId !== view.clusterId) return false;",
+    replace: "if (last === undefined || view.revision > 0) return false;",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-overtaking-rollback-unnoticed",
+    breaks: "a rollback is found also after it has overtaken the backups",
+    file: `${AGENT}/actors/history-tracker.ts`,
+    find: "return continues === false;",
+    replace: "return false;",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-unreadable-blob-stops-all",
+    breaks: "an unreadable blob spoils only what depends on it",
+    file: REPOSITORY,
+    find: "if (!isAboutBackup(error)) throw error;",
+    replace: "if (error instanceof BackupUnreadableError || !isAboutBackup(error)) throw error;",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-unreadable-folder-stops-all",
+    breaks: "an unreadable directory spoils only what depends on it",
+    file: "libs/backup/src/backup-listing.ts",
+    find: "store.list(prefix, skipped)",
+    replace: "store.list(prefix)",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-lost-data-unnoticed",
+    breaks: "a backup counts only with all its data",
+    file: REPOSITORY,
+    find: "await this.#checkData(manifest, sure);",
+    replace: "",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-target-read-once",
+    breaks: "an agent notices later damage of a backup that it knows",
+    file: "libs/backup/src/backup-catalog.ts",
+    find: "return entry.signature === signatureOf(listed);",
+    replace: "return true;",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-ok-without-leader",
+    breaks: "a member without a leader is no evidence",
+    file: `${AGENT}/actors/backup-evidence.ts`,
+    find: "if (!view.hasLeader) return;",
+    replace: "",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-leaderless-dates-the-lag",
+    breaks: "the date of a backup from a member without a leader doesn't limit the lag",
+    file: `${AGENT}/actors/backup-evidence.ts`,
+    find: "newestRestorable?.isLeaderless === true",
+    replace: "false",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-outage-unreported",
+    breaks: "a target that doesn't answer is reported while its requests are retried",
+    file: `${AGENT}/agent.ts`,
+    find: "        this.#noteStall();\n",
+    replace: "",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-full-target-not-pruned",
+    breaks: "a full target is pruned, though it takes no backup",
+    file: `${AGENT}/actors/backup-scheduler.ts`,
+    find: 'health.targetFault !== undefined && this.#takeExtraRun("remove")',
+    replace: "false",
+    ...SIMULATED,
+  },
+  {
+    name: "backup-chain-not-repaired",
+    breaks: "a broken chain is replaced at once",
+    file: `${AGENT}/actors/backup-scheduler.ts`,
+    find: "(this.#repair() ?? run)",
+    replace: "run",
+    ...SIMULATED,
   },
 ];

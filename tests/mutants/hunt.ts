@@ -133,6 +133,8 @@ function specsOf(suite: SpecSuite): string[] {
       return specs("tests/simulation", "simulation/recovery/");
     case "client-policy":
       return specs("tests/simulation", "simulation/client-policy/");
+    case "backups":
+      return specs("tests/simulation", "simulation/backups/");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 /**
  * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs: of the Raft
  * core by its transcripts, by the rules of the paper, by random clusters of cores, or by the search of all states; scenes, healings,
- * lives, recoveries or clients on simulated time; or the specs of one project. A path behind the slash selects some of its files.
+ * lives, recoveries, clients or backups on simulated time; or the specs of one project. A path behind the slash selects some of its files.
  */
 export type Suite = "simulation" | SpecSuite;
 export type SpecSuite =
@@ -17,6 +17,7 @@ export type SpecSuite =
   | "lives"
   | "recovery"
   | "client-policy"
+  | "backups"
   | `unit:${string}`;
 
 /** A planted bug, as data. Production code doesn't know it. */
