@@ -48,6 +48,18 @@ describe.each([
     expect(await repository.find(manifest.id)).toEqual(manifest);
   });
 
+  it("knows the history of a backup whose lineage is lost", async () => {
+    const { store, repository, manifest: plain } = await build(key, []);
+    await repository.remove(plain);
+    const lineage = { clusterId: plain.clusterId, mark: 7, ancestors: [] };
+    const head = { ...headOf(), lineage, branch: { rollbacks: 2, since: NOON, forks: [] } };
+    await repository.write(head, chunksOf([]), () => endOf());
+    await store.delete(`north/${head.id}/lineage`);
+    expect((await repository.list()).histories).toMatchObject([
+      { id: "c1-7-r2", made: [{ version: "0.1.0" }] },
+    ]);
+  });
+
   it("keeps the lineage of a cluster beside its backup, and removes it with the backup", async () => {
     const { store, repository, manifest: plain } = await build(key);
     const ancestors = [

@@ -41,6 +41,12 @@ describe("an agent", () => {
     expect(expired("c", [...all, restored, ofA(40, 30)])).toEqual([]);
   });
 
+  it("leaves an idle site what that has backed up after a recovery has replaced it", () => {
+    const fork = { term: 1, index: 30, revision: 30 };
+    const recovered = backupsOf({ clusterId: 0xcn, ancestors: [{ ...A, fork, replacedAt: minutes(15) }] });
+    expect(expired("c", [full, next, recovered(1000, 20), ofA(30, 25)])).toEqual([20, 30]);
+  });
+
   it("keeps the last chain that can be restored, and what an unreadable backup may lead to", () => {
     expect(expired("a", all)).toEqual([5, 10]);
     expect(expired("a", all, [full])).toEqual([5]);

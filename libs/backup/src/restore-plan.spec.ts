@@ -61,6 +61,25 @@ describe("the plan of a restore", () => {
     expect(() => outcome(targetOf([...all, pruned]), at(30))).toThrow("No backup covers");
   });
 
+  it("refuses a revision that a history has used again but has no backup of", () => {
+    const back = backupsOf(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] });
+    const [target, wish] = [targetOf([...all, back(40, 15)]), { target: { revision: 25 } }];
+    expect(() => outcome(target, wish)).toThrow("No backup has revision 25");
+    expect(outcome(target, { ...wish, history: "a" })).toBe("a 25");
+  });
+
+  it("isn't held up by a backup of which only the lineage can't be read", () => {
+    const later = ofA(15, 60);
+    const { problems } = targetOf([], [], [later]);
+    expect(outcome({ ...targetOf([...all, later]), problems })).toBe("a 30");
+  });
+
+  it("doesn't take the backup of a member without a leader for the newest revision of its time", () => {
+    const stale = { ...ofA(30, 20), isLeaderless: true };
+    const { point } = planRestore(targetOf([...all, stale, ofA(50, 30)]), at(15));
+    expect([point.revision, point.next?.revision]).toEqual([30, 50]);
+  });
+
   it("is spoiled only by what it needs, and then offers the newest state that is left", () => {
     expect(outcome(targetOf(all, [old]))).toBe("a 30");
     expect(outcome(targetOf(all, [], [old]))).toBe("a 30");
