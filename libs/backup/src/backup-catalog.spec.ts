@@ -46,6 +46,16 @@ describe("BackupCatalog", () => {
     expect([scene.reads, scene.ids]).toEqual([1, made.slice(1).map(({ id }) => id)]);
   });
 
+  it("notices that the manifest of a backup it has just added is cut short", async () => {
+    const scene = new Scene();
+    const [whole, cut] = [await scene.make(10, NOON), await scene.make(20, NOON + 1)];
+    for (const manifest of [whole, cut]) scene.catalog.add(manifest);
+    scene.store.tamper(`north/${cut.id}/manifest`, (bytes) => bytes.subarray(0, 100));
+    scene.reads = 0;
+    await scene.catalog.refresh();
+    expect([scene.reads, scene.ids]).toEqual([1, [whole.id]]);
+  });
+
   it("has the backups that a restore would take, until it knows the running cluster", async () => {
     const scene = new Scene();
     const former = await scene.make(100, NOON);

@@ -1,4 +1,4 @@
-import { isComplete, signatureOf, type ListedBackup } from "./backup-listing";
+import { isComplete, signatureOf, type ListedBackup, type PartSizes } from "./backup-listing";
 import type { BackupRepository, RepositoryProblem } from "./backup-repository";
 import { linksOf } from "./chain";
 import { branchesOf, historiesOf, type History, type RunningCluster } from "./histories";
@@ -14,6 +14,8 @@ interface Entry {
   readonly problem?: Problem | undefined;
   /** What the listing showed of its blobs; `undefined` until the first listing after this process has made it. */
   signature?: string | undefined;
+  /** Set if this process has made it. */
+  readonly written?: PartSizes;
 }
 
 /** All that is derived from the entries. */
@@ -99,7 +101,8 @@ export class BackupCatalog {
 
   /** Adds a backup that was just made. */
   add(manifest: Manifest): void {
-    this.#set(manifest.id, { record: recordOf(manifest) });
+    const written = this.dependencies.repository.sizesOf(manifest);
+    this.#set(manifest.id, { record: recordOf(manifest), written });
   }
 
   /** Notes that reading a backup has shown damage which no listing shows. */
@@ -132,7 +135,7 @@ export class BackupCatalog {
       const entry = this.#entries.get(id);
       if (entry === undefined) return false;
       if (retriesUnreadable && entry.problem?.error.code === "backup-unreadable") return false;
-      if (entry.signature === undefined && entry.record !== undefined && isComplete(entry.record, listed))
+      if (entry.signature === undefined && entry.written !== undefined && isComplete(entry.written, listed))
         entry.signature = signatureOf(listed);
       return entry.signature === signatureOf(listed);
     };

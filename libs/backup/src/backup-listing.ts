@@ -1,10 +1,13 @@
 /** The names of a backup's blobs, and what a listing of the store tells about each backup without reading it. */
 import type { BlobInfo, BlobStore } from "./blobs/blob-store";
 import type { BlobUnreadableError } from "./blobs/errors";
-import { isBackupId, type BackupRecord } from "./manifest";
+import { isBackupId } from "./manifest";
 
 const PARTS = ["data", "lineage", "manifest"] as const;
 export type Part = (typeof PARTS)[number];
+
+/** In bytes; `undefined`: the backup has no such blob. */
+export type PartSizes = Readonly<Record<Part, number | undefined>>;
 
 /** The blobs in the folder of one backup. */
 export interface ListedBackup extends Partial<Record<Part, BlobInfo>> {
@@ -36,12 +39,8 @@ export async function listBackups(store: BlobStore, prefix: string): Promise<Map
 }
 
 /** Whether all blobs of a backup are there with their sizes, and nothing suggests that one can't be read. */
-export function isComplete({ data, stream, lineage }: BackupRecord, listed: ListedBackup): boolean {
-  return (
-    listed.data?.bytes === data.bytes &&
-    (listed.lineage !== undefined || stream !== undefined || lineage === undefined) &&
-    PARTS.every((part) => listed[part]?.mayBeUnreadable !== true)
-  );
+export function isComplete(sizes: PartSizes, listed: ListedBackup): boolean {
+  return PARTS.every((part) => listed[part]?.bytes === sizes[part] && listed[part]?.mayBeUnreadable !== true);
 }
 
 /** Changes whenever the listing shows any change of the backup's blobs. */

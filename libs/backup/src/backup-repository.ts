@@ -3,7 +3,7 @@ import { maxOf, pushAll, textOf, utf8 } from "@quorate/base";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
-import { listBackups, partsOfName, type ListedBackup, type Part } from "./backup-listing";
+import { listBackups, partsOfName, type ListedBackup, type Part, type PartSizes } from "./backup-listing";
 import { decodeData, encodeData } from "./data-file";
 import {
   BackupDamagedError,
@@ -125,6 +125,17 @@ export class BackupRepository {
     if (lineageBlob && !head.stream) await store.write(this.#name(id, "lineage"), once(lineageBlob));
     await store.write(this.#name(id, "manifest"), once(encoded), { isUrgent });
     return manifest;
+  }
+
+  /** The sizes of the blobs that `write` has stored for a backup. */
+  sizesOf(manifest: Manifest): PartSizes {
+    const { id, data, stream } = manifest;
+    const lineage = stream ? undefined : encodeLineage(id, manifest, this.key);
+    return {
+      data: data.bytes,
+      lineage: lineage?.length,
+      manifest: encodeManifest(manifest, this.key).length,
+    };
   }
 
   /**
