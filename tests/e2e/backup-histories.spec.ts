@@ -116,7 +116,7 @@ describe("a target through the accidents of one member", () => {
       0,
       expect.stringContaining("may have started on an empty disk"),
     ]);
-    expect(empty.stderr).toContain(history);
+    expect(empty.stderr).toMatch(new RegExp(`${history} .*│ 7 +│ 1 +│`));
 
     rmSync(dataDir, { recursive: true });
     const flags = [
@@ -156,7 +156,8 @@ describe("a target through the accidents of one member", () => {
     const keep = ["last=1", "hourly=0", "daily=0", "weekly=0", "monthly=0"].map((rule) => `--keep-${rule}`);
     expect(await inTarget("backup", "prune", "--yes", ...keep)).toMatchObject({ exitCode: 0 });
     const left = await listed();
-    expect(left.map(({ revision }) => revision)).toEqual([7, 8]);
+    // The source of a restore may live on, so its backups stay for a day.
+    expect(left.map(({ revision }) => revision)).toEqual([2, 6, 7, 7, 8]);
     const all = left.flatMap(({ history }) => ["--remove-history", history]);
     expect((await inTarget("backup", "prune", "--yes", ...all)).stderr).toContain(
       "No backup that can be restored",

@@ -21,6 +21,7 @@ interface Entry {
 /** All that is derived from the entries. */
 interface Sorted {
   readonly histories: readonly History<BackupRecord>[];
+  ofAllKeys?: readonly History<BackupRecord>[];
   readonly own: History<BackupRecord> | undefined;
   readonly backups: readonly BackupRecord[];
   readonly newestRestorable: BackupRecord | undefined;
@@ -52,6 +53,17 @@ export class BackupCatalog {
 
   get histories(): readonly History<BackupRecord>[] {
     return this.#sorted.histories;
+  }
+
+  /** The same with the backups of other keys. They show a stranger in the target, and a rollback from before a key was replaced. */
+  get historiesOfAllKeys(): readonly History<BackupRecord>[] {
+    const sorted = this.#sorted;
+    const others = sorted.problems.flatMap(({ unverified }) => unverified ?? []);
+    if (others.length === 0) return sorted.histories;
+    return (sorted.ofAllKeys ??= historiesOf(
+      [...sorted.histories.flatMap(({ made }) => made), ...others],
+      this.#running,
+    ));
   }
 
   /** The history of the running cluster. Until `follow` has named that, the one that a restore would take. */
@@ -143,9 +155,12 @@ export class BackupCatalog {
     const fresh = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
     for (const id of before) if (!listing.has(id)) this.#set(id, undefined);
     const read = new Map<string, Entry>(manifests.map((one) => [one.id, { record: recordOf(one) }]));
-    for (const { id, error, manifest } of problems) {
+    for (const { id, error, manifest, unverified } of problems) {
       const record = read.get(id)?.record;
-      read.set(id, { record, problem: { id, error, manifest: manifest && record } });
+      read.set(id, {
+        record,
+        problem: { id, error, manifest: manifest && record, unverified: unverified && recordOf(unverified) },
+      });
     }
     for (const [id, entry] of read) this.#set(id, { ...entry, signature: signatureOf(listing.get(id)!) });
     this.#isLoaded = true;

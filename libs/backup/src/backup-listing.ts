@@ -54,21 +54,25 @@ export function signatureOf(listed: ListedBackup): string {
  * Names the clusters that have backups in a store, in order.
  *
  * @param skipped Is told of each folder that can't be read, and that may be another cluster's.
- * @throws {BlobStoreError}
+ * @throws {BlobStoreError} Also if such a folder is all that there is.
  */
 export async function clustersIn(
   store: BlobStore,
   skipped: (reason: string) => void = () => undefined,
 ): Promise<readonly string[]> {
   const clusters = new Set<string>();
-  const refused = ({ blob, message }: BlobUnreadableError): void => {
+  const closed: BlobUnreadableError[] = [];
+  const refused = (error: BlobUnreadableError): void => {
+    const { blob } = error;
     const cluster = partsOfName(blob)?.cluster;
     if (cluster !== undefined) clusters.add(cluster);
-    else if (!blob.includes("/")) skipped(message);
+    else if (!blob.includes("/")) closed.push(error);
   };
   for await (const { name } of store.list("", refused)) {
     const parts = partsOfName(name);
     if (parts?.part === "manifest") clusters.add(parts.cluster);
   }
+  if (clusters.size === 0 && closed.length > 0) throw closed[0]!;
+  for (const { message } of closed) skipped(message);
   return [...clusters].toSorted();
 }

@@ -177,7 +177,13 @@ describe.each([
     await repository.verify(manifest);
     await repository.remove(next);
     await repository.remove(manifest);
-    expect(await repository.list()).toEqual({ manifests: [], problems: [], histories: [], covered: [] });
+    expect(await repository.list()).toEqual({
+      manifests: [],
+      problems: [],
+      histories: [],
+      covered: [],
+      unfinished: [],
+    });
     const names: string[] = [];
     for await (const { name } of store.list("")) names.push(name);
     expect(names).toEqual([]);
@@ -250,14 +256,26 @@ describe("BackupRepository", () => {
       await store.delete(name);
       yield* read(name);
     };
-    expect(await repository.list()).toEqual({ manifests: [], problems: [], histories: [], covered: [] });
+    expect(await repository.list()).toEqual({
+      manifests: [],
+      problems: [],
+      histories: [],
+      covered: [],
+      unfinished: [manifest.id],
+    });
     await expect(repository.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
   });
 
   it("holds the backups of one cluster", async () => {
     const { store, manifest } = await build();
     const other = new BackupRepository({ cluster: "south", key: undefined }, { store });
-    expect(await other.list()).toEqual({ manifests: [], problems: [], histories: [], covered: [] });
+    expect(await other.list()).toEqual({
+      manifests: [],
+      problems: [],
+      histories: [],
+      covered: [],
+      unfinished: [],
+    });
     await expect(other.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
     await expect(other.find("../north")).rejects.toThrow(NoSuchBackupError);
   });

@@ -50,12 +50,16 @@ export interface RepositoryProblem<B extends BackupRecord = Manifest> {
   readonly error: BackupDamagedError | BackupFormatError | BackupKeyError | BackupUnreadableError;
   /** Set if its data are at fault. */
   readonly manifest?: B | undefined;
+  /** The manifest of a backup with another key. Nothing vouches for it, so it may cause a warning, but no restore or removal. */
+  readonly unverified?: B | undefined;
 }
 
 export interface RepositoryContents {
   /** All that could be read, also of backups with a problem. */
   readonly manifests: readonly Manifest[];
   readonly problems: readonly RepositoryProblem[];
+  /** The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost its manifest. */
+  readonly unfinished: readonly string[];
 }
 
 /** Nothing is set for a backup that was removed meanwhile. */
@@ -154,7 +158,13 @@ export class BackupRepository {
     const covered = coveredIn(all.manifests, spoiledIn(all));
     const histories = historiesOf(all.manifests.filter((manifest) => !covered.has(manifest)));
     const problems = all.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
-    return { manifests: histories.flatMap(({ made }) => made), problems, histories, covered: [...covered] };
+    return {
+      manifests: histories.flatMap(({ made }) => made),
+      problems,
+      histories,
+      covered: [...covered],
+      unfinished: all.unfinished,
+    };
   }
 
   /**
@@ -170,7 +180,10 @@ export class BackupRepository {
     const [loaded, tried] = [new Array<Loaded>(), new Set<string>()];
     for (;;) {
       const listing = await this.#listed();
-      for (const [id, { manifest, refusal }] of listing) if (!manifest && !refusal) listing.delete(id);
+      const unfinished = [...listing].flatMap(([id, { manifest, refusal }]) =>
+        manifest || refusal ? [] : id,
+      );
+      for (const id of unfinished) listing.delete(id);
       const wanted = [...listing].filter(([id, listed]) => !tried.has(id) && !isKnown(id, listed));
       for (const [id] of wanted) tried.add(id);
       let failures = 0;
@@ -185,7 +198,7 @@ export class BackupRepository {
       if (failures > 0 || round.some(({ manifest, problem }) => !manifest && !problem)) continue;
       const manifests = loaded.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
       const problems = loaded.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
-      return { listing, manifests, problems };
+      return { listing, manifests, problems, unfinished };
     }
   }
 
@@ -298,6 +311,10 @@ export class BackupRepository {
     } catch (error) {
       if (error instanceof BlobMissingError || error instanceof BackupRemovedError) return {};
       if (!isAboutBackup(error)) throw error;
+      if (error instanceof BackupKeyError && this.key !== undefined) {
+        const keyless = new BackupRepository({ ...this.options, key: undefined }, this.dependencies);
+        return { problem: { id, error, unverified: (await keyless.#load(id, listed)).manifest } };
+      }
       return { ...(manifest && { manifest }), problem: { id, error, manifest } };
     }
   }

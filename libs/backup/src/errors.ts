@@ -8,7 +8,7 @@ export class BackupDamagedError extends Error {
     readonly why: string,
     cause?: unknown,
   ) {
-    super(`Cannot use backup ${backup}: ${why}. Use another one`, { cause });
+    super(`Cannot use backup ${backup}: ${why}`, { cause });
   }
 }
 

@@ -39,6 +39,15 @@ describe("the histories of a target", () => {
     ]);
   });
 
+  it("don't hide a later backup that an earlier build has filed under the abandoned branch", () => {
+    const back = backupsOf(A, { rollbacks: 1 })(12, 15);
+    const ofEarlierBuild = { ...ofA(13, 20), branch: undefined };
+    expect(sorted([...early, back, ofEarlierBuild])).toEqual([
+      "a-1 10,13,20,30 vs a-1-r1",
+      "a-1-r1 12 vs a-1",
+    ]);
+  });
+
   it("let a restored cluster continue its origin, unless that lives on", () => {
     const restored = backupsOf({ clusterId: 0xcn, origin: { ...A, rollbacks: 0, index: 20, revision: 20 } });
     const both = [...early, restored(25, 15)];

@@ -7,7 +7,7 @@
  * So each backup names its cluster (see `Lineage`) and its branch, of which every rollback begins a new one. A history has the backups of one
  * branch, and inherits those of its source up to the point where it has forked: by a rollback, a recovery or a restore.
  */
-import { hexId } from "@quorate/base";
+import { hexId, maxOf } from "@quorate/base";
 import {
   ancestorIn,
   isSameCluster,
@@ -61,16 +61,25 @@ export function historiesOf<B extends BackupRecord>(
   const drafts = grouped(backups.toSorted(byAge), running);
   const inherited = new Set<Draft<B>>();
   for (const history of drafts) inherit(history, drafts, inherited);
+  const lastTimes = new Map(drafts.map((history) => [history, lastTimeOf(history)]));
   for (const history of drafts) {
     const found = new Set<History<B>>([history]);
     for (const one of found) for (const other of drafts) if (follows(one, other)) found.add(other);
     found.delete(history);
     history.predecessors = found;
-    history.isReplaced = drafts.some((other) => replaces(other, history));
+    history.isReplaced = drafts.some((other) => replaces(other, history, lastTimes.get(history)!));
   }
+  const spans = new Map(drafts.map((history) => [history, spansOf(history, lastTimes)]));
+  const ranTogether = (one: Draft<B>, other: Draft<B>): boolean =>
+    one !== other &&
+    !supersedes(one.lineage, other.lineage) &&
+    !supersedes(other.lineage, one.lineage) &&
+    spans
+      .get(one)!
+      .some((a) => spans.get(other)!.some((b) => a.maker !== b.maker && a.from < b.to && b.from < a.to));
   for (const history of drafts)
-    history.rivals = drafts.filter((other) => !other.isReplaced && ranTogether(history, other, drafts));
-  const newestFirst = drafts.toSorted((one, other) => lastTimeOf(other) - lastTimeOf(one));
+    history.rivals = drafts.filter((other) => !other.isReplaced && ranTogether(history, other));
+  const newestFirst = drafts.toSorted((one, other) => lastTimes.get(other)! - lastTimes.get(one)!);
   return rankedBy(newestFirst, follows).reverse();
 }
 
@@ -86,7 +95,9 @@ export function branchesOf<H extends History<BackupRecord>>(
 
 /** The time of its last backup; `Infinity` for a running cluster that has none yet. */
 export function lastTimeOf({ made }: History<BackupRecord>): number {
-  return made.at(-1)?.createdAt ?? Infinity;
+  // An earlier build files each backup under the first branch. If that was abandoned, the latest backup isn't the one with the highest revision.
+  const unlabelled = made.filter(({ branch, label }) => (branch ?? label) === undefined);
+  return maxOf([made.at(-1)?.createdAt ?? Infinity, ...unlabelled.map(({ createdAt }) => createdAt)]);
 }
 
 function grouped<B extends BackupRecord>(sorted: readonly B[], running?: RunningCluster): Draft<B>[] {
@@ -207,26 +218,28 @@ function follows(one: History<BackupRecord>, other: History<BackupRecord>): bool
 }
 
 /** A recovery is the operator's order. But a restore or an old disk may also begin a copy, beside which the original lives on. */
-function replaces(one: History<BackupRecord>, other: History<BackupRecord>): boolean {
+function replaces(
+  one: History<BackupRecord>,
+  other: History<BackupRecord>,
+  lastTimeOfOther: number,
+): boolean {
   const isOrdered = supersedes(one.lineage, other.lineage);
-  return follows(one, other) && (isOrdered || lastTimeOf(other) <= one.branch.since);
-}
-
-function ranTogether<B extends BackupRecord>(one: History<B>, other: History<B>, all: History<B>[]): boolean {
-  if (one === other || supersedes(one.lineage, other.lineage) || supersedes(other.lineage, one.lineage))
-    return false;
-  const [own, others] = [spansOf(one, all), spansOf(other, all)];
-  return own.some((a) => others.some((b) => a.maker !== b.maker && a.from < b.to && b.from < a.to));
+  return follows(one, other) && (isOrdered || lastTimeOfOther <= one.branch.since);
 }
 
 /** The times in which a history and its sources ran, each up to the fork. */
 function spansOf<B extends BackupRecord>(
-  { backups }: History<B>,
-  all: History<B>[],
+  history: History<B>,
+  lastTimes: ReadonlyMap<History<B>, number>,
 ): { readonly maker: History<B>; readonly from: number; readonly to: number }[] {
-  const own = new Set(backups);
-  return all.flatMap((maker) => {
-    const last = maker.made.findLast((backup) => own.has(backup));
-    return last === undefined ? [] : [{ maker, from: maker.branch.since, to: last.createdAt }];
-  });
+  const spans =
+    history.made.length === 0
+      ? []
+      : [{ maker: history, from: history.branch.since, to: lastTimes.get(history)! }];
+  const inherited = new Set(history.backups.slice(0, history.backups.length - history.made.length));
+  for (let maker = history.source?.history; maker !== undefined; maker = maker.source?.history) {
+    const last = maker.made.findLast((backup) => inherited.has(backup));
+    if (last !== undefined) spans.push({ maker, from: maker.branch.since, to: last.createdAt });
+  }
+  return spans;
 }

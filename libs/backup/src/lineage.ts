@@ -33,6 +33,8 @@ export interface BackupLineage {
   readonly branch?: Branch | undefined;
   /** A hash of the events of its last revision. A cluster with other events at that revision doesn't continue this backup. */
   readonly endDigest?: string | undefined;
+  /** The number of keys at its end, for people who must choose a history. The manifest has it only in a full backup. */
+  readonly keyCount?: number | undefined;
   /** No member that answered had a leader. So the cluster may have had later revisions at the time of the backup. */
   readonly isLeaderless?: boolean | undefined;
 }
@@ -63,13 +65,14 @@ const schema = z.object({
   origin: fork.extend({ clusterId: id, mark: count.optional(), rollbacks: count.optional() }).optional(),
   branch: z.object({ rollbacks: count, since: count, forks: z.array(fork) }).optional(),
   endDigest: z.string().optional(),
+  keyCount: count.optional(),
   isLeaderless: z.boolean().optional(),
 });
 
 /** The manifest has the cluster id. @returns `undefined` if there is nothing else to say. */
 export function encodeLineage(
   backup: string,
-  { lineage, branch, endDigest, isLeaderless }: BackupLineage,
+  { lineage, branch, endDigest, keyCount, isLeaderless }: BackupLineage,
   key: BackupKey | undefined,
 ): Uint8Array | undefined {
   if (lineage === undefined) return undefined;
@@ -83,6 +86,7 @@ export function encodeLineage(
     origin,
     branch,
     endDigest,
+    keyCount,
     isLeaderless,
   };
   return sealed(
@@ -106,9 +110,9 @@ export function decodeLineage(
   if ((of.encryption === undefined || key !== undefined) && !isSealed(body, seal, key)) return {};
   const found = schema.safeParse(jsonIn(body)).data;
   if (found?.backup !== of.id) return {};
-  const { mark, ancestors, outlived, origin, branch, endDigest, isLeaderless } = found;
+  const { mark, ancestors, outlived, origin, branch, endDigest, keyCount, isLeaderless } = found;
   const lineage = { clusterId: of.clusterId, mark, ancestors, outlived, origin };
-  return { lineage, branch, endDigest, isLeaderless };
+  return { lineage, branch, endDigest, keyCount, isLeaderless };
 }
 
 function jsonIn(text: string): unknown {

@@ -42,7 +42,7 @@ export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "
 }
 
 /** The facts known after the last row. */
-export interface BackupEnd extends Pick<BackupLineage, "endDigest"> {
+export interface BackupEnd extends Pick<BackupLineage, "endDigest" | "keyCount"> {
   readonly revision: number;
   /** -1: never compacted. */
   readonly compactRevision: number;
@@ -173,11 +173,12 @@ export function isBackupId(text: string): boolean {
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
 export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): Uint8Array {
-  // The blob `lineage` has the first four.
+  // The blob `lineage` has the first five.
   const {
     lineage: _lineage,
     branch: _branch,
     endDigest: _digest,
+    keyCount: _keyCount,
     isLeaderless: _isLeaderless,
     label,
     clusterId,

@@ -2,6 +2,7 @@ import { backupsOf, minutes, targetOf } from "../testing/sample-histories";
 import type { Manifest } from "./manifest";
 import { planDiscard, planExpiry } from "./removal-plan";
 
+const DAY = 24 * 60;
 const revisions = (backups: readonly Manifest[]): number[] => backups.map(({ revision }) => revision);
 
 /** What the agent of a history removes with `--keep-last 1`. */
@@ -13,7 +14,7 @@ function expired(id: string, ...contents: Parameters<typeof targetOf>): number[]
       target,
       target.histories.find((one) => one.id === id)!,
       policy,
-      minutes(100),
+      minutes(3 * DAY),
     ),
   );
 }
@@ -31,12 +32,18 @@ describe("an agent", () => {
     expect(expired("b", [...all, ofB(800, 20), ofB(900, 30)])).toEqual([800]);
   });
 
-  it("removes what it shares with an abandoned branch, unless that branch needs it", () => {
-    expect(expired("a-r1", [...all, back(22, 20), back(40, 30)])).toEqual([5, 10, 22]);
+  it("removes what it shares with a branch that has been silent for a day, unless that branch needs it", () => {
+    expect(expired("a-r1", [...all, back(22, 20), back(40, 30)])).toEqual([22]);
+    expect(expired("a-r1", [...all, back(22, 20), back(40, 2 * DAY)])).toEqual([5, 10, 22]);
   });
 
   it("leaves the source of a restore its last chain, and all of its backups if it lives on", () => {
-    const restored = backupsOf({ clusterId: 0xcn, origin: { ...A, index: 30, revision: 30 } })(31, 20);
+    const ofC = backupsOf(
+      { clusterId: 0xcn, origin: { ...A, index: 30, revision: 30 } },
+      { since: minutes(20) },
+    );
+    const restored = ofC(31, 2 * DAY);
+    expect(expired("c", [...all, ofC(31, 20)])).toEqual([]);
     expect(expired("c", [...all, restored])).toEqual([5, 10]);
     expect(expired("c", [...all, restored, ofA(40, 30)])).toEqual([]);
   });

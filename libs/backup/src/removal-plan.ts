@@ -1,9 +1,12 @@
 /** Decides which backups may be deleted from a target that may hold several histories. Nothing is deleted on a guess. */
 import { isSameCluster, supersedes } from "@quorate/lifecycle";
 import { linksOf } from "./chain";
-import type { History } from "./histories";
+import { lastTimeOf, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
+
+/** A source that lives on makes a backup within minutes of seeing its copy. This time also allows for an outage of its agent. */
+const SILENCE_MS = 24 * 60 * 60 * 1000;
 
 /** What is known about a target. */
 export interface TargetContents<B extends BackupRecord> {
@@ -61,9 +64,11 @@ function heldBy<B extends BackupRecord>(
   // A cluster that may still run has a policy of its own for what it shares with this one.
   const living = histories.filter((history) => history !== own && !history.isReplaced);
   const held = new Set(living.flatMap(({ backups }) => backups));
-  // Only a recovery proves that its source is gone. That of a restore may just be idle.
+  // Only a recovery proves that its source is gone. That of a restore or of an old disk may live on, and just have made no backup yet.
   for (let at = own; at.source !== undefined; at = at.source.history) {
     const { lineage, made } = at.source.history;
+    const isProven = supersedes(at.lineage, lineage) || lastTimeOf(own) - at.branch.since > SILENCE_MS;
+    if (!isProven || own.made.length === 0) for (const backup of at.source.history.backups) held.add(backup);
     if (isSameCluster(at.lineage, lineage)) continue;
     // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after each removal.
     for (const backup of made) if (backup.createdAt > at.branch.since) held.add(backup);

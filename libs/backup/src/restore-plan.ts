@@ -11,7 +11,7 @@ import { spoiledIn, type TargetContents } from "./removal-plan";
 
 export interface RestoreWish {
   readonly target: RestoreTarget | { readonly backup: string };
-  /** The id of a history, or its cluster id alone. Only this history and its predecessors are then read. */
+  /** The id of a history. Only this history and its predecessors are then read. */
   readonly history?: string | undefined;
 }
 
@@ -83,13 +83,11 @@ export function planRestore(contents: Contents, wish: RestoreWish): RestorePlan 
   throw new PointUnavailableError(`A later state may need backup ${hidden}, which can't be read`, plan);
 }
 
-/** @throws {HistoryChoiceError} No history has this id, or several have it as their cluster id. */
+/** @throws {HistoryChoiceError} No history has this id. */
 export function findHistory(histories: readonly History<Manifest>[], id: string): History<Manifest> {
-  const exact = histories.filter((history) => history.id === id);
-  const found = exact.length > 0 ? exact : histories.filter((history) => history.id.startsWith(`${id}-`));
-  if (found.length === 1) return found[0]!;
-  const why = found.length === 0 ? `There is no history "${id}"` : `"${id}" fits several histories`;
-  throw new HistoryChoiceError(why, histories);
+  const found = histories.find((history) => history.id === id);
+  if (found === undefined) throw new HistoryChoiceError(`There is no history "${id}"`, histories);
+  return found;
 }
 
 /** Returns the history that a cluster has now: its last branch. `undefined` if it has no backups, or if rivals share its identity. */

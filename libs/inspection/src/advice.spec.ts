@@ -75,7 +75,9 @@ describe("backups", () => {
       {
         state: "warning",
         text: `/backups also has backups of ${others}. This cluster's history is a-1`,
-        remedy: expect.stringMatching(/own target or prefix.*`quorate backup prune`/),
+        remedy: expect.stringMatching(
+          /emptied disk.*own target or prefix.*`quorate backup prune --remove-history ID`/,
+        ),
       },
     ]);
   });

@@ -418,7 +418,7 @@ function foreignBackupsProblem({ target, histories }: BackupFacts): Problem | un
     foreign.length === 1 ? ["another cluster", "history"] : ["other clusters", "histories"];
   return backupWarning(
     `${target} also has backups of ${others} with the same name (${noun} ${foreign.join(", ")}). This cluster's history is ${own}`,
-    "Give each cluster its own target or prefix. If nobody needs the other backups, remove them with `quorate backup prune`.",
+    "Compare them in `quorate backup list`: if this cluster has begun on an emptied disk, restore the other one. Otherwise give each cluster its own target or prefix, or remove backups that nobody needs with `quorate backup prune --remove-history ID`.",
   );
 }
 

@@ -2,4 +2,4 @@ export * from "./state-source";
 export { StateChunks, StateLostError, type StateChunk, type StateChunksOptions } from "./state-chunks";
 export { ChangeFacts, stateDigest, StatePosition } from "./state-facts";
 export { ChunkFetcher, type ChunkOutcome } from "./chunk-fetcher";
-export { hasEventAfter, RevisionDigest } from "./revision-digest";
+export { hasEventAfter, keysAddedAfter, RevisionDigest } from "./revision-digest";

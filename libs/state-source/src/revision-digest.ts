@@ -54,3 +54,10 @@ export class RevisionDigest {
 export function hasEventAfter(revision: number, key: Uint8Array, row: Uint8Array): boolean {
   return mainOfEventRowKey(key) > revision || decodeEventRow(key, row).some(({ main }) => main > revision);
 }
+
+/** The number of keys that the events of a row after this revision create, less those that they delete. */
+export function keysAddedAfter(revision: number, key: Uint8Array, row: Uint8Array): number {
+  return decodeEventRow(key, row)
+    .filter(({ main }) => main > revision)
+    .reduce((sum, { kind, kv }) => sum + (kind === "delete" ? -1 : Number(kv.version === 1)), 0);
+}

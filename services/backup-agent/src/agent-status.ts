@@ -53,8 +53,9 @@ export interface AgentStatus extends Pick<
 /** The messages that answer `quorate.<cluster>.backup.now`: any number of `progress`, then one of the others. */
 export type BackupNotice =
   | { readonly kind: "progress"; readonly phase: "wait" | "write" | "verify"; readonly bytes: number }
-  | { readonly kind: "made"; readonly backup: BackupSummary }
-  | { readonly kind: "nothing-new"; readonly since: BackupSummary }
+  /** `hasLeader` is false if the cluster may have writes that the members which answered lack. Earlier builds don't tell. */
+  | { readonly kind: "made"; readonly backup: BackupSummary; readonly hasLeader?: false }
+  | { readonly kind: "nothing-new"; readonly since: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "failed"; readonly reason: string };
 
 /** Returns the address of the agent's store. An earlier build sends only the text for people: `s3://bucket/prefix/ at host`. */

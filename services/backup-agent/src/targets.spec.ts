@@ -1,4 +1,4 @@
-import { BackupRepository, BlobStoreError, planRestore } from "@quorate/backup";
+import { BackupKey, BackupRepository, BlobStoreError, planRestore } from "@quorate/backup";
 import { CLUSTER } from "../testing/scripted-cluster";
 import { MINUTE, SECOND, TestBed } from "../testing/test-bed";
 import type { AgentOptions } from "./agent";
@@ -11,6 +11,10 @@ jest.mock("node:zlib", () =>
     )
     .instantZlib(jest.requireActual("node:zlib")),
 );
+
+jest.mock("@quorate/restore", () => ({
+  scratchHash: () => Promise.reject(Object.assign(new Error("another hash"), { code: "hash-mismatch" })),
+}));
 
 const off = cronSchedule("off", "UTC");
 const MODES = {
@@ -86,6 +90,36 @@ describe.each(Object.entries(MODES))("a %s agent", (_, mode) => {
       lastFailure: { reason: expect.stringContaining("its data are missing") as string },
       unusable: { count: 1, newest: full!.id },
     });
+  });
+
+  it("makes a full backup after a verification has failed", async () => {
+    const { bed, agent, start } = await begun();
+    await agent.stop();
+    const [incremental, verify] = [cronSchedule("@daily", "UTC"), cronSchedule("30 0 12 * * *", "UTC")];
+    await start({ schedules: { full: off, incremental, verify } });
+    await bed.pass(15 * SECOND);
+    expect(await bed.backups()).toEqual(["full 5", "incremental 9", "full 9"]);
+    expect((await bed.status())?.lastVerification?.hasPassed).toBe(false);
+  });
+
+  it("knows its branch and a stranger, although their backups have other keys", async () => {
+    const { bed, agent, start, moveTo } = await begun();
+    bed.cluster.rollbacks.push(6);
+    moveTo(7);
+    await bed.pass(15 * SECOND);
+    await agent.stop();
+    const withKey = (fill: number) => start({ key: new BackupKey(Buffer.alloc(32, fill)) });
+    bed.cluster.clusterId = 0xc2n;
+    await (await withKey(1)).stop();
+    bed.cluster.clusterId = 0xc1n;
+    await withKey(2);
+    expect((await bed.status())?.histories).toEqual({ own: "c1-r1", foreign: ["c2"] });
+  });
+
+  it("counts the keys of each backup", async () => {
+    const { bed } = await begun();
+    // The scripted cluster has one key, and sends one put of a new key with each incremental backup.
+    expect((await bed.manifests()).map(({ keyCount }) => keyCount)).toEqual([1, 2]);
   });
 
   it("confirms nothing while its member has no leader", async () => {

@@ -48,7 +48,7 @@ export interface BackupRunDependencies {
   readonly joining?: (() => Join) | undefined;
 }
 
-type Join = (view: ClusterView, reading: MemberReading) => string;
+type Join = (view: ClusterView, reading: MemberReading, branch: Branch) => string;
 
 export type BackupOutcome = Pick<ClusterView, "hasLeader"> &
   (
@@ -115,7 +115,7 @@ export class BackupRun {
         const manifest = await writer.write(
           view,
           reading,
-          placeOf(reading, parent, branch, () => join?.(view, reading)),
+          placeOf(reading, parent, branch, () => join?.(view, reading, branch)),
           control,
         );
         catalog.add(manifest);

@@ -297,6 +297,7 @@ export class BackupScheduler {
       if (isRequested) await watch.list();
       const outcome = await run.run(kind, { signal: abort.signal, progress, trace: span?.context });
       span?.setAttribute("backup.outcome", outcome.kind);
+      const doubt = outcome.hasLeader ? {} : ({ hasLeader: false } as const);
       if (outcome.hasLeader) health.succeeded(clock.now() - startedAt);
       health.targetFault = undefined;
       due.done(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
@@ -304,7 +305,7 @@ export class BackupScheduler {
         metrics().runs["nothing-new"].value += 1;
         logger.debug("nothing to back up", { since: outcome.since.id });
         publish("finished", { kind, made: false, since: outcome.since.id, revision: outcome.since.revision });
-        return notify({ kind: "nothing-new", since: summaryOf(outcome.since) });
+        return notify({ kind: "nothing-new", since: summaryOf(outcome.since), ...doubt });
       }
       const { manifest } = outcome;
       span?.setAttribute("backup.kind", manifest.kind);
@@ -317,7 +318,7 @@ export class BackupScheduler {
       logger.info("backed up", { ...summary, tookMs, traceparent: span?.context });
       publish("finished", { ...summary, made: true, tookMs });
       this.dependencies.made({ ...manifest, bytes: manifest.data.bytes });
-      notify({ kind: "made", backup: summary });
+      notify({ kind: "made", backup: summary, ...doubt });
     } catch (error) {
       span?.fail(error);
       due.failed(kind, wallStartedAt);

@@ -32,7 +32,7 @@ export interface BackupWriterDependencies {
 /** What a new backup continues. */
 export interface BackupPlace {
   /** `undefined`: the backup is a full one. */
-  readonly since: Pick<BackupRecord, "revision" | "appliedIndex"> | undefined;
+  readonly since: Pick<BackupRecord, "revision" | "appliedIndex" | "keyCount"> | undefined;
   /** Its parent, unless it is in a stream. */
   readonly parent?: BackupRecord | undefined;
   readonly stream: string | undefined;
@@ -103,6 +103,12 @@ export class BackupWriter {
       return {
         ...total,
         keys: since === undefined ? keys : 0,
+        keyCount:
+          since === undefined
+            ? keys
+            : since.keyCount === undefined
+              ? undefined
+              : Math.max(0, since.keyCount + keys),
         compactRevision: reading.compactRevision,
         hashKv: hash && (await this.#awaitHash(hash)),
         marks: head.stream

@@ -4,7 +4,7 @@
  * It runs beside the scheduler, because a full backup or a verification takes minutes, and the pieces must not wait for those. It keeps no
  * changes in memory: the member's history is its buffer, and after a slow or failed write the next piece is simply larger.
  */
-import type { BackupCatalog, BackupRecord, BackupRepository } from "@quorate/backup";
+import type { BackupCatalog, BackupRecord, BackupRepository, Branch } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
 import type { Logger, Span, Tracer } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
@@ -42,6 +42,8 @@ interface OpenEnd extends StreamEnd {
   metaDigest?: string;
   /** Up to this entry nothing has changed that is worth a piece, such as by an election. */
   checkedIndex: number;
+  /** Since the state of the full backup with which this agent has begun the stream. */
+  readonly addedKeys?: { readonly sinceRevision: number; readonly count: number } | undefined;
 }
 
 /** A client that often compacts all history breaks each new stream. So full backups in a row wait longer each time. */
@@ -130,27 +132,18 @@ export class ContinuousBackup {
    * Called before the cluster is surveyed for a full backup. The result returns the stream for that backup. Without one, a new stream begins
    * at its state.
    */
-  joining(): (view: ClusterView, reading: MemberReading) => string {
+  joining(): (view: ClusterView, reading: MemberReading, branch: Branch) => string {
     // Later pieces would make the survey look like a cluster that has lost writes.
     const before = this.#end;
-    return (view, reading) => {
+    return (view, { revision, appliedIndex }, branch) => {
       this.#check(view, before?.stream === this.#end?.stream ? before : this.#end);
-      return this.#join(view, reading);
+      this.#end ??= {
+        ...{ stream: this.dependencies.drawStream(), lineage: view.lineage, branch, revision, appliedIndex },
+        checkedIndex: appliedIndex,
+        addedKeys: { sinceRevision: revision, count: 0 },
+      };
+      return this.#end.stream;
     };
-  }
-
-  #join({ lineage }: ClusterView, { revision, appliedIndex }: MemberReading): string {
-    const { catalog, drawStream } = this.dependencies;
-    const { branch } = catalog.own!;
-    this.#end ??= {
-      stream: drawStream(),
-      lineage,
-      branch,
-      revision,
-      appliedIndex,
-      checkedIndex: appliedIndex,
-    };
-    return this.#end.stream;
   }
 
   /** Called each second. Stores what has changed, unless the last piece is still being written. */
@@ -241,7 +234,13 @@ export class ContinuousBackup {
     if (reading.compactRevision > end.revision) return this.#reportGap(end, reading.compactRevision);
     const startedAt = clock.now();
     const progress = (): void => void (this.#progressAt = clock.now());
-    const place = { since: end, stream: end.stream, branch: end.branch, isHashed: false, isUrgent: true };
+    const place = {
+      since: { ...end, keyCount: this.#keysAt(end) },
+      stream: end.stream,
+      branch: end.branch,
+      isHashed: false,
+      isUrgent: true,
+    };
     const piece = await writer.write(view, reading, place, { signal, progress, trace: span?.context });
     const { id, revision, appliedIndex, endDigest, data } = piece;
     catalog.add(piece);
@@ -251,12 +250,24 @@ export class ContinuousBackup {
         ...{ revision, appliedIndex, endDigest, branch: piece.branch! },
         checkedIndex: appliedIndex,
         metaDigest: reading.metaDigest,
+        addedKeys: end.addedKeys && { ...end.addedKeys, count: end.addedKeys.count + reading.total.keys },
       };
     marks.forget(revision);
     health.targetFault = undefined;
     metrics().count(piece, clock.now() - startedAt);
     span?.setAttribute("backup.id", id);
     logger.debug("stored a piece", { id, revision, bytes: data.bytes });
+  }
+
+  /** `undefined` while the stream's first full backup is being written. */
+  #keysAt({ stream, revision, addedKeys }: OpenEnd): number | undefined {
+    const { backups } = this.dependencies.catalog;
+    const last = backups.findLast((one) => one.stream?.id === stream && one.revision === revision);
+    if (last?.keyCount !== undefined || addedKeys === undefined) return last?.keyCount;
+    const base = backups.find(
+      (one) => one.kind === "full" && one.stream?.id === stream && one.revision === addedKeys.sinceRevision,
+    );
+    return base && base.keys + addedKeys.count;
   }
 
   #reportGap(end: StreamEnd, compactRevision: number): void {

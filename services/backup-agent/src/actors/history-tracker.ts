@@ -74,7 +74,7 @@ export class HistoryTracker {
   /** The backups are from before the view. A piece that is written meanwhile would make the cluster seem older than they are. */
   async #survey(): Promise<{ readonly view: ClusterView; readonly branches: Branches }> {
     const { catalog, source } = this.dependencies;
-    const { histories } = catalog;
+    const histories = catalog.historiesOfAllKeys;
     const view = await source.survey();
     return { view, branches: branchesOf(histories, view.lineage) };
   }

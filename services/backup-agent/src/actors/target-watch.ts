@@ -1,4 +1,4 @@
-import { lastTimeOf, type BackupCatalog, type BackupRecord, type History } from "@quorate/backup";
+import { branchesOf, lastTimeOf, type BackupCatalog, type BackupRecord, type History } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
 import type { Logger } from "@quorate/service";
 import type { AgentMetrics } from "../agent-metrics";
@@ -56,8 +56,12 @@ export class TargetWatch {
 
   /** The histories of other clusters that may still run. */
   get foreign(): readonly History<BackupRecord>[] {
-    const { histories, own, running } = this.dependencies.catalog;
-    return running === undefined ? [] : histories.filter((history) => history !== own && !history.isReplaced);
+    const { historiesOfAllKeys: all, running } = this.dependencies.catalog;
+    if (running === undefined) return [];
+    const own = branchesOf(all, running.lineage).findLast(
+      ({ branch }) => branch.rollbacks === running.branch.rollbacks,
+    );
+    return all.filter((history) => history !== own && !history.isReplaced);
   }
 
   /**
@@ -99,7 +103,7 @@ export class TargetWatch {
     const foreign = this.foreign.map(({ id }) => id);
     if (foreign.some((id) => !this.#named.has(id)))
       logger.warn(
-        "the target has backups of another cluster of this name, which this agent leaves alone. Give each cluster its own target, or remove them with `quorate backup prune`",
+        "the target has backups of another cluster of this name, which this agent leaves alone. If a member has started on an emptied disk, they may be the ones to restore: see `quorate backup list`",
         { own: this.dependencies.catalog.own?.id, foreign },
       );
     for (const id of foreign) this.#named.add(id);

@@ -73,27 +73,32 @@ export class Verification {
     const point = chainOf(catalog.backups, newest.id);
     const expected = newest.hashKv ?? (await this.#hashOfMember(newest));
     await this.#restore(point, expected, progress).catch((error: unknown) => {
-      this.#distrust(newest, error);
+      this.#distrust(point.chain, error);
       throw error;
     });
     const earlier = await this.#checkEarlierChains(progress);
     return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, ...earlier };
   }
 
-  /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its last one counts as damaged. */
-  #distrust(newest: BackupRecord, error: unknown): void {
+  /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first and its last one count as damaged. */
+  #distrust(chain: readonly BackupRecord[], error: unknown): void {
     const { catalog } = this.dependencies;
     if (error instanceof BackupDamagedError || error instanceof BackupUnreadableError) {
       const named = catalog.backups.find(({ id }) => id === error.backup);
       if (named !== undefined) return catalog.distrust(named, error);
     }
     if (!hasErrorCode(error, DAMAGE)) return;
-    // A piece may have been merged meanwhile.
-    const last =
-      catalog.backups.find(({ id }) => id === newest.id) ??
-      catalog.backups.find((one) => isSameStream(one, newest) && one.appliedIndex >= newest.appliedIndex);
-    if (last === undefined) return;
-    catalog.distrust(last, new BackupDamagedError(last.id, `its verification failed: ${messageOf(error)}`));
+    for (const end of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
+      // A piece may have been merged meanwhile.
+      const found =
+        catalog.backups.find(({ id }) => id === end.id) ??
+        catalog.backups.find((one) => isSameStream(one, end) && one.appliedIndex >= end.appliedIndex);
+      if (found !== undefined)
+        catalog.distrust(
+          found,
+          new BackupDamagedError(found.id, `its verification failed: ${messageOf(error)}`),
+        );
+    }
   }
 
   async #hashOfMember({ id, clusterId, revision }: BackupRecord): Promise<MemberHash | undefined> {
@@ -122,6 +127,7 @@ export class Verification {
         if (await this.#checkChainBefore(full, progress)) count += 1;
       } catch (error) {
         if (hasErrorCode(error, DAMAGE)) this.#checked.add(full.id);
+        this.#distrust([], error);
         throw error;
       }
       this.#checked.add(full.id);

@@ -33,7 +33,7 @@ export interface StateTotal {
   readonly appliedTerm: number;
   readonly rows: number;
   readonly rowBytes: number;
-  /** Number of keys that exist at the revision. */
+  /** Number of keys that exist at the revision, less those of the continued backup. */
   readonly keys: number;
   readonly endDigest: string;
 }

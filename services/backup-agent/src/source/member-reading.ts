@@ -3,6 +3,7 @@ import type { MemberId } from "@quorate/raft";
 import {
   ChangeFacts,
   hasEventAfter,
+  keysAddedAfter,
   RevisionDigest,
   stateDigest,
   StatePosition,
@@ -136,11 +137,12 @@ export class MemberReading implements Disposable {
   #count({ columns }: StateChunk): void {
     this.#facts.add(columns);
     for (const { column, keys, values } of columns) {
-      if (column === "latest") this.#keys += keys.length;
+      if (column === "latest" && !this.continued) this.#keys += keys.length;
       if (column !== "event") continue;
       for (const [at, key] of keys.entries()) {
         this.#end.add(key, values[at]!);
         this.#overlap?.add(key, values[at]!);
+        if (this.continued) this.#keys += keysAddedAfter(this.continued.revision, key, values[at]!);
       }
     }
   }

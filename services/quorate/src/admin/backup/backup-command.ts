@@ -1,13 +1,4 @@
-import {
-  BackupKey,
-  BackupRemovedError,
-  type BackupRepository,
-  chainOf,
-  findChain,
-  linksOf,
-  type Manifest,
-  openBlobStore,
-} from "@quorate/backup";
+import { BackupKey, openBlobStore } from "@quorate/backup";
 import { BYTES_PER_SECOND_DEFAULT, makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/service";
@@ -23,7 +14,8 @@ import { BrokerConnection } from "./broker-connection";
 import { renderBackups, renderStatus, summaryText } from "./backup-output";
 import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
-import { explained, isExpected, storeCommand, withRepository, type StoreFlags } from "./target-access";
+import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
+import { verify } from "./verify-backups";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
 const STOP_MS = 3000;
@@ -70,6 +62,10 @@ function nowCommand(): Command {
             ? await connection.backUp(full, showProgress)
             : await backUpHere(connection, target, full, flags.encryptionKeyFile);
         if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
+        if ("hasLeader" in notice)
+          printWarning(
+            "No member that answers has a leader. If they are cut off from a majority, the backups lack its newest writes",
+          );
         if (isJson)
           return void process.stdout.write(jsonLine(JSON.parse(JSON.stringify(notice)) as JsonObject));
         if (notice.kind === "made")
@@ -107,9 +103,10 @@ async function backUpHere(
     await making.catch(() => undefined);
     throw error;
   });
+  const doubt = outcome.hasLeader ? {} : ({ hasLeader: false } as const);
   return outcome.kind === "made"
-    ? { kind: "made", backup: summaryOf(outcome.manifest) }
-    : { kind: "nothing-new", since: summaryOf(outcome.since) };
+    ? { kind: "made", backup: summaryOf(outcome.manifest), ...doubt }
+    : { kind: "nothing-new", since: summaryOf(outcome.since), ...doubt };
 }
 
 function listCommand(): Command {
@@ -125,7 +122,10 @@ function listCommand(): Command {
           process.stderr.write(textLine(note));
         process.stdout.write(renderBackups(contents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
-        if (problems.length > 0) process.exitCode = 1;
+        // A backup whose data are only closed to this user, or archived, may well be whole.
+        const isListed = (id: string): boolean => contents.manifests.some((manifest) => manifest.id === id);
+        if (problems.some(({ id, error }) => error.code !== "backup-unreadable" || !isListed(id)))
+          process.exitCode = 1;
       }),
     );
 }
@@ -133,7 +133,7 @@ function listCommand(): Command {
 function verifyCommand(): Command {
   return storeCommand("verify")
     .description("read a backup and those that it depends on, and check them for corruption")
-    .argument("[id]", "default: the newest backup")
+    .argument("[id]", "default: the newest backup of each cluster of that name")
     .option("--all", "check all backups")
     .action((id: string | undefined, flags: StoreFlags & { readonly all?: boolean }) =>
       explained(async () => {
@@ -141,45 +141,6 @@ function verifyCommand(): Command {
         await withRepository(flags, (repository) => verify(repository, id, flags.all ?? false));
       }),
     );
-}
-
-async function verify(repository: BackupRepository, id: string | undefined, all: boolean): Promise<void> {
-  const { manifests: listed, problems } = await repository.list();
-  // A continuous backup writes its first pieces while its full backup still runs.
-  const based = new Set(listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])));
-  const manifests = listed.filter(({ stream }) => stream === undefined || based.has(stream.id));
-  if (manifests.length < listed.length)
-    printWarning(
-      "the newest changes can't be restored: the full backup before them is missing, or not complete yet",
-    );
-  const faults = problems.filter((problem) => all || id === undefined || problem.id === id);
-  for (const { error } of faults) process.stderr.write(textLine(error.message));
-  const last = id ?? manifests.at(-1)?.id;
-  if (id !== undefined && faults.length === 0 && findChain(listed, id) === undefined)
-    await repository.find(id);
-  const wanted: readonly Manifest[] = all
-    ? manifests
-    : last === undefined || faults.some((problem) => problem.id === last)
-      ? []
-      : chainOf(manifests, last).chain;
-  const links = linksOf(manifests);
-  let failed = faults.length;
-  for (const manifest of wanted) {
-    if (faults.some((problem) => problem.manifest === manifest)) continue;
-    try {
-      if (!links.has(manifest.id)) chainOf(manifests, manifest.id); // throws an error that names the missing backup
-      await repository.verify(manifest);
-      process.stdout.write(textLine(`${manifest.id} is whole, ${sizeText(manifest.data.bytes)}`));
-    } catch (error) {
-      // The agent has read it and checked the merged backup.
-      if (error instanceof BackupRemovedError) continue;
-      if (!isExpected(error)) throw error;
-      failed += 1;
-      process.stderr.write(textLine(error.message));
-    }
-  }
-  if (failed > 0) throw new CommandError(`${failed} of the backups can't be used.`);
-  if (wanted.length === 0) throw new CommandError("There are no backups.");
 }
 
 function statusCommand(): Command {

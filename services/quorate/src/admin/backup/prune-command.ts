@@ -11,6 +11,7 @@ import {
   type RetentionPolicy,
 } from "@quorate/backup";
 import { RETENTION_DEFAULT } from "@quorate/backup-agent";
+import { messageOf } from "@quorate/base";
 import { sizeText } from "@quorate/inspection";
 import type { Command } from "commander";
 import { jsonLine, textLine, wantsJson } from "../../output/output-format";
@@ -70,16 +71,24 @@ async function prune(
   const contents = await repository.list();
   const { histories, problems } = contents;
   for (const { error } of problems) process.stderr.write(textLine(error.message));
-  if (histories.length === 0) throw new CommandError("There are no backups.");
+  if (histories.length === 0)
+    throw new CommandError(`There are no backups${problems.length > 0 ? " that can be read" : ""}.`);
   process.stderr.write(`${historyTable(histories)}\n`);
   const planned = planOf(contents, policy, flags);
   const ids = planned.map(({ id }) => id);
   process.stdout.write(isJson ? jsonLine({ remove: ids }) : planText(contents, planned));
+  for (const { id, isReplaced } of histories)
+    if (!isReplaced && flags.removeHistory?.includes(id) === true)
+      printWarning(
+        `Nothing has replaced ${id}. Its cluster may still run, or these may be the only backups of one that has lost its disk`,
+      );
   if (planned.length === 0 || flags.dryRun === true) return;
   if (flags.yes !== true) await confirm("Remove these backups for good? [y/N] ");
   // While the question was open, an agent may have built on one of them, or one that stays may have got lost.
   const stillPlanned = planOf(await repository.list(), policy, flags).filter(({ id }) => ids.includes(id));
   for (const backup of stillPlanned.toReversed()) await repository.remove(backup);
+  // An earlier call may have been interrupted between the blobs of a backup.
+  await repository.sweep(Date.now()).catch((error: unknown) => printWarning(messageOf(error)));
   process.stderr.write(textLine(`Removed ${amountText(stillPlanned)}.`));
 }
 
@@ -93,9 +102,6 @@ function planOf(contents: Contents, policy: RetentionPolicy | undefined, flags: 
   const spoiled = spoiledIn(contents);
   if (!staying.some(({ backups }) => linksOf(backups.filter(({ id }) => !spoiled.has(id))).size > 0))
     throw new CommandError("No backup that can be restored would be left, so nothing is removed.");
-  const newest = histories.at(-1)!;
-  if (discarded.includes(newest))
-    printWarning(`${newest.id} is the newest history. Make sure that no cluster that you need has it.`);
   const removed = new Set(planDiscard(contents, discarded));
   if (policy !== undefined)
     for (const backup of planExpiry(contents, thinned(staying, flags), policy, Date.now()))
@@ -142,7 +148,7 @@ function policyOf(flags: PruneFlags): RetentionPolicy | undefined {
 
 function planText({ histories }: Contents, planned: readonly Manifest[]): string {
   if (planned.length === 0)
-    return "Nothing is to be removed: each backup is kept, or another one needs it.\n";
+    return "Nothing is to be removed: each backup is kept, or another one needs it. If the target is full, it needs more space.\n";
   const removed = new Set(planned);
   const lines = histories.flatMap(({ id, made }) => {
     const gone = made.filter((backup) => removed.has(backup));

@@ -10,7 +10,7 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
     secondText(history.branch.since),
     secondText(lastTimeOf(history)),
     String(history.made.at(-1)!.revision),
-    String(keysOf(history) ?? "-"),
+    keysText(history),
     String(history.made.length),
     noteOn(history),
   ]);
@@ -18,9 +18,19 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
   return textOf(table(head, rows)).trimEnd();
 }
 
-/** The number of keys in its last full backup. Incremental ones don't count them. */
-export function keysOf({ backups }: History<Manifest>): number | undefined {
-  return backups.findLast(({ kind }) => kind === "full")?.keys;
+/** Its last backup that knows the number of keys. The incremental ones of earlier builds don't. */
+export function lastCounted({
+  backups,
+}: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {
+  const last = backups.findLast(({ kind, keyCount }) => kind === "full" || keyCount !== undefined);
+  return last && { keys: last.keyCount ?? last.keys, revision: last.revision };
+}
+
+function keysText(history: History<Manifest>): string {
+  const counted = lastCounted(history);
+  if (counted === undefined) return "-";
+  const isOld = counted.revision < history.made.at(-1)!.revision;
+  return isOld ? `${counted.keys} at revision ${counted.revision}` : `${counted.keys}`;
 }
 
 function noteOn({ source, branch, isReplaced }: History<Manifest>): string[] {

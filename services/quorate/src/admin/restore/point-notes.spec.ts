@@ -14,7 +14,7 @@ function full(revision: number, minutes: number, fields: Partial<Manifest> = {})
 }
 
 function notes(backups: readonly Manifest[], target: RestoreTarget): string[] {
-  const contents = { histories: historiesOf(backups), problems: [] };
+  const contents = { histories: historiesOf(backups), problems: [], unfinished: [] };
   return notesOn(contents, target, planRestore(contents, { target }));
 }
 

@@ -16,7 +16,11 @@ const JUMPS_TOLD_MAX = 3;
 
 /** Returns notes for the operator if the restored state may differ from the requested one. One line each. */
 export function notesOn(
-  { histories, problems }: Pick<Awaited<ReturnType<BackupRepository["list"]>>, "histories" | "problems">,
+  {
+    histories,
+    problems,
+    unfinished,
+  }: Pick<Awaited<ReturnType<BackupRepository["list"]>>, "histories" | "problems" | "unfinished">,
   target: RestoreTarget,
   { point, history }: RestorePlan,
   isUndo = false,
@@ -29,9 +33,18 @@ export function notesOn(
     const heirs = histories.filter(({ source }) => target === "newest" && source?.history === history);
     pushAll(notes, cutOffNotes([...own, ...heirs.flatMap(({ made }) => made)], revision));
   }
-  const lost = problems.findLast(({ id, manifest }) => !manifest && partsOfId(id)!.time > point.createdAt);
+  const lost = [...unfinished, ...problems.flatMap(({ id, manifest }) => (manifest ? [] : id))].findLast(
+    (id) => {
+      const parts = partsOfId(id)!;
+      return (
+        parts.time > point.createdAt || (parts.time > point.createdAt - 1000 && parts.revision > revision)
+      );
+    },
+  );
   if (target === "newest" && lost !== undefined)
-    notes.push(`Warning: the later backup ${lost.id} can't be used, so this may not be the newest state.`);
+    notes.push(
+      `Warning: the later backup ${lost} is incomplete or can't be used, so this may not be the cluster's last state.`,
+    );
   if (target === "newest" || !("time" in target)) return notes;
   pushAll(notes, jumpNotes(own));
   const withRevision = isUndo ? "give its number to --as-of" : "restore again with --to-revision";
