@@ -49,7 +49,12 @@ export class ClusterTraffic implements Disposable {
   #ranMs = 0;
   #times: TrafficTimes = { writes: [], reads: [], events: [], failures: [] };
 
-  constructor(addresses: readonly string[], nodes: number, certificates?: string) {
+  constructor(
+    addresses: readonly string[],
+    nodes: number,
+    certificates?: string,
+    compactionMs = COMPACTION_MS,
+  ) {
     this.#nodes = nodes;
     this.#servers = addresses.map((address) => ({
       leases: new GrpcConnection(address, { certificates }),
@@ -62,7 +67,7 @@ export class ClusterTraffic implements Disposable {
       { perSecond: nodes / 50, run: (n: number) => this.#write(n, "pods", this.#podKey(n * POD_STEP)) },
       { perSecond: nodes / 50, run: (n: number) => this.#read(n, this.#podKey(n * POD_STEP)) },
       { perSecond: nodes / 100, run: (n: number) => this.#write(n, "events", this.#eventKey(n)) },
-      { perSecond: 1000 / COMPACTION_MS, run: () => this.#compact() },
+      { perSecond: 1000 / compactionMs, run: () => this.#compact() },
     ].map((job) => ({ ...job, begun: 0 }));
   }
 

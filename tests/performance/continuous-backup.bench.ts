@@ -1,7 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { rm } from "node:fs/promises";
-import { createServer, request } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import {
@@ -17,14 +15,15 @@ import { WriteLoad } from "../e2e/write-load";
 import { run } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
-import { KeptProcess } from "../harness/kept-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
-import { peakMemoryMib } from "../harness/process-memory";
+import { forgetPeakMemory, peakMemoryMib } from "../harness/process-memory";
 import { processTree } from "../harness/process-tree";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { threadUsage, usedSince } from "../harness/thread-usage";
+import { BenchAgent, targetAt, worstRpoSeconds } from "./backup-agent";
+import { BucketProxy } from "./bucket-proxy";
 import { ClusterTraffic } from "./cluster-traffic";
 import { percentile } from "./load";
 import { textTable } from "./text-table";
@@ -34,15 +33,18 @@ const usage = `Measures a continuous backup to MinIO under the traffic of a Kube
   --nodes N       nodes of the Kubernetes (1000)
   --megabytes N   size of the store (1000)
   --rounds N      of ten seconds with the agent, and ten with the agent paused (8)
-  --changes N     megabytes of changes after the full backup, before everything is killed (400)`;
+  --changes N     megabytes of changes after the full backup, before everything is killed (400)
+  --memory N      measures only the agent's memory, with one verification after the other, and with a container's
+                  limit of N MiB; needs root`;
 
 const VALUE_BYTES = 8000;
 const FILL_KEYS = 64;
 const ROUND_SECONDS = 10;
 /** The changes of half an hour are written in a few minutes. */
 const FAST = 5;
+/** For the measurement of memory. With the traffic's shorter default, a busy machine could compact what no piece has yet. */
+const KUBERNETES_COMPACTION_MS = 300_000;
 const LONG = { withinMs: 3_600_000, everyMs: 1000 };
-const DAY_SECONDS = 86_400;
 
 type Row = readonly [what: string, figure: string];
 
@@ -52,7 +54,7 @@ class Bench {
   constructor(
     private readonly members: MemberCluster,
     private readonly traffic: ClusterTraffic,
-    private readonly agent: KeptProcess,
+    private readonly agent: BenchAgent,
     private readonly repository: BackupRepository,
   ) {}
 
@@ -63,6 +65,37 @@ class Bench {
 
   async backups(): Promise<readonly Manifest[]> {
     return (await this.repository.list()).manifests;
+  }
+
+  async changedBytes(): Promise<number> {
+    return bytesOf(chainTo(await this.backups(), "newest").chain.slice(1));
+  }
+
+  /** The traffic is fast from the start. The peak is likely when pieces, a large merge and a verification meet. */
+  async measureMemory(changedBytes: number, proxy: BucketProxy): Promise<void> {
+    const { agent, traffic } = this;
+    const peakUntil = async (what: string, isDone: () => Promise<boolean> | boolean): Promise<void> => {
+      do {
+        await traffic.run(5 * FAST, FAST);
+        agent.checkHealth();
+      } while (!(await isDone()));
+      this.note(`peak RSS ${what}, MiB`, peakMemoryMib(agent.pid!).toFixed(0));
+      forgetPeakMemory(agent.pid!);
+    };
+    const verifications = (): number => agent.logged(/"backups":\[".*"verified"/).length;
+    await peakUntil("during the full backup", () => agent.logged(/"backed up"/).length > 0);
+    await using load = this.#probe();
+    let seen = 0;
+    await peakUntil("during verifications and merges", async () => {
+      if (seen === verifications()) return false;
+      seen = verifications();
+      return (await this.changedBytes()) >= changedBytes;
+    });
+    this.note("worst RPO during the verifications, s", worstRpoSeconds(load.acknowledged, proxy).toFixed(2));
+    const [base, ...changes] = chainTo(await this.backups(), "newest").chain as [Manifest, ...Manifest[]];
+    this.note("verifications", `${verifications()}`);
+    this.note("full backup, changes", `${mb(base.rowBytes)}, ${mb(bytesOf(changes))}`);
+    this.note("largest merged backup", mb(Math.max(...changes.map(({ rowBytes }) => rowBytes))));
   }
 
   /** The agent is paused and not stopped, so that it never has to begin anew. It catches up before the next round with it. */
@@ -108,13 +141,9 @@ class Bench {
     return { agent, members, p99: percentile(Float64Array.from(writes).sort(), 0.99) };
   }
 
-  /** Sends the traffic with a writer beside it, and kills everything. A single kill could be lucky, so the backups' times tell the worst case too. */
-  async measureLoss(seconds: number): Promise<void> {
-    using stack = new DisposableStack();
-    const client = stack.adopt(new EtcdClient({ address: this.members.planOf("m1").address }), (one) =>
-      one.close(),
-    );
-    const load = new WriteLoad({ prefix: "probe/", writers: 1, pace: "calm" }, client);
+  /** Sends the traffic with a writer beside it, and kills everything. A single kill could be lucky, so the proxy's times tell the worst case too. */
+  async measureLoss(seconds: number, proxy: BucketProxy): Promise<void> {
+    await using load = this.#probe();
     await this.traffic.run(seconds);
     this.note("agent: peak MiB", peakMemoryMib(this.agent.pid!).toFixed(0));
     const killedAt = performance.now();
@@ -126,6 +155,17 @@ class Bench {
       "RPO when all are killed, s",
       ((killedAt - (firstLost?.returnedAt ?? killedAt)) / 1000).toFixed(2),
     );
+    this.note(
+      `RPO at the worst moment of the ${seconds} s before, s`,
+      worstRpoSeconds(load.acknowledged, proxy, killedAt).toFixed(2),
+    );
+  }
+
+  /** A slow writer, whose writes tell the RPO. */
+  #probe(): WriteLoad & AsyncDisposable {
+    const client = new EtcdClient({ address: this.members.planOf("m1").address });
+    const load = new WriteLoad({ prefix: "probe/", writers: 1, pace: "calm" }, client);
+    return Object.assign(load, { [Symbol.asyncDispose]: () => load.stop().finally(() => client.close()) });
   }
 }
 
@@ -138,7 +178,13 @@ interface Cost {
 async function main(): Promise<void> {
   const number = (otherwise: number) => ({ type: "string", default: `${otherwise}` }) as const;
   const { values } = parseArgs({
-    options: { nodes: number(1000), megabytes: number(1000), rounds: number(8), changes: number(400) },
+    options: {
+      nodes: number(1000),
+      megabytes: number(1000),
+      rounds: number(8),
+      changes: number(400),
+      memory: { type: "string" },
+    },
   });
   const [nodes = 0, megabytes = 0, rounds = 0, changes = 0] = (
     ["nodes", "megabytes", "rounds", "changes"] as const
@@ -146,12 +192,13 @@ async function main(): Promise<void> {
     if (!(Number(values[name]) >= 1)) throw new TypeError(`--${name} needs a number from 1 on`);
     return Number(values[name]);
   });
+  const limitMib = values.memory === undefined ? undefined : Number(values.memory);
+  if (limitMib !== undefined && !(limitMib >= 1)) throw new TypeError("--memory needs a number from 1 on");
   Object.assign(process.env, S3_CREDENTIALS);
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(await temporaryFolder("continuous-bench"));
   const minio = stack.use(await startObjectStorage(MINIO));
-  const proxy = stack.use(await startCountingProxy(minio.endpoint));
-  const targetAt = (endpoint: string): string => `s3://backups/bench?endpoint=${endpoint}&region=us-east-1`;
+  const proxy = stack.use(await BucketProxy.start(minio.endpoint));
   const members = stack.use(
     await MemberCluster.plan({ members: 3, flags: ["--quota-backend-bytes", `${8 * 2 ** 30}`] }),
   );
@@ -159,31 +206,18 @@ async function main(): Promise<void> {
   await members.leader();
   const addresses = members.plans.map(({ address }) => address);
   await fill(addresses[0]!, megabytes * 1e6 - nodes * 10 * VALUE_BYTES);
-  const traffic = stack.use(new ClusterTraffic(addresses, nodes));
+  const compactionMs = limitMib === undefined ? undefined : KUBERNETES_COMPACTION_MS;
+  const traffic = stack.use(new ClusterTraffic(addresses, nodes, undefined, compactionMs));
   await traffic.prepare();
 
-  const command = [
-    "backup",
-    "agent",
-    "--data-dir",
-    members.planOf("m1").dataDir,
-    "--continuous",
-    "--target",
-    targetAt(proxy.url),
-  ];
-  const agent = new KeptProcess({
-    command: [
-      nodeExecutable,
-      serviceMain("quorate"),
-      ...command,
-      "--full-schedule",
-      "off",
-      "--verify-schedule",
-      "off",
-    ],
-    logPath: join(folder.path, "agent.log"),
-  });
-  stack.defer(() => agent.kill());
+  const agent = stack.use(
+    new BenchAgent({
+      dataDir: members.planOf("m1").dataDir,
+      endpoint: proxy.url,
+      folder: folder.path,
+      ...(limitMib !== undefined && { limitMib, verifySchedule: "@every 1s" }),
+    }),
+  );
   agent.start();
   const store = stack.use(await openBlobStore(targetAt(minio.endpoint)));
   const bench = new Bench(
@@ -192,6 +226,13 @@ async function main(): Promise<void> {
     agent,
     new BackupRepository({ cluster: members.name, key: undefined }, { store }),
   );
+  if (limitMib !== undefined) {
+    await bench.measureMemory(changes * 1e6, proxy);
+    console.log(
+      `${FAST} times the traffic of ${nodes} nodes, 3 members; the agent's limit is ${limitMib} MiB\n`,
+    );
+    return console.log(textTable(["what", "figure"], bench.rows, ["what"]));
+  }
   const begunAt = performance.now();
   await eventually("the full backup", LONG, async () => {
     await traffic.run(30);
@@ -200,25 +241,12 @@ async function main(): Promise<void> {
   bench.note("first full backup: less than s", ((performance.now() - begunAt) / 1000).toFixed(0));
   await bench.measureCost(rounds);
 
-  const changedBytes = async (): Promise<number> =>
-    bytesOf(chainTo(await bench.backups(), "newest").chain.slice(1));
-  while ((await changedBytes()) < changes * 1e6) await traffic.run(30, FAST);
+  while ((await bench.changedBytes()) < changes * 1e6) await traffic.run(30, FAST);
   // Two minutes bring the merges back to their usual pace.
   await traffic.run(60);
-  const [countedFrom, before] = [Date.now(), new Map(proxy.requests)];
-  await bench.measureLoss(120);
-  const perDay = DAY_SECONDS / 120;
-  for (const [method, count] of proxy.requests)
-    bench.note(
-      `${method} requests a day`,
-      `${Math.round(((count - (before.get(method) ?? 0)) * perDay) / 1000) * 1000}`,
-    );
-  const backups = await bench.backups();
-  bench.note(
-    "RPO at the worst moment of those 2 min, s",
-    (proxy.worstLossMs(countedFrom, backups) / 1000).toFixed(2),
-  );
+  await bench.measureLoss(120, proxy);
 
+  const backups = await bench.backups();
   const newest = chainTo(backups, "newest");
   const restore = async (point: BackupChain): Promise<number> => {
     const [dataDir, startedAt] = [join(folder.path, "restored"), performance.now()];
@@ -233,7 +261,6 @@ async function main(): Promise<void> {
   };
   const [base, ...pieces] = newest.chain as [Manifest, ...Manifest[]];
   const [fullSeconds, seconds] = [await restore(chainOf(backups, base.id)), await restore(newest)];
-  const mb = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;
   bench.note(`restore of the full backup, ${mb(base.rowBytes)}, s`, fullSeconds.toFixed(1));
   bench.note(`restore with ${mb(bytesOf(pieces))} of changes, s`, seconds.toFixed(1));
   bench.note(
@@ -244,6 +271,10 @@ async function main(): Promise<void> {
     `${nodes} nodes, 3 members; arrows lead from a paused agent to a running one, medians of ${rounds} rounds\n`,
   );
   console.log(textTable(["what", "figure"], bench.rows, ["what"]));
+}
+
+function mb(bytes: number): string {
+  return `${(bytes / 1e6).toFixed(0)} MB`;
 }
 
 function bytesOf(backups: readonly Manifest[]): number {
@@ -263,52 +294,6 @@ async function fill(address: string, bytes: number): Promise<void> {
     }));
     await client.txn({ success });
   }
-}
-
-interface CountingProxy extends AsyncDisposable {
-  readonly url: string;
-  /** By method. */
-  readonly requests: ReadonlyMap<string, number>;
-  /** The longest time from the state of one piece until the next one was stored, since `from`. */
-  worstLossMs(from: number, backups: readonly Manifest[]): number;
-}
-
-async function startCountingProxy(endpoint: string): Promise<CountingProxy> {
-  const requests = new Map<string, number>();
-  /** When the first manifest of each revision was stored. */
-  const storedAt = new Map<number, number>();
-  const proxy = createServer((received, answer) => {
-    const { method = "", url = "", headers } = received;
-    const kind = url.includes("list-type") ? "LIST" : method;
-    requests.set(kind, (requests.get(kind) ?? 0) + 1);
-    const passed = request(`${endpoint}${url}`, { method, headers }, (response) => {
-      const revision = Number(/z-(\d+)-incr-\w+\/manifest/.exec(url)?.[1]);
-      if (method === "PUT" && !storedAt.has(revision)) storedAt.set(revision, Date.now());
-      response.pipe(answer.writeHead(response.statusCode!, response.headers));
-    });
-    received.pipe(passed.on("error", () => answer.destroy()));
-  });
-  await new Promise<void>((resolve) => void proxy.listen(0, "127.0.0.1", resolve));
-  return {
-    url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
-    requests,
-    worstLossMs: (from, backups) => {
-      const ends = backups
-        .flatMap(({ marks, createdAt, revision }) => [
-          ...marks.filter(({ index }) => index !== undefined),
-          { time: createdAt, revision },
-        ])
-        .filter(({ time }) => time >= from);
-      return Math.max(
-        ...ends.slice(1).map(({ revision }, at) => (storedAt.get(revision) ?? 0) - ends[at]!.time),
-      );
-    },
-    [Symbol.asyncDispose]: () =>
-      new Promise((resolve) => {
-        proxy.close(() => resolve());
-        proxy.closeAllConnections();
-      }),
-  };
 }
 
 main().catch((error: unknown) => {
