@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import timers from "node:timers/promises";
 import type { Command } from "@quorate/state-machine";
 import { encodeSnapshotRows } from "@quorate/wire";
 import { putRequest } from "../../mvcc/testing/requests";
@@ -43,6 +44,8 @@ function hashOfSource(): number {
   return run.step(1000)!;
 }
 
+afterEach(() => jest.restoreAllMocks());
+
 describe("a trial restore", () => {
   const increment = encodeSnapshotRows(incrementRows(source.view, since));
   const hash = hashOfSource();
@@ -60,6 +63,22 @@ describe("a trial restore", () => {
     const restoring = scratchHash({ scratchDirectory, backups: backups(increment), revision, expected });
     await expect(restoring).rejects.toBeInstanceOf(HashMismatchError);
     expect(readdirSync(scratchDirectory)).toEqual([]);
+  });
+
+  it("lets other work run after about each MiB that it hashes", async () => {
+    const large = new StateFixture();
+    for (let at = 0; at < 256; at += 1)
+      large.apply([large.entry({ kind: "put", request: putRequest(`${at}`, "x".repeat(32 * 1024)) })]);
+    const position = large.machine.position;
+    const chunks = (async function* () {
+      yield encodeSnapshotRows(fullRows(large.view));
+    })();
+    const turns = jest.spyOn(timers, "setImmediate");
+    // With a wrong hash, no later step follows that could yield too.
+    const request = { revision: position.revision, expected: { ...position, hash: 0 } };
+    const restoring = scratchHash({ scratchDirectory, backups: [{ kind: "full", chunks }], ...request });
+    await expect(restoring).rejects.toBeInstanceOf(HashMismatchError);
+    expect(turns.mock.calls.length).toBeGreaterThanOrEqual(6);
   });
 
   it("fails if changes are missing, at the beginning or at the end", async () => {

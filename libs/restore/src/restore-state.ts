@@ -66,8 +66,11 @@ export class HashMismatchError extends Error {
   }
 }
 
-/** The number of rows of ordinary size that are hashed before other work continues. */
-const HASH_WORK = 20_000;
+/**
+ * The number of rows of ordinary size that are hashed before other work continues: 1 MiB at most. An agent's piece needs dozens of turns
+ * of the event loop, and each waits for one step.
+ */
+const HASH_WORK = 250;
 
 /**
  * Restores a state from backups into its own database, with one chunk in memory at a time.
