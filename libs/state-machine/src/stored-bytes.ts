@@ -1,13 +1,23 @@
 import { EMPTY_BYTES } from "@quorate/base";
+import { workOf } from "@quorate/mvcc";
 import { DATA_COLUMNS, type StateView } from "./columns";
 
 /** Bytes of all keys and values that count towards the quota. Reads the whole store. */
 export function countStoredBytes(view: StateView): number {
-  let bytes = 0;
+  return countStoredBytesInSteps(view, Infinity).next().value!;
+}
+
+/** @param stepWork It yields after so many rows of ordinary size. */
+export function* countStoredBytesInSteps(view: StateView, stepWork: number): Generator<undefined, number> {
+  let [bytes, work] = [0, 0];
   for (const column of DATA_COLUMNS) {
     using rows = view.scan(column, EMPTY_BYTES, undefined);
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       bytes += row.key.length + row.value.length;
+      work += workOf(row);
+      if (work < stepWork) continue;
+      work = 0;
+      yield;
     }
   }
   return bytes;

@@ -1,7 +1,7 @@
 import type { StateColumn, StateBatch, StateView } from "../columns";
 
 /** The rows that a restore goes through before other work of the process gets a turn. */
-export const STEP_ROWS = 10_000;
+export const STEP_ROWS = 250;
 
 /** A store that nothing else uses during the restore. Writes are visible at once. */
 export interface RestoringStore extends StateView {

@@ -68,6 +68,29 @@ describe("StateRestorer", () => {
       expect(keysOf(restored(target, [fullRows(source.view)]))).toEqual(keysOf(source.machine, target));
   });
 
+  it("reads about a MiB in each step of its end, so that an agent can store pieces meanwhile", () => {
+    const source = stateWith(...Array.from({ length: 1000 }, (_, at) => put(`${at}`, "x".repeat(8000))));
+    const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+    const restorer = new StateRestorer({ target: source.machine.position.revision }, { store });
+    restorer.begin("full");
+    for (const section of fullRows(source.view)) restorer.rows(section);
+    restorer.end();
+    const bytesOfSteps = [0];
+    const scan = store.scan.bind(store);
+    store.scan = (...range) => {
+      const rows = scan(...range);
+      const next = rows.next.bind(rows);
+      rows.next = () => {
+        const row = next();
+        bytesOfSteps[0]! += row?.value.length ?? 0;
+        return row;
+      };
+      return rows;
+    };
+    for (const _step of restorer.finish()) bytesOfSteps.unshift(0);
+    expect(Math.max(...bytesOfSteps)).toBeLessThan(3_000_000);
+  });
+
   it("creates a lease of which only the id is known, so that its keys still expire", () => {
     const source = stateWith(grant(7n), put("leased", "1", 7n), put("b", "1"), revoke(7n));
     const machine = restored(3, [fullRows(source.view)]);

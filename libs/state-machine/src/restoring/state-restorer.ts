@@ -26,6 +26,7 @@ import {
 import { StateMachine } from "../state-machine";
 import { COLUMN_USES, isStateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
+import { countStoredBytesInSteps } from "../stored-bytes";
 import { foundedMembership, type Founding } from "./founding";
 import { ReplacedRows } from "./replaced-rows";
 import { repairLeases } from "./restored-leases";
@@ -179,7 +180,8 @@ export class StateRestorer {
       batch.del("meta", utf8("size"));
       for (const key of this.#alarmKeys()) batch.del("meta", key);
     });
-    const machine = new StateMachine({ inlineBytesMax: this.#inlineBytesMax }, { view: store });
+    const storedBytes = yield* countStoredBytesInSteps(store, STEP_ROWS);
+    const machine = new StateMachine({ inlineBytesMax: this.#inlineBytesMax, storedBytes }, { view: store });
     let isMore = true;
     while (isMore) yield this.#write((batch) => (isMore = machine.compactStep(batch, STEP_ROWS)));
     const batch = store.batch();
