@@ -21,9 +21,9 @@ export interface RestorePlan {
   readonly history: History<Manifest>;
 }
 
-type Contents = TargetContents<Manifest> & {
-  readonly problems: readonly { readonly id: string; readonly error: Error }[];
-};
+interface Contents extends TargetContents<Manifest> {
+  readonly problems: readonly (TargetContents<Manifest>["problems"][number] & { readonly error: Error })[];
+}
 
 /** Several histories fit, and only a person can choose. */
 export class HistoryChoiceError extends NoSuchBackupError {
