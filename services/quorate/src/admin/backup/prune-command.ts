@@ -38,7 +38,7 @@ export function pruneCommand(): Command {
     .option(
       "--remove-history <id>",
       "remove the backups of this history, except those that another one continues; may be repeated",
-      (id: string, others: readonly string[] = []) => [...others, id],
+      (id: string, others: readonly string[] | undefined) => [...(others ?? []), id],
     );
   for (const [name, count] of Object.entries(RETENTION_DEFAULT))
     command.option(

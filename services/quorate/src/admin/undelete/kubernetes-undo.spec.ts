@@ -179,8 +179,8 @@ it.each([
     "/k/ databases",
   ],
 ])("the key %s is of Kubernetes only with its format", (key, value, expected) => {
-  const { past } = step("", 2);
-  const found = objectKeyOf(new KeyValue({ ...past, key: Buffer.from(key), value: Buffer.from(value) }));
+  const revisions = { createRevision: 2, modRevision: 2, version: 1, lease: 0n };
+  const found = objectKeyOf(new KeyValue({ ...revisions, key: Buffer.from(key), value: Buffer.from(value) }));
   expect(found && `${found.prefix} ${found.resource}`).toBe(expected);
 });
 

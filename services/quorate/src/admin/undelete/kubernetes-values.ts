@@ -42,7 +42,11 @@ const FIELD = {
 interface JsonObject {
   readonly apiVersion?: unknown;
   readonly kind?: unknown;
-  readonly metadata?: { uid?: unknown; deletionTimestamp?: unknown; ownerReferences?: OwnerReference[] };
+  readonly metadata?: {
+    uid?: unknown;
+    deletionTimestamp?: unknown;
+    ownerReferences?: Partial<OwnerReference>[];
+  };
   readonly spec?: {
     claimRef?: { namespace?: string; name?: string; uid?: string };
     persistentVolumeReclaimPolicy?: string;

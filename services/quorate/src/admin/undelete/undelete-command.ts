@@ -52,7 +52,7 @@ export function undeleteCommand(): Command {
     .option(
       "--replace <prefix>",
       "with --as-of: also overwrite the Kubernetes objects under this prefix that the plan leaves alone, as those that were created anew; may be repeated",
-      (start: string, others: readonly string[] = []) => [...others, start],
+      (start: string, others: readonly string[] | undefined) => [...(others ?? []), start],
     )
     .option(
       "--rev <revision>",
