@@ -55,6 +55,16 @@ describe("the order of an undo", () => {
     expect(namesIn(steps)).toEqual(["web adopted", "shop"]);
   });
 
+  it("keeps the dependants of an owned object for the transaction of their missing namespace", () => {
+    const steps = [
+      step("deployments/shop/web", 3),
+      step("replicasets/shop/web-1", 4, { owner: "Deployment/web" }),
+      step("pods/shop/web-1-a", 5, { owner: "ReplicaSet/web-1" }),
+    ];
+    expect(namesIn([step("namespaces/shop", 2), ...steps])).toEqual(["web web-1", "web-1-a shop"]);
+    expect(namesIn(steps)).toEqual(["web web-1 web-1-a"]);
+  });
+
   it("keeps a StatefulSet with a claim that it got much later, also an encrypted one", () => {
     for (const fields of [{}, SECRET]) {
       const steps = [

@@ -5,6 +5,10 @@
  * objects creates replacements, such as an empty claim. So an owner and its dependants form a family, which is written in one transaction.
  * If the namespace is missing, its key comes last, because the API server refuses to create anything in it until then.
  *
+ * One transaction is not enough for a chain of three, such as a custom resource, its StatefulSet and a claim. The garbage collector has a watch
+ * for each kind, and remembers the UIDs of deleted owners. If it sees the claim first, it looks the StatefulSet up, finds that one's owner among
+ * the deleted, and deletes it. So where the namespace is missing, the lower links wait for its key, which follows the others after a pause.
+ *
  * An encrypted object doesn't tell its owners. Its name finds the usual ones. For the others only revisions are left: an owner is mostly older
  * than what it owns, and was always created before its dependant was last changed.
  */
@@ -51,8 +55,13 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const ordered = families.sort((a, b) => a.place - b.place).map(({ members }) => members);
   const opening = ordered.filter((members) => members.some(opensNamespace));
   const inner = ordered.filter((members) => !opening.includes(members));
-  const [first, last] = [packed(inner, NESTED), packed(opening, NESTED)];
   const closed = new Set(objects.filter(opensNamespace).map(({ object }) => object!.name));
+  const waits = (step: UndoStep): boolean =>
+    closed.has(step.object!.namespace ?? "") &&
+    owners.get(step)!.some((owner) => owners.get(owner)!.length > 0);
+  const upper = inner.map((members) => members.filter((step) => !waits(step)));
+  const lower = inner.map((members) => members.filter(waits)).filter((members) => members.length > 0);
+  const [first, last] = [packed(upper, NESTED), packed([...lower, ...opening], NESTED)];
   const isSplit = (members: readonly UndoStep[]): boolean =>
     packed([members], NESTED).length > 1 &&
     members.some(({ object }) => !closed.has(object!.namespace ?? ""));
