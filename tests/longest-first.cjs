@@ -12,6 +12,7 @@ const LONGEST = [
   "tests/chaos/witness.spec.ts",
   "tests/upgrade/commit-10c51d1d.spec.ts",
   "tests/copies/",
+  "tests/clients/kubernetes/undo/",
   "tests/e2e/walk-throughs.spec.ts",
   "tests/chaos/other-rounds.spec.ts",
   "tests/chaos/sites.spec.ts",

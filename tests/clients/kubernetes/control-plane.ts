@@ -44,6 +44,7 @@ export class ControlPlane implements AsyncDisposable {
   readonly #folder: TemporaryFolder;
   readonly #processes: KeptProcess[] = [];
   readonly #servers: readonly string[];
+  #controllers: KeptProcess | undefined;
 
   private constructor(folder: TemporaryFolder, ports: readonly number[]) {
     this.#folder = folder;
@@ -63,7 +64,7 @@ export class ControlPlane implements AsyncDisposable {
         await eventually(`API server ${i} to be ready`, { withinMs: READY_WITHIN_MS, everyMs: 250 }, () =>
           plane.get(i, "/readyz").then((said) => said === "ok"),
         );
-      if (options.hasControllers !== false) plane.#startControllers(options.controllerFlags ?? []);
+      if (options.hasControllers !== false) plane.startControllers(options.controllerFlags ?? []);
       return plane;
     } catch (error) {
       await plane[Symbol.asyncDispose]();
@@ -108,6 +109,19 @@ export class ControlPlane implements AsyncDisposable {
         .end(object && JSON.stringify(object));
     });
     return { status: response.statusCode!, body: await text(response) };
+  }
+
+  startControllers(flags: readonly string[]): void {
+    this.#controllers = this.#start("controllers", [
+      "kube-controller-manager",
+      ...["--kubeconfig", this.#path("kubeconfig"), "--secure-port", "0"],
+      ...["--service-account-private-key-file", this.#path("accounts.key"), "--leader-elect=false"],
+      ...flags,
+    ]);
+  }
+
+  async stopControllers(): Promise<void> {
+    await this.#controllers?.kill();
   }
 
   controllersLog(): Promise<string> {
@@ -166,19 +180,11 @@ export class ControlPlane implements AsyncDisposable {
     ]);
   }
 
-  #startControllers(flags: readonly string[]): void {
-    this.#start("controllers", [
-      "kube-controller-manager",
-      ...["--kubeconfig", this.#path("kubeconfig"), "--secure-port", "0"],
-      ...["--service-account-private-key-file", this.#path("accounts.key"), "--leader-elect=false"],
-      ...flags,
-    ]);
-  }
-
-  #start(name: string, command: readonly string[]): void {
+  #start(name: string, command: readonly string[]): KeptProcess {
     const process = new KeptProcess({ command, logPath: this.#path(`${name}.log`) });
     this.#processes.push(process);
     process.start();
+    return process;
   }
 
   #path(name: string): string {
