@@ -12,7 +12,8 @@ const { dirname, join } = require("node:path");
 /** An ending without a name or a directory says nothing about the file. Tests use such endings in their own suite, the product and `docs/`. */
 const BARE_ENDING = /^[*/]*(\.spec)?\.\w+$/;
 /** Mutants choose these specs by the names of jest's projects. */
-const SPECS_OF_MUTANTS = /^(libs|services|tests\/simulation|tests\/search)\/.*\.spec\.ts$/;
+const SPECS_OF_MUTANTS =
+  /^(libs|services|tests\/simulation|tests\/search|tests\/clients\/kubernetes\/undo)\/.*\.spec\.ts$/;
 
 const isSpec = (path) => /\.spec\.tsx?$/.test(path);
 const isPage = (path) => path.endsWith(".md") || path.startsWith("docs/");

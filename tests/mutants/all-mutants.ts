@@ -9,6 +9,7 @@ import { MVCC_MUTANTS } from "./mvcc.mutants";
 import { RAFT_MUTANTS } from "./raft.mutants";
 import { RECOVERY_MUTANTS } from "./recovery.mutants";
 import { STORAGE_MUTANTS } from "./storage.mutants";
+import { UNDO_MUTANTS } from "./undo.mutants";
 import { WATCH_MUTANTS } from "./watch.mutants";
 import { WITNESS_MUTANTS } from "./witness.mutants";
 
@@ -26,4 +27,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIFECYCLE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...CLIENT_MUTANTS,
+  ...UNDO_MUTANTS,
 ];

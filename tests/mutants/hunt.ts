@@ -1,7 +1,8 @@
-import { fork, spawn } from "node:child_process";
+import { execFile, fork, spawn } from "node:child_process";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { promisify } from "node:util";
 import { MUTATION_VARIABLE, type Mutant, type SpecSuite, type Suite } from "./mutant";
 import type { SeedReport } from "./run-seeds";
 
@@ -76,6 +77,7 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
   const directory = await mkdtemp(join(tmpdir(), "quorate-mutants-"));
   try {
     const report = join(directory, "report.json");
+    const program = suite === "kubernetes-undo" ? await bundleCommands(mutant, directory) : {};
     const child = spawn(
       process.execPath,
       [
@@ -91,7 +93,7 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
       ],
       {
         cwd: ROOT,
-        env: { ...environmentOf(mutant), QUORATE_MUTANT_REPORT: report },
+        env: { ...environmentOf(mutant), ...program, QUORATE_MUTANT_REPORT: report },
         stdio: "ignore",
         timeout: SPECS_MS_MAX,
         killSignal: "SIGKILL",
@@ -105,6 +107,13 @@ async function huntBySpecs(mutant: Mutant, suite: SpecSuite): Promise<Catch | un
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+/** A spec that starts `quorate` runs a bundle, which jest's transformer never sees. @returns The variable that names the mutated one. */
+async function bundleCommands(mutant: Mutant, directory: string): Promise<NodeJS.ProcessEnv> {
+  const script = resolve(ROOT, "tests/mutants/bundle-commands.mjs");
+  await promisify(execFile)(process.execPath, [script, directory], { env: environmentOf(mutant) });
+  return { QUORATE_PROGRAM: directory };
 }
 
 /** @throws {Error} No spec ran. */
@@ -135,6 +144,8 @@ function specsOf(suite: SpecSuite): string[] {
       return specs("tests/simulation", "simulation/client-policy/");
     case "backups":
       return specs("tests/simulation", "simulation/backups/");
+    case "kubernetes-undo":
+      return specs("tests/clients", "kubernetes/undo/");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {

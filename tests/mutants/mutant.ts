@@ -5,6 +5,8 @@ import { join } from "node:path";
  * The checks that may catch a mutant. "simulation" runs seeds of a whole cluster. The others are specs: of the Raft
  * core by its transcripts, by the rules of the paper, by random clusters of cores, or by the search of all states; scenes, healings,
  * lives, recoveries, clients or backups on simulated time; or the specs of one project. A path behind the slash selects some of its files.
+ * lives, recoveries or clients on simulated time; undos under a real Kubernetes; or the specs of one project.
+ * A path behind the slash selects some of its files.
  */
 export type Suite = "simulation" | SpecSuite;
 export type SpecSuite =
@@ -18,6 +20,7 @@ export type SpecSuite =
   | "recovery"
   | "client-policy"
   | "backups"
+  | "kubernetes-undo"
   | `unit:${string}`;
 
 /** A planted bug, as data. Production code doesn't know it. */
