@@ -66,7 +66,10 @@ describe("an undo", () => {
     });
     expect(await Promise.all(keys.map(valueOf))).toEqual(["old", fresh]);
 
+    expect(await undelete(...asOf, "--replace", "")).toMatchObject({ stdout: "", exitCode: 2 });
+    expect((await undelete(...asOf, "--replace", "/misspelt")).stderr).toContain("/misspelt has no effect");
     const { stderr } = await undelete(...asOf, "--replace", "/registry/persistentvolumeclaims/");
+    expect(stderr).toContain("Kubernetes will delete what belongs to the new objects");
     expect(await Promise.all(keys.map(valueOf))).toEqual(["old", old]);
     const back = /To take this undo back: .*quorate (.*)/.exec(stderr)![1]!;
     expect(await quorate(...back.split(" "))).toMatchObject({ exitCode: 0 });
@@ -91,15 +94,19 @@ describe("an undo", () => {
   });
 
   it("overwrites only what is certain if the backups end before the time, unless its plan was seen", async () => {
-    for (const key of ["password", "mode"]) await put(`app/${key}`, "first");
+    for (const key of ["password", "mode", "token"]) await put(`app/${key}`, "first");
     await backUp(own, "early");
     await put("app/password", "second");
+    await remove("app/token");
     const time = await distinctTime();
     await client.compact({ revision: await put("app/mode", "wrong") });
     const asOf = ["--prefix", "app/", "--as-of", time, "--from", join(folder, "early")];
     expect(await undelete(...asOf, "--yes")).toMatchObject({
       exitCode: 1,
-      stdout: "overwrite app/mode\nskip-uncertain app/password\n",
+      stdout: "overwrite app/mode\nskip-uncertain app/password\ncreate app/token\n",
+      stderr: expect.stringMatching(
+        /1 key to create may have been changed or deleted .*app\/token/,
+      ) as string,
     });
     expect([await valueOf("app/mode"), await valueOf("app/password")]).toEqual(["first", "second"]);
     expect(await undelete(...asOf, "--yes", "--plan", planIn(await undelete(...asOf)))).toMatchObject({
@@ -123,6 +130,18 @@ describe("an undo", () => {
     const [stranger, ofStranger] = await started();
     await put("foreign", "value", ofStranger);
     await backUp(stranger, "foreign");
+    const asOf = ["--prefix", "", "--as-of", "2"];
+    const plan = await quorate(
+      "undelete",
+      "--data-dir",
+      stranger.planOf("m1").dataDir,
+      ...asOf,
+      "-w",
+      "json",
+    );
+    expect(await undelete(...asOf, "--yes", "--plan", JSON.parse(plan.stdout).plan)).toMatchObject({
+      stderr: expect.stringContaining("That plan was made for other keys") as string,
+    });
     const words = ["foreign", "--from", join(folder, "foreign"), "--cluster-of", stranger.name, "--yes"];
     const refused = await undelete(...words);
     expect([refused.exitCode, await valueOf("foreign")]).toEqual([1, "missing"]);

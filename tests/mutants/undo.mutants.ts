@@ -18,9 +18,9 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
     breaks: "a StatefulSet can't replace a claim that an undo brings back",
     file: WRITE_ORDER,
     // Owners still come first. Otherwise the order is that of creation, which begins with the namespace.
-    find: "return { transactions: [...plain, ...first, ...last],",
+    find: "const stages = [[...plain, ...upper], stageOf(waits), packed(opening, NESTED)];",
     replace: `const dueAt = (step) => Math.max(step.past.createRevision, ...owners.get(step).map((owner) => dueAt(owner) + 0.5));
-      return { transactions: packed(objects.toSorted((a, b) => dueAt(a) - dueAt(b)).map((step) => [step]), PLAIN),`,
+      const stages = [packed(objects.toSorted((a, b) => dueAt(a) - dueAt(b)).map((step) => [step]), PLAIN)];`,
     ...UNDO,
   },
   {

@@ -45,6 +45,17 @@ describe("chainTo", () => {
     expect([ids(found.chain), found.revision]).toEqual([ids(chain), revision]);
   });
 
+  it("takes an earlier state only on request if the revision of a time was compacted before the next backup", () => {
+    const marks = [{ time: minutes(6), revision: 155 }];
+    const late = manifestOf({ revision: 210, compactRevision: 160, createdAt: minutes(9), marks });
+    const [backups, time] = [[full, first, late], minutes(7)];
+    expect(() => chainTo(backups, { time })).toThrow("No backup has revision 155");
+    expect(chainTo(backups, { time, orEarlier: true })).toMatchObject({
+      ...{ revision: 150, time: minutes(5) },
+      next: { revision: 210 },
+    });
+  });
+
   it.each<[string, Parameters<typeof chainTo>[1], RegExp]>([
     [
       "was compacted before the first backup",

@@ -16,8 +16,11 @@ import { Timeline } from "./timeline";
 /** The revision or time to which a cluster will be restored. */
 export type RestoreTarget =
   | { readonly revision: number }
-  /** Milliseconds since 1970. The target is the last revision known to exist at that time. */
-  | { readonly time: number }
+  /**
+   * Milliseconds since 1970. The target is the last revision known to exist at that time. If that was compacted before the next backup,
+   * `orEarlier` takes the last one that can be restored.
+   */
+  | { readonly time: number; readonly orEarlier?: boolean }
   | "newest";
 
 /** The backups to restore in order, the full one first. */
@@ -69,7 +72,10 @@ export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): 
   if (target !== "newest" && "time" in target) {
     const moment = timelineIn(links).at(target.time);
     if (moment === undefined) throw new NoSuchBackupError(noneBefore(links, target.time));
-    return { ...nearestChain(links, moment.revision, target.time), ...moment };
+    const isLost = target.orEarlier === true && endsAround(links, moment.revision).length === 0;
+    const earlier = isLost ? links.findLast(({ backup }) => backup.revision < moment.revision) : undefined;
+    const { revision, createdAt: time } = earlier?.backup ?? { ...moment, createdAt: moment.time };
+    return { ...nearestChain(links, revision, target.time), time, next: moment.next };
   }
   const way = nearestChain(links, target === "newest" ? newest.revision : target.revision);
   return { ...way, time: timelineIn(links).writtenBy(way.revision) ?? way.createdAt, next: undefined };

@@ -129,7 +129,7 @@ function pointIn(contents: Contents, scope: History<Manifest>[], target: Restore
   }
   if ("time" in target) {
     const history = scope.find((one) => startOf(one) <= target.time) ?? scope.at(-1)!;
-    return pointAt(history, target.time);
+    return pointAt(history, target);
   }
   let refusal: NoSuchBackupError | undefined;
   for (const { backups } of scope) {
@@ -164,9 +164,12 @@ function startOf({ branch, made, lineage }: History<Manifest>): number {
 }
 
 /** Before its first mark, a history had the data of its fork, without the later writes of its source. */
-function pointAt({ made, source }: History<Manifest>, time: number): RestorePoint {
-  if (source === undefined || timelineOf(made).at(time) !== undefined) return chainTo(made, { time });
-  const point = pointAt(source.history, time);
+function pointAt(
+  { made, source }: History<Manifest>,
+  target: Extract<RestoreTarget, { time: number }>,
+): RestorePoint {
+  if (source === undefined || timelineOf(made).at(target.time) !== undefined) return chainTo(made, target);
+  const point = pointAt(source.history, target);
   if (point.revision <= source.revision) return point;
   return chainTo(source.history.backups, { revision: source.revision });
 }

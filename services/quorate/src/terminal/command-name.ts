@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { findProgram, searchedFolders } from "@quorate/programs";
+import { wordBytes } from "./word-bytes";
 
 export interface CommandPlace {
   readonly env: NodeJS.ProcessEnv;
@@ -31,5 +32,11 @@ export function flagOf(name: string): string {
 
 /** Returns a value as one word of a command that the user can paste into a shell. */
 export function shellWord(value: string): string {
-  return /^[\w./@:+,=-]+$/.test(value) ? value : `'${value.replaceAll("'", String.raw`'\''`)}'`;
+  if (/^[\w./@:+,=-]+$/.test(value)) return value;
+  if (!/[\p{Cc}\p{Cf}\p{Cs}]/u.test(value)) return `'${value.replaceAll("'", String.raw`'\''`)}'`;
+  // A terminal doesn't show such characters as they are.
+  const escaped = Buffer.from(wordBytes(value))
+    .toString("latin1")
+    .replaceAll(/[^ -&(-[\]-~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  return `$'${escaped}'`;
 }

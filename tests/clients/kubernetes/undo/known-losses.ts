@@ -18,7 +18,7 @@ export function hiddenOrphanKeys(past: Objects, live: Objects, encryption: Encry
  * The missing objects that running controllers may destroy in a namespace that exists. A controller has a watch for each kind, so it sees even
  * one transaction in parts, and in any order.
  */
-export function racedKeys(past: Objects, live: Objects): string[] {
+export function racedKeys(past: Objects, live: Objects, isWarnedOfChains: boolean): string[] {
   if (![...live.values()].some(({ kind }) => kind === "Namespace")) return [];
   const [pastByUid, liveByUid] = [byUid(past), byUid(live)];
   const missingOwnersOf = (object: ApiObject): ApiObject[] =>
@@ -41,7 +41,8 @@ export function racedKeys(past: Objects, live: Objects): string[] {
   return missingKeys(
     past,
     live,
-    (object) => isInChain(object) || isOfScaledOwner(object) || isOfMissingService(object),
+    (object) =>
+      (isWarnedOfChains && isInChain(object)) || isOfScaledOwner(object) || isOfMissingService(object),
   );
 }
 

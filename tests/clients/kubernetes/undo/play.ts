@@ -40,7 +40,7 @@ class Recovery {
     const isStopped = plan.hasWarning && scenario.heedsWarning;
     const excused = new Set([
       ...hiddenOrphanKeys(past.objects, live, scenario.encryption),
-      ...(isStopped ? [] : racedKeys(past.objects, live)),
+      ...(isStopped ? [] : racedKeys(past.objects, live, plan.warnsOfChains)),
     ]);
     const promised = new Map(plan.promised.map((key) => [key, past.objects.get(key)!]));
 

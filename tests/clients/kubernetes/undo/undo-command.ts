@@ -15,6 +15,8 @@ export interface Plan {
   readonly name: string;
   /** True if the command knows no safe order for the writes. */
   readonly hasWarning: boolean;
+  /** True if it warns that the garbage collector may delete a chain of owners. */
+  readonly warnsOfChains: boolean;
   /** The keys that it leaves alone because their objects were created anew. */
   readonly createdAnew: readonly string[];
   /** The keys that the plan creates or overwrites. */
@@ -82,6 +84,7 @@ export class UndoCommand {
     return {
       name: plan,
       hasWarning: stderr.includes("no safe order"),
+      warnsOfChains: stderr.includes("The garbage collector may delete"),
       createdAnew: keys.filter(({ action }) => action === "skip-anew").map(({ kv }) => keyText(kv.key)),
       promised: writes.map(({ kv }) => keyText(kv.key)),
       bytes: writes.reduce((sum, { kv }) => sum + Buffer.byteLength(kv.value, "base64"), 0),

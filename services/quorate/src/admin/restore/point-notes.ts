@@ -53,7 +53,11 @@ export function notesOn(
     notes.push(
       `No backup covers ${wanted}. The last known revision is ${revision} at ${timeText(time)}. Later writes are not restored.`,
     );
-  else if (next.revision > revision && chain[0]!.stream !== undefined && !isRestorable(own, revision + 1))
+  else if (
+    next.revision > revision &&
+    (isUndo || chain[0]!.stream !== undefined) &&
+    !isRestorable(own, revision + 1)
+  )
     notes.push(
       `The backups have a gap at ${wanted}, so this is the state of ${timeText(time)}. The next known state is revision ${next.revision}, of ${timeText(next.time)}.`,
     );

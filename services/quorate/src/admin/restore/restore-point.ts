@@ -61,7 +61,12 @@ export async function openRestorePoint(
   const { histories, problems } = contents;
   const isUndo = given.asOf !== undefined;
   const isNamed = typeof target === "object" && "backup" in target;
-  const wish = { target, history: given.history ?? (isNamed ? undefined : prefer(histories)?.id) };
+  // An undo treats a state from before its time as inexact, and overwrites nothing unseen.
+  const isTime = typeof target === "object" && "time" in target;
+  const wish = {
+    target: isTime ? { ...target, orEarlier: isUndo } : target,
+    history: given.history ?? (isNamed ? undefined : prefer(histories)?.id),
+  };
   for (const { error } of problems) process.stderr.write(textLine(error.message));
   const plan = explainedPlan(contents, wish, isUndo);
   if (!isNamed) {

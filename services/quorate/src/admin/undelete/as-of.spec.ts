@@ -11,7 +11,7 @@ describe("--as-of", () => {
     ["1.5 d", 129_600],
     ["-90s", 90],
   ])("takes the age %j", (text, seconds) =>
-    expect(momentOf(text, NOW)).toEqual({ time: NOW - seconds * 1000, isRelative: true }),
+    expect(momentOf(text, NOW)).toEqual({ time: NOW - seconds * 1000, age: seconds }),
   );
 
   it.each([

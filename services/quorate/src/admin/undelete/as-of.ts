@@ -4,8 +4,8 @@ import { countOf, timeOf } from "../restore/restore-flags";
 
 export type Moment =
   | { readonly revision: number }
-  /** `isRelative`: the same text means another time at each call. */
-  | { readonly time: number; readonly isRelative?: true };
+  /** With an `age` in seconds, the same text means another time at each call. */
+  | { readonly time: number; readonly age?: number };
 
 const UNITS: readonly (readonly [name: RegExp, seconds: number])[] = [
   [/^(?:s|secs?|seconds?)$/, 1],
@@ -25,7 +25,7 @@ export function momentOf(given: string, now = Date.now()): Moment {
   if (/^\d+$/.test(text)) return { revision: countOf("--as-of", text) };
   const seconds = durationOf(text.toLowerCase().replace(/^-| ago$/, ""));
   if (seconds !== undefined && seconds * 1000 < now)
-    return { time: Math.round(now - seconds * 1000), isRelative: true };
+    return { time: Math.round(now - seconds * 1000), age: seconds };
   const [, day, clock, hours, minutes = "00"] = INSTANT.exec(text) ?? [];
   const standard =
     day === undefined ? given : `${day}T${clock}${hours === undefined ? "Z" : `${hours}:${minutes}`}`;

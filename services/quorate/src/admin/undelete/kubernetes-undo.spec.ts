@@ -41,7 +41,9 @@ function volume(uid: string, persistentVolumeReclaimPolicy = "Retain"): UndoStep
 
 const nameOf = ({ past }: UndoStep): string => past.keyText.split("/").at(-1)!;
 const namesIn = (steps: readonly UndoStep[]): string[] =>
-  writeOrder(steps).transactions.map((transaction) => transaction.map(nameOf).join(" "));
+  writeOrder(steps)
+    .stages.flat()
+    .map((transaction) => transaction.map(nameOf).join(" "));
 const HALF = { bytes: 600_000 };
 const SECRET = { value: "k8s:enc:aescbc:v1:old:…" };
 
@@ -55,14 +57,16 @@ describe("the order of an undo", () => {
     expect(namesIn(steps)).toEqual(["web adopted", "shop"]);
   });
 
-  it("keeps the dependants of an owned object for the transaction of their missing namespace", () => {
+  it("lets the dependants of an owned object wait if their namespace is missing, and warns otherwise", () => {
     const steps = [
       step("deployments/shop/web", 3),
       step("replicasets/shop/web-1", 4, { owner: "Deployment/web" }),
       step("pods/shop/web-1-a", 5, { owner: "ReplicaSet/web-1" }),
     ];
-    expect(namesIn([step("namespaces/shop", 2), ...steps])).toEqual(["web web-1", "web-1-a shop"]);
+    expect(namesIn([step("namespaces/shop", 2), ...steps])).toEqual(["web web-1", "web-1-a", "shop"]);
     expect(namesIn(steps)).toEqual(["web web-1 web-1-a"]);
+    expect(writeOrder([step("namespaces/shop", 2), ...steps]).middleLinks).toEqual([]);
+    expect(writeOrder(steps).middleLinks).toEqual([steps[1]]);
   });
 
   it("keeps a StatefulSet with a claim that it got much later, also an encrypted one", () => {

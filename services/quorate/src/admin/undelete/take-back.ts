@@ -3,7 +3,7 @@ import { commandName, shellWord } from "../../terminal/command-name";
 /** They choose what an undo reads and writes, and would be wrong for its reversal. The password must not be shown. */
 const DROPPED_WITH_VALUE = /^--(?:as-of|plan|history|cluster-of|password)(?:=|$)/;
 /** Their values may hold credentials. */
-const WITH_URLS = /^--(?:nats-url|endpoints|from)(?:=|$)/;
+const WITH_URLS = /^--(?:nats-url|endpoints)(?:=|$)/;
 
 /**
  * Returns the command that takes an undo back: the same keys and the same connection, as of the revision before its first write.
@@ -18,7 +18,7 @@ export function takeBackCommand(words: readonly string[], revision: number): str
     if (DROPPED_WITH_VALUE.test(word)) at += word.includes("=") ? 0 : 1;
     else if (word.startsWith("--user=") || before === "--user") kept.push(word.split(":")[0]!);
     else if (WITH_URLS.test(word) || (WITH_URLS.test(before) && !before.includes("=")))
-      kept.push(word.replaceAll(/(?<=:\/\/)[^,]*@/g, ""));
+      kept.push(word.replaceAll(/(^--[a-z-]+=|^|,)(\w+:\/\/)?[^,]*@/g, "$1$2"));
     else if (word !== "--yes") kept.push(word);
   }
   const all = [...kept, "--as-of", `${revision}`, "--yes", ...words.slice(end)];

@@ -25,7 +25,7 @@ import { missingKeys } from "./missing-keys";
 import { checkResult } from "./result-check";
 import { undo, type UndoFlags } from "./undo";
 import { HISTORY_READ_MS, UNDO_LIMITS } from "./undo-plan";
-import { RISK_TEXTS } from "./undo-output";
+import { orderWarnings } from "./undo-output";
 import { isWrite, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
 import { writeOrder } from "./write-order";
@@ -103,7 +103,7 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
     const values = keys.map(({ previous }) => previous);
     const objects = objectSteps(values);
     const order = writeOrder(objects);
-    if (order.risk !== undefined) printWarning(RISK_TEXTS[order.risk]);
+    for (const warning of orderWarnings(order)) printWarning(warning);
     for (const warning of await conflictWarnings(objects, client)) printWarning(warning);
     const ordered = new Set(objects.map(({ past }) => past));
     const others = values.filter((one) => !ordered.has(one));

@@ -21,7 +21,7 @@ const ACTION_TEXTS: Readonly<Record<UndoAction, string>> = {
 /** A note names so many keys. `-w json` and `-w table` mark all of them. */
 const NAMED_MAX = 10;
 
-export const RISK_TEXTS: Readonly<Record<NonNullable<WriteOrder["risk"]>, string>> = {
+const RISK_TEXTS: Readonly<Record<NonNullable<WriteOrder["risk"]>, string>> = {
   encrypted:
     "There is no safe order for these writes: they need several transactions, and encrypted values hide their owners. " +
     "Kubernetes may delete or replace an object meanwhile. To rule that out, stop kube-controller-manager and your operators first",
@@ -30,8 +30,15 @@ export const RISK_TEXTS: Readonly<Record<NonNullable<WriteOrder["risk"]>, string
     "To rule that out, stop kube-controller-manager and your operators first",
 };
 
+export function orderWarnings({ risk, middleLinks }: WriteOrder): string[] {
+  const chain =
+    `The garbage collector may delete ${keysText(middleLinks.length)} again, with the dependants, if it remembers an owner as deleted: ${namesOf(middleLinks)}. ` +
+    "To rule that out, restart kube-controller-manager first";
+  return [...(risk === undefined ? [] : [RISK_TEXTS[risk]]), ...(middleLinks.length === 0 ? [] : [chain])];
+}
+
 export function summaryOf(
-  { pastRevision, steps, unchanged, newer, missesDeletions }: UndoPlan,
+  { pastRevision, isInexact, steps, unchanged, newer, missesDeletions }: UndoPlan,
   source: PastKeys["source"],
 ): string[] {
   const all = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
@@ -49,6 +56,9 @@ export function summaryOf(
         "--replace PREFIX overwrites them, but Kubernetes then deletes what belongs to the new ones, such as the volume of a claim.",
     ),
     ...note(anew, (keys) => `To be overwritten although they were created anew: ${keys} (${namesOf(anew)}).`),
+    ...(anew.some(({ object }) => object !== undefined)
+      ? ["Kubernetes will delete what belongs to the new objects, such as the volume of a claim."]
+      : []),
     ...note(
       all("orphan"),
       (keys) =>
@@ -64,6 +74,11 @@ export function summaryOf(
       uncertain,
       (keys) =>
         `That time is not known exactly, so ${keys} may have had a later value by then (${namesOf(uncertain)}). --yes alone doesn't overwrite them.`,
+    ),
+    ...note(
+      isInexact ? creates : [],
+      (keys) =>
+        `That time is not known exactly, so ${keys} to create may have been changed or deleted between revision ${pastRevision} and then (${namesOf(creates)}).`,
     ),
     ...note(
       all("leased"),

@@ -32,6 +32,8 @@ export interface UndoRequest {
 export interface UndoPlan {
   /** The revision to which the keys go back. */
   readonly pastRevision: number;
+  /** True if later revisions may also be from before the given time. */
+  readonly isInexact: boolean;
   /** No key that has changed after this revision is written. */
   readonly plannedAt: number;
   /** The revision before the first write of this undo, also of an attempt that was interrupted. */
@@ -98,6 +100,7 @@ export async function planUndo(past: PastKeys, request: UndoRequest, client: Cli
   );
   return {
     ...{ pastRevision, unchanged, newer, resumed },
+    isInexact: latest > pastRevision,
     revisionBefore: minOf([now, ...resumed.map(({ writtenAt }) => writtenAt! - 1)]),
     plannedAt: earlierPlanAt ?? now,
     steps: withoutOrphans(allowed, await currentValues(ownerKeysOf(allowed), client), pastRevision),

@@ -9,10 +9,10 @@ import { compare, operation, QuorateError, type KeyValue, type QuorateClient } f
 import { forEachConcurrently, withRetries } from "../../connection/retries";
 import { firstValueOf, withoutEndedLeases } from "./undo-plan";
 import { isAsBefore, isCreatedAnew, isWrite, type UndoStep } from "./undo-step";
-import { NESTING, opensNamespace, type WriteOrder } from "./write-order";
+import { NESTING, type WriteOrder } from "./write-order";
 
 const FLAT_KEYS_MAX = 128;
-/** Time for the controllers' caches to get the objects, before their namespace lets them create any, in milliseconds. */
+/** Time for the controllers' caches to get the objects of a stage, in milliseconds. */
 const CACHE_MS = 1000;
 
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
@@ -27,10 +27,12 @@ export async function carryOut(
   progress?: () => void,
 ): Promise<UndoStep[]> {
   const writer = new UndoWriter(order, client);
-  for (const steps of order.transactions) {
-    if (writer.done.length > 0 && steps.some(opensNamespace)) await pause(CACHE_MS);
-    await writer.write(steps);
-    progress?.();
+  for (const stage of order.stages) {
+    if (writer.done.length > 0) await pause(CACHE_MS);
+    for (const steps of stage) {
+      await writer.write(steps);
+      progress?.();
+    }
   }
   return writer.done;
 }

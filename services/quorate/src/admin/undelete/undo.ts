@@ -1,6 +1,6 @@
 /** `quorate undelete --as-of`: puts keys back as they were at a time or a revision. */
 import { targetAddressOf } from "@quorate/backup-agent";
-import { crc32, textOf, utf8 } from "@quorate/base";
+import { textOf } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
 import type { OutputFlags } from "../../connection/cluster-command";
@@ -8,18 +8,20 @@ import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLine, type OutputFormat } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { givenWords } from "../../terminal/word-bytes";
 import { BrokerConnection } from "../backup/broker-connection";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
-import { momentOf, type Moment } from "./as-of";
+import { momentOf } from "./as-of";
 import { conflictWarnings } from "./conflicts";
 import { deletionWarning, isNamespaceName, KUBERNETES_PREFIX, placeInNamespace } from "./kubernetes-objects";
 import { namespaceNotes, type Namespace } from "./namespace-notes";
-import { pastKeys, type KeySelection, type PastKeys } from "./past-keys";
+import { currentHeader, pastKeys, type KeySelection, type PastKeys } from "./past-keys";
+import { pinnedMoment, planName, planNamed } from "./plan-name";
 import { checkResult } from "./result-check";
 import { takeBackCommand } from "./take-back";
 import { keysText } from "./undelete-writes";
-import { namesOf, renderPlan, RISK_TEXTS, summaryOf } from "./undo-output";
+import { namesOf, orderWarnings, renderPlan, summaryOf } from "./undo-output";
 import { planUndo, type UndoPlan } from "./undo-plan";
 import { isWrite, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
@@ -34,14 +36,6 @@ export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> 
   readonly yes?: boolean;
 }
 
-/**
- * A plan's name pins both its revisions, because the history forgets times as they age. A checksum of the keys and the time follows, and for
- * an age such as 10m the instant that it has meant.
- */
-const PLAN_NAME =
-  /^(?<source>history|backups)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<asked>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?:-unseen)?$/;
-/** Ends the name of a plan that leaves uncertain keys alone, so that it still does after an interruption. */
-const UNSEEN = "-unseen";
 /** A write that takes longer than so many milliseconds is mentioned, because its retries may take minutes. */
 const SLOW_WRITE_MS = 5000;
 
@@ -53,14 +47,17 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
   const namespace = namespaceOf(key, flags);
   const selection = namespace ? keysOf(namespace) : { range: keyRange(key!, flags) };
   const replaced = flags.replace ?? [];
-  const moment = pinned(momentOf(flags.asOf), flags.plan);
-  const asked = checksumOf(selection, namespace, moment, replaced);
-  const earlier = flags.plan === undefined ? undefined : planNamed(flags.plan, asked);
-  const isUnseen = flags.plan?.endsWith(UNSEEN) ?? flags.yes === true;
-  if ("time" in moment) process.stderr.write(textLine(`Going back to ${timeText(moment.time)}.`));
+  if (replaced.includes(""))
+    throw usageError("--replace needs a prefix of keys, such as /registry/configmaps/shop/.");
+  const moment = pinnedMoment(momentOf(flags.asOf), flags.plan);
   await withClient(flags, async (client, { cluster }) => {
+    const { clusterId } = await currentHeader(selection, client);
+    const asked = { range: selection.range, namespace: namespace?.name, moment, replaced, clusterId };
+    const earlier = flags.plan === undefined ? undefined : planNamed(flags.plan, asked);
+    const isUnseen = earlier?.isUnseen ?? flags.yes === true;
+    if ("time" in moment) process.stderr.write(textLine(`Going back to ${timeText(moment.time)}.`));
     const request = {
-      moment: earlier?.source === "history" && !isUnseen ? { revision: earlier.past } : moment,
+      moment: earlier?.source === "history" && !isUnseen ? { revision: earlier.pastRevision } : moment,
       selection,
       hasBackups: flags.from !== undefined,
       needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
@@ -72,37 +69,19 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       isUnseen,
     };
     const plan = await planUndo(past, wish, client).catch(explainCompaction);
-    if (earlier !== undefined && plan.pastRevision !== earlier.past)
+    if (earlier !== undefined && plan.pastRevision !== earlier.pastRevision)
       throw new CommandError(
-        `--as-of doesn't lead to revision ${earlier.past} of that plan. Nothing was changed. Leave --plan out.`,
+        `--as-of doesn't lead to revision ${earlier.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
       );
-    const instant = "time" in moment && moment.isRelative ? `-${moment.time}` : "";
-    const unseen = plan.steps.some(({ action }) => action === "uncertain") ? UNSEEN : "";
-    const name = `${past.source}-${plan.pastRevision}-${plan.plannedAt}-${asked}${instant}${unseen}`;
+    const name = planName(
+      { ...plan, source: past.source, isUnseen: plan.steps.some(({ action }) => action === "uncertain") },
+      asked,
+    );
     const order = writeOrder(plan.steps);
     await show(plan, past, { name, format, namespace, flags }, client);
-    if (order.risk !== undefined) printWarning(RISK_TEXTS[order.risk]);
+    for (const warning of orderWarnings(order)) printWarning(warning);
     if (flags.yes === true) await carryOutAndCheck(plan, order, name, client);
   });
-}
-
-/** An age means the same instant as when the plan was shown. */
-function pinned(moment: Moment, plan = ""): Moment {
-  const time = PLAN_NAME.exec(plan)?.groups?.["time"];
-  return "time" in moment && moment.isRelative && time !== undefined
-    ? { ...moment, time: Number(time) }
-    : moment;
-}
-
-function checksumOf(
-  { range: { start, end } }: KeySelection,
-  namespace: Namespace | undefined,
-  moment: Moment,
-  replaced: readonly string[],
-): string {
-  const point = "time" in moment ? { time: moment.time } : moment;
-  const asked = JSON.stringify([[...start], end && [...end], namespace?.name, point, ...replaced]);
-  return (crc32(utf8(asked)) & 0xffff).toString(16).padStart(4, "0");
 }
 
 /** @throws {CommandError} Some keys are not as they were. */
@@ -114,8 +93,7 @@ async function carryOutAndCheck(
 ): Promise<void> {
   const { steps, revisionBefore } = plan;
   const say = (line: string): void => void process.stderr.write(textLine(line));
-  if (steps.some(isWrite))
-    say(`To take this undo back: ${takeBackCommand(process.argv.slice(2), revisionBefore)}`);
+  if (steps.some(isWrite)) say(`To take this undo back: ${takeBackCommand(givenWords(), revisionBefore)}`);
   if (steps.some(({ action }) => action === "create"))
     say(
       `That leaves the keys which it creates. Delete those with ${steps.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
@@ -151,10 +129,12 @@ async function write(order: WriteOrder, name: string, client: QuorateClient): Pr
   try {
     return await carryOut(order, client, () => slow.refresh());
   } catch (error) {
-    if (error instanceof QuorateError)
+    if (error instanceof QuorateError) {
+      const how = error.code === "PERMISSION_DENIED" ? "as a user who may write them, and with" : "with";
       process.stderr.write(
-        textLine(`Some keys may be back already. To finish, repeat the command with: --plan ${name}`),
+        textLine(`Some keys may be back already. To finish, repeat the command ${how}: --plan ${name}`),
       );
+    }
     throw error;
   } finally {
     clearTimeout(slow);
@@ -177,32 +157,16 @@ function keysOf(namespace: Namespace): KeySelection {
   };
 }
 
-function planNamed(
-  name: string,
-  checksum: string,
-): {
-  readonly source: string;
-  readonly past: number;
-  readonly plannedAt: number;
-} {
-  const { source, past, plannedAt, asked } = PLAN_NAME.exec(name)?.groups ?? {};
-  if (source === undefined)
-    throw usageError(`"${name}" is not the name of a plan. Run the command without --plan to get one.`);
-  if (asked !== checksum)
-    throw usageError(
-      "That plan was made for other keys, or for another --as-of. Nothing was changed. Give the same again, or leave --plan out.",
-    );
-  return { source, past: Number(past), plannedAt: Number(plannedAt) };
-}
-
 /** Without `--from`, the running agent tells where the backups are. */
 async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: string): Promise<BackupChoice> {
   const { history, encryptionKeyFile } = flags;
   const clusterOf = flags.clusterOf ?? (flags.from === undefined ? cluster : undefined);
-  const from = flags.from ?? (await agentTarget(flags));
+  // A client address tells no name, and leads to no agent. A broker on this machine may be another cluster's.
+  const from = flags.from ?? (cluster === undefined ? undefined : await agentTarget(flags));
+  const reach = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
   if (from === undefined)
     throw new CommandError(
-      `${why}, and no backup agent answers this command. Give a member's --data-dir to reach one, or name the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`,
+      `${why}, and no backup agent answers this command. ${reach} the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`,
     );
   process.stderr.write(textLine(`Reading the backups in ${from} ...`));
   return {
@@ -257,6 +221,9 @@ async function show(
     ...summaryOf(plan, source),
     ...(namespace ? await namespaceNotes(namespace, steps, client) : []),
   ];
+  for (const start of flags.replace ?? [])
+    if (!steps.some(({ past }) => past.keyText.startsWith(start)))
+      lines.push(`--replace ${start} has no effect: no key of the plan begins with it.`);
   if (steps.length + unchanged === 0)
     lines.push(
       namespace

@@ -7,7 +7,7 @@
  *
  * One transaction is not enough for a chain of three, such as a custom resource, its StatefulSet and a claim. The garbage collector has a watch
  * for each kind, and remembers the UIDs of deleted owners. If it sees the claim first, it looks the StatefulSet up, finds that one's owner among
- * the deleted, and deletes it. So where the namespace is missing, the lower links wait for its key, which follows the others after a pause.
+ * the deleted, and deletes it. So where the namespace is missing, the lower links follow after a pause. Where it exists, no order helps.
  *
  * An encrypted object doesn't tell its owners. Its name finds the usual ones. For the others only revisions are left: an owner is mostly older
  * than what it owns, and was always created before its dependant was last changed.
@@ -17,13 +17,18 @@ import { isPassive, keysOfNamesakes, keysOfOwner, ownersOf } from "./kubernetes-
 import { metaOf } from "./kubernetes-values";
 import { isWrite, type UndoStep } from "./undo-step";
 
+/** Owners come first. So it may be split anywhere if the cluster allows less. */
+type Transaction = readonly UndoStep[];
+
 export interface WriteOrder {
-  /** In a transaction, owners come first. So it may be split anywhere if the cluster allows less. */
-  readonly transactions: readonly (readonly UndoStep[])[];
+  /** The controllers must have seen one stage before the next begins. */
+  readonly stages: readonly (readonly Transaction[])[];
   /** For each object, the others without which it must not be written. */
   readonly owners: ReadonlyMap<UndoStep, readonly UndoStep[]>;
   /** Why a controller may still see half an undo; `undefined` if none can. */
   readonly risk: "encrypted" | "too-large" | undefined;
+  /** The objects in an existing namespace that come back with a dependant, and that have or may have an owner which does too. */
+  readonly middleLinks: readonly UndoStep[];
 }
 
 interface Limit {
@@ -56,22 +61,33 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const opening = ordered.filter((members) => members.some(opensNamespace));
   const inner = ordered.filter((members) => !opening.includes(members));
   const closed = new Set(objects.filter(opensNamespace).map(({ object }) => object!.name));
-  const waits = (step: UndoStep): boolean =>
-    closed.has(step.object!.namespace ?? "") &&
-    owners.get(step)!.some((owner) => owners.get(owner)!.length > 0);
-  const upper = inner.map((members) => members.filter((step) => !waits(step)));
-  const lower = inner.map((members) => members.filter(waits)).filter((members) => members.length > 0);
-  const [first, last] = [packed(upper, NESTED), packed([...lower, ...opening], NESTED)];
+  const isClosed = ({ object }: UndoStep): boolean => closed.has(object!.namespace ?? "");
+  const mayBeOwned = (step: UndoStep): boolean =>
+    step.action === "create" &&
+    (unreadable.has(step) || owners.get(step)!.some(({ action }) => action === "create"));
+  const middleLinksOf = (step: UndoStep): UndoStep[] =>
+    (unreadable.has(step) ? relatives : owners).get(step)!.filter(mayBeOwned);
+  const waits = (step: UndoStep): boolean => isClosed(step) && middleLinksOf(step).length > 0;
+  const stageOf = (has: (step: UndoStep) => boolean): UndoStep[][] =>
+    packed(
+      inner.map((members) => members.filter(has)).filter((members) => members.length > 0),
+      NESTED,
+    );
+  const upper = stageOf((step) => !waits(step));
   const isSplit = (members: readonly UndoStep[]): boolean =>
-    packed([members], NESTED).length > 1 &&
-    members.some(({ object }) => !closed.has(object!.namespace ?? ""));
-  const isUnknown = first.length > 1 && inner.flat().some((step) => unreadable.has(step));
-  const risk = isUnknown ? "encrypted" : ordered.some(isSplit) ? "too-large" : undefined;
-  return { transactions: [...plain, ...first, ...last], owners, risk };
+    packed([members], NESTED).length > 1 && !members.every(isClosed);
+  const isUnknown = upper.length > 1 && inner.flat().some((step) => unreadable.has(step));
+  const stages = [[...plain, ...upper], stageOf(waits), packed(opening, NESTED)];
+  return {
+    stages: stages.filter((stage) => stage.length > 0),
+    owners,
+    risk: isUnknown ? "encrypted" : ordered.some(isSplit) ? "too-large" : undefined,
+    middleLinks: [...new Set(objects.filter((step) => !isClosed(step)).flatMap(middleLinksOf))],
+  };
 }
 
 /** True for the step after which controllers can create objects in a namespace again. */
-export function opensNamespace({ action, object }: UndoStep): boolean {
+function opensNamespace({ action, object }: UndoStep): boolean {
   return action === "create" && object?.resource === "namespaces" && object.group === undefined;
 }
 

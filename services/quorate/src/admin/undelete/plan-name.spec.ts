@@ -1,0 +1,32 @@
+import { prefix } from "@quorate/client";
+import { momentOf } from "./as-of";
+import { pinnedMoment, planName, planNamed } from "./plan-name";
+
+const NOW = Date.UTC(2026, 0, 31, 13);
+const facts = { source: "history", pastRevision: 5, plannedAt: 9, isUnseen: true } as const;
+const request = {
+  ...{ range: prefix("config/"), namespace: undefined, moment: momentOf("10m", NOW) },
+  ...{ replaced: [], clusterId: 1n },
+};
+const name = planName(facts, request);
+
+describe("the name of a plan", () => {
+  it("tells its revisions when the same age is given later", () => {
+    const moment = pinnedMoment(momentOf("10 minutes ago", NOW + 5000), name);
+    expect([moment, planNamed(name, { ...request, moment })]).toEqual([request.moment, facts]);
+  });
+
+  it.each([
+    ["cluster", { clusterId: 2n }],
+    ["age", { moment: pinnedMoment(momentOf("5h", NOW), name) }],
+    ["prefix", { range: prefix("other/") }],
+    ["--replace", { replaced: ["config/a"] }],
+  ])("is refused with another %s", (_, change) =>
+    expect(() => planNamed(name, { ...request, ...change })).toThrow("That plan was made for other keys"),
+  );
+
+  it("is accepted as 0.3.0 has printed it", () => {
+    const moment = momentOf("2026-01-31T12:00:00Z", NOW);
+    expect(planNamed("history-5-9-a079", { ...request, moment })).toEqual({ ...facts, isUnseen: false });
+  });
+});
