@@ -93,6 +93,17 @@ describe("an undo", () => {
     });
   });
 
+  it("brings an encrypted object back whose owner an earlier undo has brought back", async () => {
+    const [owner, pod] = ["/registry/statefulsets/half/db", "/registry/pods/half/db-0"];
+    await put(owner, "k8s:enc:owner");
+    const revision = await put(pod, "k8s:enc:pod");
+    for (const key of [owner, pod]) await remove(key);
+    await put(owner, "k8s:enc:owner");
+    expect((await undelete("--kubernetes-namespace", "half", "--as-of", `${revision}`)).stdout).toBe(
+      `create ${pod}\n`,
+    );
+  });
+
   it("overwrites only what is certain if the backups end before the time, unless its plan was seen", async () => {
     for (const key of ["password", "mode", "token"]) await put(`app/${key}`, "first");
     await backUp(own, "early");

@@ -21,11 +21,15 @@ export function ownerKeysOf(steps: readonly UndoStep[]): string[] {
   return [...new Set(candidates.filter((keys) => !keys.some((key) => known.has(key))).flat())];
 }
 
-/** @param live The current values of {@link ownerKeysOf}, as far as they could be read. */
+/**
+ * @param live The current values of {@link ownerKeysOf}, as far as they could be read.
+ * @param restored The keys whose old objects an earlier undo has brought back. Their revisions look like those of new ones.
+ */
 export function withoutOrphans(
   steps: readonly UndoStep[],
   live: ReadonlyMap<string, KeyValue | undefined>,
   pastRevision: number,
+  restored: ReadonlySet<string> = new Set(),
 ): UndoStep[] {
   const objects = steps.filter(({ object }) => object !== undefined);
   const uidOf = ({ past }: UndoStep): string | undefined => metaOf(past.value)?.uid;
@@ -35,7 +39,8 @@ export function withoutOrphans(
   // A step that is left alone stands for the old object only if that still exists.
   const isGone = (step: UndoStep): boolean =>
     (!isWrite(step) || orphans.has(step)) && (step.modRevision === 0 || step.isAnew === true);
-  const isNew = (found: KeyValue | undefined): boolean => (found?.createRevision ?? 0) > pastRevision;
+  const isNew = (found: KeyValue | undefined): boolean =>
+    found !== undefined && found.createRevision > pastRevision && !restored.has(found.keyText);
 
   /** `undefined` if it is unknown. */
   const exists = (object: ObjectKey, owner: OwnerReference): boolean | undefined => {

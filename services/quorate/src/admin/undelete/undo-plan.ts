@@ -62,6 +62,7 @@ export async function planUndo(past: PastKeys, request: UndoRequest, client: Cli
   const steps: UndoStep[] = [];
   let [pastRevision, latest, now, unchanged, existing, bytes] = [0, 0, 0, 0, 0, 0];
   const resumed: UndoStep[] = [];
+  const restored = new Set<string>();
   let deletedLater: ReadonlySet<string> | undefined;
   for await (const page of past.pages) {
     // Only now, because the first page of a backup may take so long that this revision would be compacted.
@@ -82,8 +83,10 @@ export async function planUndo(past: PastKeys, request: UndoRequest, client: Cli
     )) {
       if (current !== undefined) existing += 1;
       if (step?.writtenAt !== undefined) resumed.push(step);
-      if (step === undefined || step.writtenAt !== undefined) unchanged += 1;
-      else {
+      if (step === undefined || step.writtenAt !== undefined) {
+        unchanged += 1;
+        if (current!.createRevision > pastRevision) restored.add(current!.keyText);
+      } else {
         steps.push(step);
         bytes += step.past.value.length;
       }
@@ -103,7 +106,7 @@ export async function planUndo(past: PastKeys, request: UndoRequest, client: Cli
     isInexact: latest > pastRevision,
     revisionBefore: minOf([now, ...resumed.map(({ writtenAt }) => writtenAt! - 1)]),
     plannedAt: earlierPlanAt ?? now,
-    steps: withoutOrphans(allowed, await currentValues(ownerKeysOf(allowed), client), pastRevision),
+    steps: withoutOrphans(allowed, await currentValues(ownerKeysOf(allowed), client), pastRevision, restored),
     missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
   };
 }
