@@ -32,6 +32,7 @@ export { BrokerAccessError, BrokerRefusedError, BrokerUnreachableError } from "@
 export { ClusterNameError } from "@quorate/protocol";
 export { KeyConflictError, QuorateError, type Outcome, type QuorateErrorCode } from "./errors";
 export type { TimeToLiveOptions } from "./kv/expiring-leases";
+export { GuardError, type GuardOptions } from "./kv/guard";
 export type { DeletedKey, DeletedKeys } from "./history/deleted-keys";
 export type { HistoryOptions, KeyHistory, KeyVersion } from "./history/key-history";
 export {
@@ -75,16 +76,15 @@ export {
 } from "./quorate-client";
 export { DeadJob } from "./queue/dead-job";
 export { FoundJob, type JobState } from "./queue/found-job";
-export { Job, StoredJob } from "./queue/job";
+export { UnknownAddError, type AddResult, type JobOptions } from "./queue/add-jobs";
+export { Job, StoredJob, type TypedJob } from "./queue/job";
 export {
   Queue,
-  UnknownAddError,
-  type AddResult,
-  type JobOptions,
   type Payload,
   type QueueCounts,
   type QueueOptions,
   type QueueTransaction,
+  type TypedQueue,
 } from "./queue/queue";
 export type { WorkOptions } from "./queue/work";
 export { Claim, ClaimLostError } from "./recipes/claim";
@@ -132,7 +132,7 @@ export {
 } from "./values/results";
 export { Session } from "./session/session";
 export type { TransactOptions } from "./transact/transact";
-export type { Transaction } from "./transact/transaction-scope";
+export type { Transaction, TransactionPutOptions } from "./transact/transaction-scope";
 export {
   compare,
   operation,

@@ -17,14 +17,15 @@ import {
 import { ClusterAuth } from "./admin/cluster-auth";
 import { described, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
-import type { Schema } from "./bucket/schema";
+import { isSchema, type Schema } from "./bucket/schema";
 import { ClientSpans } from "./calls/client-spans";
 import { CallSender, type Call, type CallSenderOptions } from "./calls/call-sender";
 import type { ClientTransport } from "./calls/client-transport";
 import { healthCheckOf } from "./calls/health-check";
 import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
-import { writeIf, type ConditionalWrite } from "./kv/conditional-write";
+import { deleteIf, putIf, type WriteConditions } from "./kv/conditional-write";
+import { absoluteGuard, type GuardOptions } from "./kv/guard";
 import {
   withName,
   type BrokerOptions,
@@ -49,10 +50,10 @@ import type { RequestLogin } from "./calls/login-session";
 import { checkCredentialsSource, type CredentialsSource, Login } from "./login/login";
 import { ClusterMembership } from "./admin/cluster-membership";
 import { KeySpace } from "./kv/key-space";
-import { checkOptions } from "./calls/options";
+import { checkOptions, refuseGuard } from "./calls/options";
 import type { CallOptions } from "./calls/pending-call";
 import { LooseEnds } from "./queue/loose-ends";
-import { Queue, type QueueOptions } from "./queue/queue";
+import { Queue, type QueueOptions, type TypedQueue } from "./queue/queue";
 import { wallClockOf } from "./queue/wall-clock";
 import { WorkerLease } from "./queue/worker-lease";
 import { Election } from "./recipes/election";
@@ -344,9 +345,11 @@ export class QuorateClient implements AsyncDisposable {
   async put(
     key: Bytes,
     value: Bytes,
-    options: PutOptions & TimeToLiveOptions & CallOptions = {},
+    options: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions = {},
   ): Promise<PutResult> {
-    checkOptions("put", options);
+    const known = checkOptions("put", options);
+    if (known.guard !== undefined || known.keepTtl === true)
+      return this.#putIf({ key, verb: "put" }, value, known);
     const request = putRequest(key, value, options);
     const { ttlSeconds, ...others } = options;
     if (ttlSeconds !== undefined) {
@@ -366,7 +369,11 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @throws {KeyConflictError} ALREADY_EXISTS
    */
-  async create(key: Bytes, value: Bytes, options: CreateOptions & CallOptions = {}): Promise<PutResult> {
+  async create(
+    key: Bytes,
+    value: Bytes,
+    options: CreateOptions & GuardOptions & CallOptions = {},
+  ): Promise<PutResult> {
     return this.#putIf({ key, revision: 0, verb: "create" }, value, checkOptions("create", options));
   }
 
@@ -380,9 +387,14 @@ export class QuorateClient implements AsyncDisposable {
     key: Bytes,
     value: Bytes,
     revision: number,
-    options: CreateOptions & CallOptions = {},
+    options: CreateOptions & GuardOptions & CallOptions = {},
   ): Promise<PutResult> {
-    return this.#putIf({ key, revision, verb: "update" }, value, checkOptions("update", options));
+    const known = checkOptions("update", options);
+    return this.#putIf(
+      { key, revision: givenWholeNumber("revision", revision), verb: "update" },
+      value,
+      known,
+    );
   }
 
   /** Reads one key. Returns `undefined` if it doesn't exist (at the requested revision). */
@@ -434,12 +446,13 @@ export class QuorateClient implements AsyncDisposable {
     options: DeleteOptions & {
       readonly revision?: number | undefined;
       readonly modRevision?: number | undefined;
-    } & CallOptions = {},
+    } & GuardOptions &
+      CallOptions = {},
   ): Promise<DeleteResult> {
     const known = checkOptions("delete", options);
     const { modRevision, ...others } = known;
     if (!("revision" in known || "modRevision" in known)) return this.deleteRange(exactly(key), others);
-    const { revision = modRevision, previous = false, ...callOptions } = others;
+    const { revision = modRevision, previous = false, guard, ...callOptions } = others;
     if (revision !== (modRevision ?? revision))
       throw invalidArgument("Give either revision or modRevision, which mean the same");
     if (revision === undefined)
@@ -448,7 +461,8 @@ export class QuorateClient implements AsyncDisposable {
       );
     const expected = givenWholeNumber("revision", revision);
     const write = operation.delete(key, { previous });
-    return writeIf({ key, revision: expected, write, verb: "delete" }, "delete", callOptions, this);
+    const wanted = { key, revision: expected, guard: absoluteGuard(guard, this.#keys), write };
+    return deleteIf({ ...wanted, verb: "delete" }, callOptions, this);
   }
 
   /**
@@ -457,9 +471,14 @@ export class QuorateClient implements AsyncDisposable {
    */
   async deleteRange(
     range: Bytes | KeyRange,
-    options: DeleteOptions & CallOptions = {},
+    options: DeleteOptions & GuardOptions & CallOptions = {},
   ): Promise<DeleteResult> {
-    checkOptions("deleteRange", options);
+    const { guard, previous, ...callOptions } = checkOptions("deleteRange", options);
+    if (guard !== undefined) {
+      const write = operation.deleteRange(range, { previous });
+      const wanted = { key: rangeOf(range).start, guard: absoluteGuard(guard, this.#keys), write };
+      return deleteIf({ ...wanted, verb: "delete" }, callOptions, this);
+    }
     const request = etcdserverpb.DeleteRangeRequest.encode(
       this.#keys.request(deleteRangeRequest(range, options)),
     ).finish();
@@ -617,25 +636,31 @@ export class QuorateClient implements AsyncDisposable {
    * may start with the name and a slash.
    */
   mutex(name: Bytes, options: RecipeOptions = {}): Mutex {
-    return new Mutex(name, options, { client: this, clock: this.#clock });
+    return new Mutex(name, options, { client: this, clock: this.#clock, keySpace: this.#keys });
   }
 
   /** Returns an election, which has one leader at a time. Its name has the same rules as that of a mutex. */
   election(name: Bytes, options: RecipeOptions = {}): Election {
-    return new Election(name, options, { client: this, clock: this.#clock });
+    return new Election(name, options, { client: this, clock: this.#clock, keySpace: this.#keys });
   }
 
   /**
    * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`, and
    * `await queue.work(handler)`. No other keys may start with the name and a slash. Keep the object: its jobs share a lease.
+   *
+   * @throws {QuorateError} INVALID_ARGUMENT: the keys of this name would be among those of another queue, as with `mails/delayed`.
    */
-  queue(name: string, options: QueueOptions = {}): Queue {
+  queue(name: string, options?: QueueOptions): Queue;
+  /** Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in `job.data`. */
+  queue<S extends Schema>(name: string, schema: S, options?: QueueOptions): TypedQueue<S>;
+  queue(name: string, second: Schema | QueueOptions = {}, third: QueueOptions = {}): Queue {
+    const [schema, options] = isSchema(second) ? [second, third] : [undefined, second];
     return new Queue(name, options, {
       ...this.#transactDependencies(),
+      schema,
       workerClient: this.#withMargin(),
       closingClient: this.#withMargin(true),
       wallClock: wallClockOf(this.#dependencies.clock),
-      expiring: this.#shared.expiring,
       spans: this.#shared.spans,
       scheduler: this.#scheduler,
       opened: (opened) => this.#opened(opened),
@@ -733,7 +758,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, or the schema can't check values.
    */
   bucket<S extends Schema>(prefix: string, schema: S): Bucket<S> {
-    return new Bucket(prefix, schema, this.namespace(prefix));
+    return new Bucket(prefix, schema, this.namespace(prefix), this.#keys);
   }
 
   /**
@@ -811,7 +836,10 @@ export class QuorateClient implements AsyncDisposable {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    if (this.#root === this) this.#shared.policy.open();
+    if (this.#root === this) {
+      this.#shared.policy.open();
+      this.#shared.markers.close();
+    }
     // At once, so that no handler fails because of the closed client while its job is still held.
     for (const open of [...this.#open]) if (open instanceof WorkerLease) open.end(clientClosed());
     for (const open of [...this.#open]) await open[Symbol.asyncDispose]();
@@ -824,10 +852,16 @@ export class QuorateClient implements AsyncDisposable {
     return this.close();
   }
 
-  #transactDependencies(): TransactDependencies & { readonly client: QuorateClient } {
+  #transactDependencies(): TransactDependencies & {
+    readonly client: QuorateClient;
+    readonly keySpace: KeySpace;
+    readonly expiring: ExpiringLeases;
+  } {
     return {
       client: this,
       keys: this.#keys,
+      keySpace: this.#keys,
+      expiring: this.#shared.expiring,
       markers: this.#shared.markers,
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       turns: this.#shared.turns,
@@ -887,24 +921,17 @@ export class QuorateClient implements AsyncDisposable {
     return repeat(() => this.revokeLease(id), { clock: this.#clock, forMs: this.#timeoutMs });
   }
 
-  async #putIf(
-    { key, revision, verb }: Omit<ConditionalWrite, "write">,
+  #putIf(
+    wanted: WriteConditions,
     value: Bytes,
-    options: CreateOptions & CallOptions,
+    { guard, ...options }: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions,
   ): Promise<PutResult> {
-    const { ttlSeconds, lease, ...callOptions } = options;
-    const write = operation.put(key, value, lease === undefined ? {} : { lease });
-    const expected = givenWholeNumber("revision", revision);
-    if (ttlSeconds !== undefined) {
-      const [ownKey, ownValue] = [copyIfBytes(key), copyIfBytes(value)];
-      return this.#shared.expiring.write({ ...options, ttlSeconds }, (leased) =>
-        this.#putIf({ key: ownKey, revision, verb }, ownValue, leased),
-      );
-    }
-    return writeIf({ key, revision: expected, write, verb }, "put", callOptions, this);
+    const dependencies = { client: this, expiring: this.#shared.expiring };
+    return putIf({ ...wanted, guard: absoluteGuard(guard, this.#keys) }, value, options, dependencies);
   }
 
   async #commit(plan: TransactionPlan, options: CallOptions): Promise<TransactionResult> {
+    if (typeof options === "object" && options !== null) refuseGuard("commit", options);
     checkOptions("this call", options);
     checkPlan(plan);
     const request = transactionRequest(this.#keys.plan(plan));
@@ -995,6 +1022,7 @@ export class QuorateClient implements AsyncDisposable {
         () => this.#withMargin(),
         this.#clock,
         () => login?.user,
+        (task) => spans.inBackground(task),
       ),
       turns: new KeyTurns(this.#scheduler),
       expiring: new ExpiringLeases((ttlSeconds) => this.grantLease(ttlSeconds), this.#clock, this.#timeoutMs),

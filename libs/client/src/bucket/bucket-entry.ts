@@ -24,7 +24,7 @@ export function entryOf<T>(keyValue: KeyValue, value: T): BucketEntry<T> {
 }
 
 /**
- * A value of a bucket doesn't fit the schema. The code is INVALID_ARGUMENT if it was to be written, and FAILED_PRECONDITION if
+ * A value of a bucket, or the payload of a job, doesn't fit the schema. The code is INVALID_ARGUMENT if it was to be written, and FAILED_PRECONDITION if
  * it was read.
  */
 export class InvalidValueError extends QuorateError {

@@ -1,12 +1,14 @@
-import { checkNoOptions } from "../calls/options";
+import { checkNoOptions, checkOptions } from "../calls/options";
 import { invalidArgument } from "../errors";
 import { everyKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
+import { absoluteGuard, type GuardOptions } from "../kv/guard";
+import { KeySpace } from "../kv/key-space";
 import type { ListOptions } from "../kv/range-pages";
 import type { ReadOptions } from "../kv/requests";
 import type { DeleteResult, PutResult } from "../values/results";
-import { during, type Transaction } from "../transact/transaction-scope";
+import { during, type Transaction, type TransactionPutOptions } from "../transact/transaction-scope";
 import type { Watch, WatchOptions } from "../watch/watch";
 import { entryOf, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
 import { BucketWatch } from "./bucket-watch";
@@ -23,14 +25,16 @@ export interface BucketClient {
   watch(range: string | KeyRange, options?: WatchOptions): Watch;
 }
 
-export interface BucketPutOptions extends CallOptions {
+export interface BucketPutOptions extends GuardOptions, CallOptions {
   /** Seconds after which the key is deleted, unless it is put again. Default: it stays. */
   readonly ttlSeconds?: number | undefined;
+  /** A key that has a TTL or a lease keeps it. `ttlSeconds` or `lease` is then for a key without one. Default: false. */
+  readonly keepTtl?: boolean | undefined;
   /** The lease to attach the key to. */
   readonly lease?: bigint | undefined;
 }
 
-export interface BucketDeleteOptions extends CallOptions {
+export interface BucketDeleteOptions extends GuardOptions, CallOptions {
   /** Deletes the key only if its value has this revision. */
   readonly revision?: number | undefined;
 }
@@ -43,7 +47,7 @@ export interface InvalidValueOptions {
 /** A bucket's part of a transaction. */
 export interface BucketTransaction<S extends Schema> {
   get(key: string): Promise<OutputOf<S> | undefined>;
-  put(key: string, value: InputOf<S>): Promise<void>;
+  put(key: string, value: InputOf<S>, options?: TransactionPutOptions): Promise<void>;
   delete(key: string): void;
 }
 
@@ -56,13 +60,19 @@ export interface BucketTransaction<S extends Schema> {
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
   readonly #codec: ValueCodec<S>;
+  readonly #outer: KeySpace;
 
-  /** @param client Sees the keys without the prefix. */
+  /**
+   * @param client Sees the keys without the prefix.
+   * @param outer The namespace of the client that has made the bucket.
+   */
   constructor(
     private readonly prefix: string,
     schema: S,
     client: BucketClient,
+    outer: KeySpace = KeySpace.whole,
   ) {
+    this.#outer = outer;
     this.#client = client;
     if (typeof prefix !== "string") throw invalidArgument("The prefix of a bucket must be a string");
     checkSchema(schema);
@@ -79,12 +89,12 @@ export class Bucket<S extends Schema> {
   }
 
   async put(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    return this.#client.put(key, await this.#codec.encode(key, value), options);
+    return this.#client.put(key, await this.#codec.encode(key, value), this.#guarded(options));
   }
 
   /** Writes a key that doesn't exist yet. @throws {KeyConflictError} ALREADY_EXISTS */
   async create(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    return this.#client.create(key, await this.#codec.encode(key, value), options);
+    return this.#client.create(key, await this.#codec.encode(key, value), this.#guarded(options));
   }
 
   /** Writes a key whose value still has the given revision: that of an entry. @throws {KeyConflictError} ABORTED */
@@ -94,11 +104,11 @@ export class Bucket<S extends Schema> {
     revision: number,
     options: BucketPutOptions = {},
   ): Promise<PutResult> {
-    return this.#client.update(key, await this.#codec.encode(key, value), revision, options);
+    return this.#client.update(key, await this.#codec.encode(key, value), revision, this.#guarded(options));
   }
 
   delete(key: string, options: BucketDeleteOptions = {}): Promise<DeleteResult> {
-    return this.#client.delete(key, options);
+    return this.#client.delete(key, this.#guarded(options));
   }
 
   /** Reads all keys, one, or a range of them, at one revision: `for await (const job of jobs.list())`. */
@@ -139,14 +149,23 @@ export class Bucket<S extends Schema> {
       },
       put: (key, value, options?: unknown) =>
         during(tx, async () => {
-          checkNoOptions("bucket.put", options);
-          tx.put(this.prefix + key, await this.#codec.encode(key, value));
+          // Programs give this call to `map`, which adds an index.
+          const known =
+            typeof options === "object" && options !== null ? checkOptions("bucket.put", options) : {};
+          tx.put(this.prefix + key, await this.#codec.encode(key, value), known);
         }),
       delete: (key, options?: unknown) => {
         checkNoOptions("bucket.delete", options);
         tx.delete(this.prefix + key);
       },
     };
+  }
+
+  /** The key of a guard is not in the bucket. */
+  #guarded<Options extends GuardOptions>(options: Options): Options {
+    return options?.guard === undefined
+      ? options
+      : { ...options, guard: absoluteGuard(options.guard, this.#outer) };
   }
 
   async #entryOf(keyValue: KeyValue): Promise<BucketEntry<OutputOf<S>>> {

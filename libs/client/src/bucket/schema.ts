@@ -21,7 +21,7 @@ export interface ParseSchema<Output = unknown> {
   parse(value: unknown): Output;
 }
 
-/** Describes the values of a bucket. */
+/** Describes the values of a bucket, or the payloads of a queue. */
 export type Schema = StandardSchema | ParseSchema;
 
 /** What a schema takes: the type of the values that are written. */
@@ -36,11 +36,15 @@ export type OutputOf<S extends Schema> = S extends StandardSchema
 
 type ParsedBy<S extends Schema> = S extends ParseSchema<infer Output> ? Output : never;
 
+export function isSchema(value: unknown): value is Schema {
+  const { parse, "~standard": standard } = (value ?? {}) as Partial<ParseSchema & StandardSchema>;
+  return typeof parse === "function" || typeof standard?.validate === "function";
+}
+
 /** @throws {QuorateError} INVALID_ARGUMENT: it isn't a schema, so every value would be refused. */
 export function checkSchema(schema: Schema): void {
-  const { parse, "~standard": standard } = (schema ?? {}) as Partial<ParseSchema & StandardSchema>;
-  if (typeof parse === "function" || typeof standard?.validate === "function") return;
-  throw invalidArgument("A bucket needs a schema: an object with a parse function, or a Standard Schema");
+  if (!isSchema(schema))
+    throw invalidArgument("A bucket needs a schema: an object with a parse function, or a Standard Schema");
 }
 
 /** Checks a value. @throws An error that says what is wrong. */

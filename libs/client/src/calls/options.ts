@@ -16,6 +16,8 @@ const AMOUNT: Check = [
   (value) => Number.isSafeInteger(value) && (value as number) > 0,
 ];
 const ID: Check = ["a bigint, such as lease.id", (value) => typeof value === "bigint"];
+const isCondition = (value: unknown): boolean =>
+  (value as { readonly message?: { readonly key?: unknown } } | null | undefined)?.message?.key !== undefined;
 const FUNCTION: Check = ["a function", (value) => typeof value === "function"];
 
 function oneOf(...allowed: readonly string[]): Check {
@@ -34,6 +36,8 @@ const CHECKS = {
   lease: ID,
   id: ID,
   ttlSeconds: SECONDS,
+  keepTtl: BOOLEAN,
+  guard: ["a condition, such as lock.guard", isCondition],
   previous: BOOLEAN,
   ignoreValue: BOOLEAN,
   ignoreLease: BOOLEAN,
@@ -65,6 +69,7 @@ const CHECKS = {
   delayMs: ["a number of milliseconds", (value) => isNumber(value) && value !== Infinity],
   details: BOOLEAN,
   reuseId: BOOLEAN,
+  skipAhead: BOOLEAN,
   onDead: FUNCTION,
   onError: FUNCTION,
   since: NUMBER,
@@ -98,11 +103,11 @@ const OPTIONS = {
   get: [...RANGE, ...CALL],
   range: [...RANGE, ...CALL],
   list: ["revision", "keysOnly", "pageKeys", ...CALL],
-  put: [...PUT, "ttlSeconds", ...CALL],
-  create: ["lease", "ttlSeconds", ...CALL],
-  update: ["lease", "ttlSeconds", ...CALL],
-  delete: ["previous", "revision", "modRevision", ...CALL],
-  deleteRange: ["previous", ...CALL],
+  put: [...PUT, "ttlSeconds", "keepTtl", "guard", ...CALL],
+  create: ["lease", "ttlSeconds", "keepTtl", "guard", ...CALL],
+  update: ["lease", "ttlSeconds", "keepTtl", "guard", ...CALL],
+  delete: ["previous", "revision", "modRevision", "guard", ...CALL],
+  deleteRange: ["previous", "guard", ...CALL],
   compact: ["physical", ...CALL],
   members: ["serializable", ...CALL],
   watch: ["fromRevision", "previous", "without", "signal", "onInterrupted"],
@@ -114,17 +119,18 @@ const OPTIONS = {
   "operation.delete": ["previous"],
   mutex: ["ttlSeconds"],
   session: ["ttlSeconds", ...CALL],
-  transact: ["attemptsMax", ...CALL],
-  "tx.put": ["lease"],
+  transact: ["attemptsMax", "guard", ...CALL],
+  "tx.put": ["lease", "ttlSeconds", "keepTtl"],
+  "bucket.put": ["lease", "ttlSeconds", "keepTtl"],
   "tx.range": ["limit"],
   history: ["limit", "times", "timeoutMs", "signal"],
   deletedKeys: ["limit", "times", "timeoutMs", "signal"],
-  queue: ["ttlSeconds", "attemptsMax", "onDead"],
-  "queue.add": ["id", "reuseId", "delayMs", "details", "signal", "timeoutMs"],
+  queue: ["ttlSeconds", "attemptsMax", "onDead", "skipAhead"],
+  "queue.add": ["id", "reuseId", "delayMs", "details", "guard", "signal", "timeoutMs"],
   "queue.in.add": ["id", "reuseId", "delayMs", "details"],
-  "queue.reschedule": ["delayMs", "signal", "timeoutMs"],
+  "queue.reschedule": ["delayMs", "guard", "signal", "timeoutMs"],
   "job.release": ["delayMs"],
-  "queue.retry": ["signal", "timeoutMs"],
+  "queue.retry": ["guard", "signal", "timeoutMs"],
   "queue.take": ["signal", "timeoutMs"],
   "queue.work": ["concurrency", "timeoutMs", "retryDelayMs", "onError", "signal"],
   "queue.counts": CALL,
@@ -272,8 +278,16 @@ export function checkNoOptions(call: string, extra: unknown): void {
     );
 }
 
+/** For a call that is only a part of a write, or has conditions of its own. @throws {QuorateError} INVALID_ARGUMENT: it was given a guard. */
+export function refuseGuard(call: string, options: object): void {
+  if ("guard" in options && isCondition(options.guard))
+    throw invalidArgument(`${call} can't check a guard. Give it to transact, or to txn().if`);
+}
+
 /** Without its condition, a write would destroy what the caller has meant to protect. */
 function refuseConditions(call: string, options: object, names: readonly string[]): void {
+  if ((PLAIN_WRITES.has(call) || call === "queue.in.add") && !names.includes("guard"))
+    refuseGuard(call, options);
   if (!PLAIN_WRITES.has(call)) return;
   const unknown = Object.entries(options).filter(([name, value]) => value != null && !names.includes(name));
   const mayBeCondition = ([name, value]: [string, unknown]): boolean =>

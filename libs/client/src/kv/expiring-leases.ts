@@ -10,6 +10,8 @@ export interface TimeToLiveOptions {
    * lease, so `lease` must not be given.
    */
   readonly ttlSeconds?: number | undefined;
+  /** A key that has a TTL or a lease keeps it, and so expires when it would have. `ttlSeconds` or `lease` is then for a key without one. Default: false. */
+  readonly keepTtl?: boolean | undefined;
 }
 
 type WriteOptions = { readonly ttlSeconds: number; readonly lease?: bigint | undefined } & CallOptions;
@@ -58,7 +60,7 @@ export class ExpiringLeases {
     const { timeoutMs = this.timeoutMs, signal } = options;
     return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (ended) => {
       const attempt = async (): Promise<T> => {
-        const id = await untilAborted(this.#leaseFor(Math.ceil(ttlSeconds)), ended);
+        const id = await untilAborted(this.leaseFor(ttlSeconds), ended);
         return write({ ...options, signal: ended, timeoutMs, lease: id });
       };
       try {
@@ -66,13 +68,20 @@ export class ExpiringLeases {
       } catch (error) {
         if (!(error instanceof QuorateError && error.code === "NOT_FOUND")) throw error;
         // Somebody revoked the lease, or this process was frozen. The write was refused, so it is safe to repeat.
-        this.#current.delete(Math.ceil(ttlSeconds));
+        this.forget(ttlSeconds);
         return attempt();
       }
     });
   }
 
-  #leaseFor(ttlSeconds: number): Promise<bigint> {
+  /** Called when the cluster doesn't know the lease for this TTL. */
+  forget(ttlSeconds: number): void {
+    this.#current.delete(Math.ceil(ttlSeconds));
+  }
+
+  /** Returns a lease for one key that is written now. */
+  leaseFor(seconds: number): Promise<bigint> {
+    const ttlSeconds = Math.ceil(seconds);
     const current = this.#current.get(ttlSeconds);
     if (current !== undefined && this.clock.now() <= current.joinUntil && current.keys < LEASE_KEYS_MAX) {
       current.keys += 1;

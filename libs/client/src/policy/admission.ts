@@ -5,7 +5,7 @@
  * never get a turn. So a new transaction waits until earlier ones have ended.
  *
  * The function of a transaction may take any time, and may wait for another transaction. So places are taken back while their
- * holders leave the lanes unused.
+ * holders leave the lanes unused. That doesn't hold for the adds of a queue: they wait only for the cluster, and many share one call.
  */
 import type { Clock, Timer } from "@quorate/base";
 import { cancelled, QuorateError, timedOutUnsent } from "../errors";
@@ -17,12 +17,14 @@ export const PLACE = Symbol("place");
 export interface AdmissionRequest {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
+  /** True if the transaction runs no code of the application. Its place is never taken back. */
+  readonly keepsPlace?: boolean;
 }
 
 interface Waiter {
   readonly timeoutMs: number;
   readonly deadline: number;
-  readonly admit: (place: Disposable) => void;
+  readonly admit: () => void;
   readonly expire: () => void;
 }
 
@@ -35,6 +37,8 @@ export class Admission {
   readonly #waiters = new Set<Waiter>();
   /** When each was taken, oldest first. */
   readonly #places = new Map<Disposable, number>();
+  /** The places that are never taken back. */
+  readonly #kept = new Set<Disposable>();
   #timer: Timer | undefined;
   #isOpen = false;
 
@@ -49,8 +53,8 @@ export class Admission {
    *
    * @throws {QuorateError} The transaction has not begun: its time is over, its signal was aborted, or too many wait.
    */
-  enter({ timeoutMs, signal }: AdmissionRequest): Disposable | Promise<Disposable> {
-    if (this.#waiters.size === 0 && this.#hasRoom()) return this.#takePlace();
+  enter({ timeoutMs, signal, keepsPlace = false }: AdmissionRequest): Disposable | Promise<Disposable> {
+    if (this.#waiters.size === 0 && this.#hasRoom()) return this.#takePlace(keepsPlace);
     if (signal?.aborted === true) throw cancelled(signal);
     if (this.#waiters.size >= this.waitersMax) {
       const message = `too many calls at once: ${this.#waiters.size} transactions have not begun yet`;
@@ -68,7 +72,7 @@ export class Admission {
         reject(timedOutUnsent(`context deadline exceeded: ${BEHIND_OTHERS}`));
       };
       const timer = this.clock.setTimer(timeoutMs, expire);
-      const admit = (place: Disposable): void => (leave(), resolve(place));
+      const admit = (): void => (leave(), resolve(this.#takePlace(keepsPlace)));
       const waiter = { timeoutMs, deadline: this.clock.now() + timeoutMs, admit, expire };
       signal?.addEventListener("abort", abort, { once: true });
       this.#waiters.add(waiter);
@@ -79,7 +83,7 @@ export class Admission {
   /** Lets all transactions begin. The client is being closed, which they learn from their first call. */
   open(): void {
     this.#isOpen = true;
-    for (const waiter of this.#waiters) waiter.admit(this.#takePlace());
+    for (const waiter of this.#waiters) waiter.admit();
   }
 
   get #usualMs(): number {
@@ -93,20 +97,22 @@ export class Admission {
     if (this.#isOpen) return true;
     const steps = reads.steps + writes.steps;
     if (steps >= 2 * limit) return false;
-    if (this.#places.size < limit) return true;
+    if (this.#places.size + this.#kept.size < limit) return true;
+    if (this.#kept.size >= limit) return false;
     const [oldest, takenAt] = this.#places.entries().next().value!;
     // Many transactions may wait for one step, such as the grant of a lease that they share.
     const keptMs = Math.max(PLACE_MS, steps === 0 ? 0 : this.#usualMs);
     return 2 * steps < limit && this.clock.now() - takenAt >= keptMs && this.#places.delete(oldest);
   }
 
-  #takePlace(): Disposable {
+  #takePlace(isKept: boolean): Disposable {
     const place: Disposable = {
       [Symbol.dispose]: () => {
-        if (this.#places.delete(place)) this.#admitWaiting();
+        if (this.#places.delete(place) || this.#kept.delete(place)) this.#admitWaiting();
       },
     };
-    this.#places.set(place, this.clock.now());
+    if (isKept) this.#kept.add(place);
+    else this.#places.set(place, this.clock.now());
     return place;
   }
 
@@ -115,7 +121,7 @@ export class Admission {
     for (const waiter of this.#waiters) {
       const neededMs = Math.min(this.#usualMs, waiter.timeoutMs / 2);
       if (waiter.deadline - this.clock.now() < neededMs) waiter.expire();
-      else if (this.#hasRoom()) waiter.admit(this.#takePlace());
+      else if (this.#hasRoom()) waiter.admit();
       else return;
     }
   }

@@ -15,8 +15,13 @@ export type Ending =
   | { readonly kind: "given-up"; readonly reason: string }
   /** Another worker has found the job abandoned. */
   | { readonly kind: "crashed" }
-  /** The job is not to blame. If it was suspected of an earlier crash, it stays so. */
-  | { readonly kind: "excused"; readonly delayMs: number; readonly isSuspect: boolean };
+  /** The job is not to blame. If it was suspected of an earlier crash, it stays so. `isClose` uses up its one free close. */
+  | {
+      readonly kind: "excused";
+      readonly delayMs: number;
+      readonly isSuspect: boolean;
+      readonly isClose?: boolean;
+    };
 
 /** The parts whose keys decide an ending. */
 export const ENDING_PARTS = ["jobs", "ready", "taken", "excused", "dead", "causes"] as const;
@@ -62,7 +67,8 @@ export function writesFor(
 ): EndingWrites | undefined {
   const { jobs: job, ready, taken } = found;
   const { keys, attemptsMax, now, isFrugal } = facts;
-  if (job === undefined) return ending.kind === "excused" ? revival(take, found, facts) : undefined;
+  if (job === undefined)
+    return ending.kind === "excused" ? revival(take, ending.isClose, found, facts) : undefined;
   const excused = excusedOf(job, found.excused);
   const isLastTake = job.modRevision === take.revision;
   const isAbandoned = isLastTake && ready === undefined && taken === undefined;
@@ -80,8 +86,10 @@ export function writesFor(
   };
 
   if (ending.kind === "excused") {
-    const after = withExcuse(excused, take);
-    if (after === undefined) return undefined;
+    const after = withExcuse(excused, take, ending.isClose);
+    // After a restore, the store may not have that take.
+    if (after === undefined || job.modRevision < take.revision || after.takes >= job.version)
+      return undefined;
     const waiting = waitAgain(ending.delayMs, ending.isSuspect);
     if (isFrugal) return isOpen ? waiting : undefined;
     const excuse = putExcused(keys, take.id, after);
@@ -117,11 +125,12 @@ export function isCopied({ jobs, dead }: JobKeys): boolean {
 /** Brings a job back that has run out of attempts only because this take was counted. It keeps its other attempts. */
 function revival(
   take: Take,
+  isClose: boolean | undefined,
   { dead, causes }: JobKeys,
   { keys, isFrugal }: EndingFacts,
 ): EndingWrites | undefined {
   const cause = dead && causeOf(dead, causes);
-  const after = cause?.excused && withExcuse(cause.excused, take);
+  const after = cause?.excused && withExcuse(cause.excused, take, isClose);
   if (dead === undefined || after === undefined) return undefined;
   const { id } = take;
   const then = [
@@ -136,14 +145,16 @@ function revival(
 
 /** @returns `undefined` if the take is excused already, or if `retry` has reset the attempts since. */
 function withExcuse(
-  { takes, revisions, since, traceparent }: Excused,
+  { takes, revisions, since, wasClosed, traceparent }: Excused,
   { revision }: Take,
+  isClose = false,
 ): Excused | undefined {
   if (revision < since || revisions.includes(revision)) return undefined;
   return {
     takes: takes + 1,
     revisions: [...revisions, revision].slice(-EXCUSED_REVISIONS_MAX),
     since,
+    wasClosed: isClose || wasClosed,
     traceparent,
   };
 }

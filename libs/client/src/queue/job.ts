@@ -7,6 +7,7 @@ import { isTemporary, repeat } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
 import { isSampled } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
+import { guardIn } from "../kv/guard";
 import type { Condition, TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
@@ -75,12 +76,12 @@ export interface TakenKeys {
  * A job that this worker has taken, until it is finished, given back or lost. Disposing of it gives it back.
  *
  * It is finished once, but it may be worked on more than once. So its result belongs into the transaction of `finish`. Give
- * other systems `id`, so that they can refuse a repetition, and with it `fencingToken`, so that they can refuse an earlier attempt.
+ * other systems `id`, so that they can refuse a repetition, or `fencingToken`, so that they can refuse an earlier attempt.
  */
 export class Job extends StoredJob implements AsyncDisposable {
   /** 1, plus the earlier attempts that have failed. A stop, an outage and `release` use up no attempt. */
   readonly attempt: number;
-  /** The revision at which the job was taken. Every later attempt has a higher one. Jobs that were taken together have the same. */
+  /** The revision at which the job was taken. No other take has the same, and every later attempt has a higher one. */
   readonly fencingToken: number;
   /** The W3C trace context of a sampled `add`. `work` continues it; after `take`, use `inTraceOf`. */
   declare readonly traceparent?: string | undefined;
@@ -93,8 +94,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** The span of a job from `take`. */
   #span: ClientSpan | undefined;
   readonly #isSuspect: boolean;
-  /** True if an earlier take has used up no attempt. */
-  readonly #wasExcused: boolean;
+  /** True if an earlier take has ended with the close of its client, and used up no attempt. */
+  readonly #wasClosed: boolean;
   readonly #lease: WorkerLease;
   readonly #use: Disposable;
   readonly #context: QueueContext;
@@ -124,10 +125,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     super(shownIdOf(storedId), stored);
     this.#storedId = storedId;
     this.#mayShareId = context.keys.nameOf(storedId) !== undefined && name?.text !== storedId;
-    this.attempt = attemptsOf(stored, excused);
+    this.attempt = Math.max(1, attemptsOf(stored, excused));
     this.#isSuspect = mark === CRASH_SUSPECT;
-    const { revisions, traceparent } = excusedOf(stored, excused);
-    this.#wasExcused = revisions.length > 0;
+    const { wasClosed, traceparent } = excusedOf(stored, excused);
+    this.#wasClosed = wasClosed === true;
     this.fencingToken = stored.modRevision;
     this.#trace = traceIn(mark) ?? traceIn(traceparent);
     if (isSampled(this.#trace)) this.traceparent = this.#trace;
@@ -148,9 +149,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#state === "held" && this.#lease.isAlive && !this.lost.aborted;
   }
 
-  /** A condition that is true as long as the job is held, for writes before it is finished: `client.txn().if(job.guard)`. */
+  /** A condition that is true as long as the job is held, for writes before it is finished: `client.put(key, value, { guard: job.guard })`. */
   get guard(): Condition {
-    return this.#context.keys.isTaken(this.#storedId, this.fencingToken);
+    const { keys, keySpace } = this.#context;
+    return guardIn(keySpace, keys.isTaken(this.#storedId, this.fencingToken));
   }
 
   /**
@@ -182,7 +184,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       isCommitting = isRunning = false;
       this.#finishWaitsFor = "cluster";
       // The transaction depends on the claim, so it fails if the job is lost before it commits.
-      if (isClaimAssumed) assume(tx, this.guard);
+      if (isClaimAssumed) assume(tx, keys.isTaken(this.#storedId, this.fencingToken));
       else if ((await tx.get(claim))?.modRevision !== this.fencingToken)
         throw this.#lose("its key was deleted");
       isClaimAssumed = false;
@@ -259,6 +261,11 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** @internal True if the job may have crashed an earlier worker. */
   get isSuspect(): boolean {
     return this.#isSuspect;
+  }
+
+  /** @internal */
+  get isFinished(): boolean {
+    return this.#state === "finished";
   }
 
   /** @internal The stored id, if the caller has released the job. */
@@ -439,8 +446,9 @@ export class Job extends StoredJob implements AsyncDisposable {
     const error = new ClaimLostError(this.#claimKey, why, cause === undefined ? {} : { cause });
     if (this.#state === "held") {
       this.#end("lost");
-      const isToBlame = this.#isHandedOut && (this.#lease.hasFrozen || this.#mayHaveCausedClose);
-      const excused = { kind: "excused", delayMs: 0, isSuspect: this.#isSuspect } as const;
+      const isClose = this.#isHandedOut && this.#mayHaveCausedClose;
+      const isToBlame = (isClose && this.#wasClosed) || (this.#isHandedOut && this.#lease.hasFrozen);
+      const excused = { kind: "excused", delayMs: 0, isSuspect: this.#isSuspect, isClose } as const;
       if (this.#failure !== undefined || !isToBlame) void this.#write(this.#failure ?? excused);
       this.#lost.abort(error);
     }
@@ -449,11 +457,10 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   /**
    * A program closes its client at a shutdown, but also after an exception. If that were always free, a job that causes the exception would
-   * be retried for ever. `work` catches what its handler throws, so there a close is most likely a shutdown, and is free once.
+   * be retried for ever. So it is free once, unless `work` was stopped before.
    */
   get #mayHaveCausedClose(): boolean {
-    if (!this.#lease.hasEndedWithClient || this.#isReleased) return false;
-    return this.#stop === undefined || (!this.#stop.aborted && this.#wasExcused);
+    return this.#lease.hasEndedWithClient && !this.#isReleased && this.#stop?.aborted !== true;
   }
 
   #end(state: "finished" | "given back" | "lost"): void {
@@ -464,4 +471,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#lease.over.removeEventListener("abort", this.#leaseEnded);
     this.#use[Symbol.dispose]();
   }
+}
+
+/** A job of a queue with a schema. */
+export interface TypedJob<Data> extends Job {
+  /** What the schema has made of the payload. */
+  readonly data: Data;
 }

@@ -1,5 +1,7 @@
 import type { Clock, Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
+import type { Schema } from "../bucket/schema";
+import type { KeySpace } from "../kv/key-space";
 import type { ExpiringLeases } from "../kv/expiring-leases";
 import type { Admission } from "../policy/admission";
 import type { RecipeClient } from "../recipes/recipe-dependencies";
@@ -11,6 +13,9 @@ import type { LooseEnds } from "./loose-ends";
 import type { QueueKeys } from "./queue-keys";
 
 export interface QueueDependencies extends CommitDependencies {
+  readonly schema?: Schema | undefined;
+  /** @internal The namespace of `client`. */
+  readonly keySpace?: KeySpace | undefined;
   readonly admission?: Admission | undefined;
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: InnerTransactOptions): Promise<T>;

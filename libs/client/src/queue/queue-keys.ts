@@ -24,6 +24,19 @@ import type { OperationResult } from "../values/results";
  */
 export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | "excused" | "names" | "ids";
 
+/** In the name of a queue, this would put its keys among those of the queue whose name stands before it. */
+const NESTED_PART = /\/(?:jobs|ready|taken|dead|causes|delayed|excused|names|ids)(?=\/|$)/;
+/** The end of such a queue's key. A namespace or an earlier release may have written it. */
+const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
+
+/** A job's key in `ready`. */
+export interface ReadyJob {
+  readonly id: string;
+  readonly revision: number;
+  /** Its value. */
+  readonly mark: string;
+}
+
 /** Marks a job whose worker ended while it had the job. The job may have caused that crash. */
 export const CRASH_SUSPECT = "alone";
 
@@ -46,6 +59,8 @@ export interface Excused {
   readonly revisions: readonly number[];
   /** The revision from which on takes are counted. */
   readonly since: number;
+  /** Set once a take was excused because its client was closed. */
+  readonly wasClosed?: true | undefined;
   /** The trace context of the `add`, once the job was a {@link CRASH_SUSPECT}. */
   readonly traceparent?: string | undefined;
 }
@@ -58,6 +73,11 @@ const REASON_CHARACTERS_MAX = 1000;
 export class QueueKeys {
   constructor(readonly name: string) {
     if (typeof name !== "string" || name === "") throw invalidArgument("A queue needs a name, as a string");
+    const nested = NESTED_PART.exec(name);
+    if (nested !== null)
+      throw invalidArgument(
+        `The keys of the queue "${name}" would be among those of the queue "${name.slice(0, nested.index)}", whose workers would delete its jobs. Choose another name`,
+      );
   }
 
   of(part: Part, id = ""): string {
@@ -66,6 +86,11 @@ export class QueueKeys {
 
   all(part: Part): KeyRange {
     return prefix(this.of(part));
+  }
+
+  /** The keys of `delayed`, without those of a queue that has this part in its name. */
+  get delays(): KeyRange {
+    return between(this.of("delayed", "0"), this.of("delayed", ":"));
   }
 
   /** The keys of `ready` and `taken`, which have no payloads. */
@@ -78,36 +103,52 @@ export class QueueKeys {
     const start = this.of(part);
     if (!keyText.startsWith(start)) return undefined;
     const id = keyText.slice(start.length);
+    const refusal = (why: string): Error =>
+      new QuorateError("FAILED_PRECONDITION", `${why}: ${keyText}`, "definite");
     // Such an id would name another key, so workers would try to take it for ever.
-    if (!id.includes("\uFFFD")) return id;
-    throw new QuorateError("FAILED_PRECONDITION", `the id of a job must be UTF-8: ${keyText}`, "definite");
+    if (id.includes("\uFFFD")) throw refusal("the id of a job must be UTF-8");
+    if (NESTED_KEY.test(id))
+      throw refusal(`another queue has keys among those of ${this.name}, and needs another name`);
+    return id;
+  }
+
+  readyJobOf(ready: KeyValue): ReadyJob {
+    return { id: this.idOf("ready", ready)!, revision: ready.modRevision, mark: ready.text };
   }
 
   count(part: Part): Operation {
-    return operation.range(this.all(part), { countOnly: true });
+    return operation.range(part === "delayed" ? this.delays : this.all(part), { countOnly: true });
   }
 
   /**
-   * Takes the first of `ids` that is still ready, and reads it. So workers that have seen the same jobs all get one. If somebody
-   * has deleted a job's payload, it only deletes the rest of that job.
+   * Takes the first of the jobs that is still ready, and reads it. So workers that have seen the same jobs all get one. The cluster refuses
+   * it if somebody has deleted that job's payload.
    */
-  take([id, ...others]: readonly [string, ...string[]], lease: bigint): TransactionPlan {
-    const [ready, job, name] = [this.of("ready", id), this.of("jobs", id), this.nameOf(id)];
-    const [next, ...rest] = others;
+  take([job, next, ...rest]: readonly [ReadyJob, ...ReadyJob[]], lease: bigint): TransactionPlan {
+    const { id } = job;
+    const name = this.nameOf(id);
     return {
-      conditions: [compare.exists(ready), compare.exists(job)],
+      conditions: [this.isReady(job)],
       then: [
-        operation.delete(ready, { previous: true }),
-        operation.put(job, "", { ignoreValue: true, previous: true }),
+        operation.delete(this.of("ready", id)),
+        operation.put(this.of("jobs", id), "", { ignoreValue: true, previous: true }),
         operation.put(this.of("taken", id), "", { lease }),
         operation.get(this.of("excused", id)),
         ...(name === undefined ? [] : [operation.get(name)]),
       ],
-      otherwise: [
-        operation.delete(ready),
-        ...(next === undefined ? [] : [operation.txn(this.take([next, ...rest], lease))]),
-      ],
+      otherwise: next === undefined ? [] : [operation.txn(this.take([next, ...rest], lease))],
     };
+  }
+
+  isReady({ id, revision }: ReadyJob): Condition {
+    return compare.modRevision(this.of("ready", id), "=", revision);
+  }
+
+  /** Conditions that hold if no job has a higher id. A dead one counts too, because it may return to its place. */
+  isLast(id: string): Condition[] {
+    return (["jobs", "dead"] as const).map((part) =>
+      compare.createRevision(between(this.of(part, id), this.all(part).end!), "=", 0),
+    );
   }
 
   /** A condition that holds as long as nobody else has had the job since it was taken at `revision`. */
@@ -168,12 +209,13 @@ export function timeText(ms: number): string {
 
 /** Reads a job's key in `excused`. Earlier releases leave that key behind when they write a dead job anew, so an older key doesn't count. */
 export function excusedOf(job: KeyValue, excused: KeyValue | undefined): Excused {
-  const { takes, revisions, since, traceparent } =
+  const { takes, revisions, since, wasClosed, traceparent } =
     excused && excused.modRevision >= job.createRevision ? fieldsOf<Excused>(excused) : {};
   return {
     takes: Number.isSafeInteger(takes) ? takes! : 0,
     revisions: Array.isArray(revisions) ? revisions : [],
     since: since ?? job.createRevision,
+    wasClosed,
     traceparent,
   };
 }

@@ -2,7 +2,8 @@ import { RecipeBench } from "../../testing/recipe-bench";
 import type { QuorateClient } from "../quorate-client";
 import { ClaimLostError } from "../recipes/claim";
 import type { Job } from "./job";
-import type { Queue, QueueOptions, UnknownAddError } from "./queue";
+import { UnknownAddError } from "./add-jobs";
+import type { Queue, QueueOptions } from "./queue";
 
 describe("a queue", () => {
   let bench: RecipeBench;

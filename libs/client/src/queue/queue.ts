@@ -1,27 +1,28 @@
-import { untilAborted, withDeadline } from "../calls/abort";
+import type { InputOf, OutputOf, Schema } from "../bucket/schema";
+import { withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
 import { checkOptions } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
-import { isExhausted } from "../calls/refusals";
-import { invalidArgument, QuorateError } from "../errors";
+import { invalidArgument } from "../errors";
+import type { GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
-import { PLACE } from "../policy/admission";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
-import { SharedCommits, SHARING } from "../transact/shared-commits";
-import { during, hasWritten, type Transaction } from "../transact/transaction-scope";
+import { SharedCommits } from "../transact/shared-commits";
+import { during, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
-import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
+import type { Bytes } from "../values/bytes";
+import { JobAdder, type AddResult, type JobOptions } from "./add-jobs";
 import { DeadJob } from "./dead-job";
 import type { FoundJob } from "./found-job";
-import { FINISHED_BY, type Job } from "./job";
-import { shownIdOf, withChosenId } from "./chosen-ids";
-import { JobIds } from "./job-ids";
+import type { Job, TypedJob } from "./job";
+import { shownIdOf } from "./chosen-ids";
 import { LooseEnds } from "./loose-ends";
+import { encodePayload } from "./payloads";
 import type { QueueContext, QueueDependencies } from "./queue-context";
 import { countOf, QueueKeys } from "./queue-keys";
 import { StoredJobs } from "./stored-jobs";
 import { Takers } from "./takers";
-import { work, type WorkOptions } from "./work";
+import { fitsSchema, work, type WorkOptions } from "./work";
 
 export interface QueueOptions {
   /** Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises it to its minimum. */
@@ -30,38 +31,15 @@ export interface QueueOptions {
   readonly attemptsMax?: number | undefined;
   /** Called when this client has moved a job to the dead ones. Default: a warning of the process. */
   readonly onDead?: ((id: string, attempts: number) => void) | undefined;
+  /** Lets this worker pass over older jobs while other workers contend for them. That raises the throughput of many busy processes. Default: false. */
+  readonly skipAhead?: boolean | undefined;
 }
 
 /** Text and bytes are stored as they are. A plain object or an array is stored as JSON. */
 export type Payload = Bytes | object;
 
-export interface JobOptions {
-  /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
-  readonly id?: string | undefined;
-  /** Frees the `id` as soon as the job is finished or dead, as for one pending job for each user. A repeated call may then add the job again. Default: false. */
-  readonly reuseId?: boolean | undefined;
-  /** Milliseconds before which no worker takes the job. A negative delay means now. */
-  readonly delayMs?: number | undefined;
-}
-
-/** What `add` returns with `details: true`. */
-export interface AddResult {
-  readonly id: string;
-  /** False if a job has this id already, or had it lately. */
-  readonly added: boolean;
-}
-
-/** `add` has failed, but may have added the job, or may still do so. It is safe to repeat only if the caller had chosen an `id`, without `reuseId`. */
-export class UnknownAddError extends QuorateError {
-  /** @internal */
-  constructor(
-    cause: QuorateError,
-    /** The id that the job has if it was added. */
-    readonly jobId: string,
-  ) {
-    super(cause.code, cause.message, "unknown", { cause });
-  }
-}
+/** A queue whose payloads a schema checks when they are added and when they are taken. */
+export type TypedQueue<S extends Schema> = Queue<InputOf<S>, TypedJob<OutputOf<S>>>;
 
 /** The numbers of jobs in a queue, at one revision. */
 export interface QueueCounts {
@@ -74,27 +52,25 @@ export interface QueueCounts {
 }
 
 /** A queue's part of a transaction. */
-export interface QueueTransaction {
+export interface QueueTransaction<Added = Payload> {
   /** Adds a job if the transaction commits. @returns Its id. With `details: true`, also whether it is added. */
-  add(payload: Payload, options: JobOptions & { readonly details: true }): Promise<AddResult>;
-  add(payload: Payload, options?: JobOptions): Promise<string>;
+  add(payload: Added, options: JobOptions & { readonly details: true }): Promise<AddResult>;
+  add(payload: Added, options?: JobOptions): Promise<string>;
 }
 
 type AddOptions = JobOptions & { readonly details?: boolean };
 
 const TTL_SECONDS = 10;
 const ATTEMPTS_MAX = 5;
-const ADD_MS = 30_000;
-const ID_SECONDS = 3600;
 
 /**
  * A work queue that all clients of the cluster share by its name. Made by `QuorateClient.queue`.
  *
- * Jobs are taken in the order in which they were added, except that busy workers spread over the oldest ones. One worker at a time has a job, and each job is finished once.
+ * Jobs are taken in the order in which they were added. One worker at a time has a job, and each job is finished once.
  */
-export class Queue {
+export class Queue<Added = Payload, Taken extends Job = Job> {
   readonly #context: QueueContext;
-  readonly #ids: JobIds;
+  readonly #adder: JobAdder;
   readonly #stored: StoredJobs;
   readonly #takers: Takers;
 
@@ -106,7 +82,7 @@ export class Queue {
       process.emitWarning(
         `A job was given up after ${attempts} attempts. It is kept as ${keys.of("dead", id)}`,
       );
-    const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead } = options;
+    const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead, skipAhead = false } = options;
     // What the callback throws is the application's, and must not stop a step of the queue halfway.
     const died = (id: string, attempts: number): void =>
       queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts)));
@@ -120,9 +96,9 @@ export class Queue {
       commits: new SharedCommits(dependencies),
     };
     this.#stored = new StoredJobs(this.#context);
-    this.#ids = new JobIds(this.#context);
+    this.#adder = new JobAdder(this.#stored, this.#context);
     const ofWorker = { ...this.#context, client: dependencies.workerClient };
-    this.#takers = new Takers({ ...ofWorker, commits: new SharedCommits(ofWorker) });
+    this.#takers = new Takers({ ...ofWorker, commits: new SharedCommits(ofWorker) }, skipAhead);
   }
 
   /**
@@ -131,68 +107,39 @@ export class Queue {
    * @param options.timeoutMs Default: 30,000.
    * @returns Its id. With `details: true`, also whether this call has added it.
    * @throws {UnknownAddError} The cluster has not told in time whether the job was added.
+   * @throws {InvalidValueError} The payload doesn't fit the queue's schema.
    */
-  add(payload: Payload, options: JobOptions & WaitOptions & { readonly details: true }): Promise<AddResult>;
-  add(payload: Payload, options?: JobOptions & WaitOptions): Promise<string>;
-  async add(payload: Payload, options: AddOptions & WaitOptions = {}): Promise<string | AddResult> {
+  add(
+    payload: Added,
+    options: JobOptions & GuardOptions & WaitOptions & { readonly details: true },
+  ): Promise<AddResult>;
+  add(payload: Added, options?: JobOptions & GuardOptions & WaitOptions): Promise<string>;
+  async add(
+    payload: Added,
+    options: AddOptions & GuardOptions & WaitOptions = {},
+  ): Promise<string | AddResult> {
     checkOptions("queue.add", options);
-    const value = payloadBytes(payload);
-    const { client, clock, admission, expiring, spans, keys, commits } = this.#context;
-    const span = spans.startAdd(keys.name);
-    const { timeoutMs = ADD_MS, id } = options;
-    const deadline = clock.now() + timeoutMs;
-    let storedId = "";
-    const write = (place: Disposable | undefined, signal: AbortSignal | undefined): Promise<boolean> => {
-      const limits = { timeoutMs, signal, [PLACE]: place, [SHARING]: { commits, ownConditionsMax: 0 } };
-      const commit = (lease?: bigint): Promise<boolean> =>
-        client.transact((tx) => this.#write(tx, storedId, value, { ...options, lease, span }), limits);
-      if (!isRemembered(options)) return commit();
-      return expiring.write({ ttlSeconds: idSecondsOf(options), timeoutMs, signal }, ({ lease }) =>
-        commit(lease),
-      );
-    };
-    // Under overload most calls never get a place. So all that costs time comes after the wait, except what fixes the order of the jobs.
-    const add = async (): Promise<boolean> => {
-      const nextId = this.#ids.next();
-      nextId.catch(() => undefined);
-      using place = await admission?.enter({ timeoutMs, signal: options.signal });
-      const limits = { timeoutMs: Math.max(0, deadline - clock.now()), signal: options.signal };
-      return await withDeadline(limits, this.#context, async (signal) => {
-        storedId = withChosenId(await untilAborted(nextId, signal), id);
-        return write(place, signal);
-      });
-    };
-    try {
-      const added = await (span === undefined ? add() : span.cover(add));
-      return resultOf({ id: id ?? storedId, added }, options);
-    } catch (error) {
-      const isUnknown = error instanceof QuorateError && error.outcome === "unknown";
-      throw isUnknown ? new UnknownAddError(error, id ?? storedId) : error;
-    }
+    const encoded = encodePayload(payload, this.#context);
+    return resultOf(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
   }
 
   /** Adds jobs in a transaction of the client that made this queue: `job.finish((tx) => mails.in(tx).add(mail))`. */
-  in(tx: Transaction): QueueTransaction {
+  in(tx: Transaction): QueueTransaction<Added> {
     const add = async (
-      payload: Payload,
-      options: AddOptions = {},
-      span?: ClientSpan,
+      payload: Added,
+      options: AddOptions,
+      span: ClientSpan | undefined,
     ): Promise<string | AddResult> => {
       checkOptions("queue.in.add", options);
-      const value = payloadBytes(payload);
-      const { id } = options;
-      const storedId = withChosenId(await this.#ids.next(), id);
-      const lease = isRemembered(options) ? await this.#leaseForId(options) : undefined;
-      const added = await this.#write(tx, storedId, value, { ...options, lease, span });
-      return resultOf({ id: id ?? storedId, added }, options);
+      return resultOf(
+        await this.#adder.addIn(tx, encodePayload(payload, this.#context), options, span),
+        options,
+      );
     };
     return {
-      add: (payload: Payload, options?: AddOptions) =>
-        during(tx, () => {
-          const span = this.#context.spans.startAdd(this.#context.keys.name);
-          return span === undefined ? add(payload, options) : span.cover(() => add(payload, options, span));
-        }),
-    } as QueueTransaction;
+      add: (payload: Added, options: AddOptions = {}) =>
+        during(tx, () => this.#traced((span) => add(payload, options, span))),
+    } as QueueTransaction<Added>;
   }
 
   /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
@@ -205,7 +152,7 @@ export class Queue {
    *
    * @returns False if there is no such job, or if a worker has it.
    */
-  cancel(id: string, options: WaitOptions = {}): Promise<boolean> {
+  cancel(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
     return this.#stored.cancel(id, options);
   }
 
@@ -214,7 +161,10 @@ export class Queue {
    *
    * @returns False if there is no such job, if it is dead, or if a worker has it.
    */
-  async reschedule(id: string, options: { readonly delayMs: number } & WaitOptions): Promise<boolean> {
+  async reschedule(
+    id: string,
+    options: { readonly delayMs: number } & WaitOptions & GuardOptions,
+  ): Promise<boolean> {
     const { delayMs, ...rest } = checkOptions("queue.reschedule", options);
     if (delayMs === undefined)
       throw invalidArgument("reschedule needs the new delay: reschedule(id, { delayMs })");
@@ -227,19 +177,13 @@ export class Queue {
    *
    * @throws {QuorateError} CANCELLED: the signal was aborted, or the client was closed. DEADLINE_EXCEEDED after `timeoutMs`.
    */
-  async take(options: WaitOptions = {}): Promise<Job> {
-    checkOptions("queue.take", options);
-    const job = (await withDeadline(options, this.#context, (signal) => this.#takers.take("take", signal)))!;
-    job.traceWhileHeld();
-    return job;
+  async take(options: WaitOptions = {}): Promise<Taken> {
+    return (await this.#take("take", options))!;
   }
 
   /** Like `take`, but returns `undefined` if no job waits, and fails if the cluster is unavailable. */
-  async tryTake(options: WaitOptions = {}): Promise<Job | undefined> {
-    checkOptions("queue.take", options);
-    const job = await withDeadline(options, this.#context, (signal) => this.#takers.take("tryTake", signal));
-    job?.traceWhileHeld();
-    return job;
+  tryTake(options: WaitOptions = {}): Promise<Taken | undefined> {
+    return this.#take("tryTake", options);
   }
 
   /**
@@ -248,11 +192,11 @@ export class Queue {
    *
    * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user.
    */
-  async work(handler: (job: Job) => unknown, options: WorkOptions = {}): Promise<void> {
+  async work(handler: (job: Taken) => unknown, options: WorkOptions = {}): Promise<void> {
     if (typeof handler !== "function")
       throw invalidArgument("work needs a function: work(async (job) => { … })");
     checkOptions("queue.work", options);
-    return work(handler, options, this.#takers, this.#context);
+    return work(handler as (job: Job) => unknown, options, this.#takers, this.#context);
   }
 
   async counts(options: CallOptions = {}): Promise<QueueCounts> {
@@ -285,70 +229,35 @@ export class Queue {
   }
 
   /** Lets the oldest dead job with this id wait again at its old place, also if a newer job has the id. Its attempts are counted anew. @returns False if there is no such dead job. */
-  retry(id: string, options: WaitOptions = {}): Promise<boolean> {
+  retry(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
     return this.#stored.retry(id, options);
   }
 
   /** Deletes the oldest dead job with this id. The id may be used again at once, unless a newer job holds it. @returns False if there is no such dead job. */
-  deleteDead(id: string, options: WaitOptions = {}): Promise<boolean> {
+  deleteDead(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
     return this.#stored.deleteDead(id, options);
   }
 
-  /** A full store grants no lease, and workers must go on in it. The id then holds only as long as its job exists. */
-  async #leaseForId(options: JobOptions): Promise<bigint | undefined> {
-    try {
-      return await this.#context.expiring.write({ ttlSeconds: idSecondsOf(options) }, ({ lease }) =>
-        Promise.resolve(lease),
-      );
-    } catch (error) {
-      if (isExhausted(error)) return undefined;
-      throw error;
-    }
+  /** A job that doesn't fit the schema fails its own attempt, and the caller gets the next one. */
+  async #take(kind: "take" | "tryTake", options: WaitOptions): Promise<Taken | undefined> {
+    checkOptions("queue.take", options);
+    const job = await withDeadline(options, this.#context, async (signal) => {
+      for (;;) {
+        const next = await this.#takers.take(kind, signal);
+        if (!next || this.#context.schema === undefined || (await fitsSchema(next, this.#context)))
+          return next;
+      }
+    });
+    job?.traceWhileHeld();
+    return job as Taken | undefined;
   }
 
-  /** @param options.lease Remembers a chosen id. @returns False if the id is used. */
-  async #write(
-    tx: Transaction,
-    storedId: string,
-    value: Uint8Array,
-    {
-      id,
-      reuseId,
-      delayMs,
-      lease,
-      span,
-    }: JobOptions & { readonly lease: bigint | undefined; readonly span: ClientSpan | undefined },
-  ): Promise<boolean> {
-    if (id !== undefined) {
-      const { keys } = this.#context;
-      const finished = reuseId === true ? FINISHED_BY.get(tx) : undefined;
-      // Another call in this transaction may have added the id while this one was reading.
-      if ((await this.#stored.isUsed(tx, id, finished)) || hasWritten(tx, keys.nameOf(storedId)!))
-        return false;
-      if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
-    }
-    this.#context.spans.nameJob(span, storedId, id ?? storedId);
-    this.#stored.write(tx, storedId, value, { delayMs, traceparent: span?.traceparent });
-    return true;
+  #traced<T>(add: (span: ClientSpan | undefined) => Promise<T>): Promise<T> {
+    const span = this.#context.spans.startAdd(this.#context.keys.name);
+    return span === undefined ? add(span) : span.cover(() => add(span));
   }
 }
 
 function resultOf(result: AddResult, { details }: AddOptions): string | AddResult {
   return details === true ? result : result.id;
-}
-
-/** Returns whether the id outlasts its job. */
-function isRemembered({ id, reuseId }: JobOptions): boolean {
-  return id !== undefined && reuseId !== true;
-}
-
-/** Producers of earlier releases know only the key in `ids`, so that key outlasts the delay. Whole hours let many ids share a lease. */
-function idSecondsOf({ delayMs = 0 }: JobOptions): number {
-  return ID_SECONDS + Math.ceil(Math.max(0, delayMs) / 1000 / ID_SECONDS) * ID_SECONDS;
-}
-
-function payloadBytes(payload: Payload): Uint8Array {
-  // JSON would make `{}` of a Map or of a promise, so these are refused.
-  const isJson = Array.isArray(payload) || Object.prototype.toString.call(payload) === "[object Object]";
-  return bytesOf(isJson ? JSON.stringify(payload) : copyIfBytes(payload as Bytes));
 }

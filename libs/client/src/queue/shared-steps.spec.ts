@@ -3,7 +3,7 @@ import { RecipeBench } from "../../testing/recipe-bench";
 import { ClaimLostError } from "../recipes/claim";
 import { prefix } from "../values/key-range";
 import type { Job } from "./job";
-import { UnknownAddError } from "./queue";
+import { UnknownAddError } from "./add-jobs";
 
 function times<T>(count: number, make: (at: number) => T): T[] {
   return Array.from({ length: count }, (_, at) => make(at));

@@ -1,6 +1,7 @@
 import { checkOptions } from "../calls/options";
 import { isRefusal } from "../calls/refusals";
 import { invalidArgument } from "../errors";
+import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
 import { operation } from "../kv/transaction";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
@@ -20,6 +21,8 @@ interface Stored extends JobKeys {
   readonly id: string;
   readonly delayed: KeyValue | undefined;
 }
+
+type ChangeOptions = WaitOptions & GuardOptions;
 
 interface NewJob {
   readonly delayMs?: number | undefined;
@@ -65,19 +68,19 @@ export class StoredJobs {
     });
   }
 
-  async cancel(id: string, options: WaitOptions): Promise<boolean> {
+  async cancel(id: string, options: ChangeOptions): Promise<boolean> {
     const cancel = (tx: Transaction, stored: Stored): Promise<boolean> | false =>
       stateOf(stored) !== "running" && this.#delete(tx, stored);
     return (await this.#withJob("cancel", id, options, cancel)) === true;
   }
 
-  async deleteDead(id: string, options: WaitOptions): Promise<boolean> {
+  async deleteDead(id: string, options: ChangeOptions): Promise<boolean> {
     const remove = (tx: Transaction, stored: Stored): Promise<boolean> | false =>
       stateOf(stored) === "dead" && this.#delete(tx, stored);
     return (await this.#withJob("deleteDead", id, options, remove)) === true;
   }
 
-  async reschedule(id: string, delayMs: number, options: WaitOptions): Promise<boolean> {
+  async reschedule(id: string, delayMs: number, options: ChangeOptions): Promise<boolean> {
     const move = (tx: Transaction, stored: Stored): boolean => {
       if (!["waiting", "delayed"].includes(stateOf(stored))) return false;
       const { ready, taken, delayed } = stored;
@@ -88,8 +91,8 @@ export class StoredJobs {
     return (await this.#withJob("reschedule", id, options, move)) === true;
   }
 
-  async retry(id: string, options: WaitOptions): Promise<boolean> {
-    const { client, keys } = this.context;
+  async retry(id: string, options: ChangeOptions): Promise<boolean> {
+    const { client, keys, keySpace } = this.context;
     let moved: Stored | undefined;
     const revive = (tx: Transaction, stored: Stored): Promise<boolean> => this.#revive(tx, (moved = stored));
     try {
@@ -98,10 +101,20 @@ export class StoredJobs {
       if (!isRefusal(error, "too-large") || moved?.dead === undefined) throw error;
     }
     const { signal, timeoutMs } = options;
-    if (!(await commit(client, keys.copy(moved.dead, "jobs", moved.id), { signal, timeoutMs })).succeeded)
+    const guard = keySpace && absoluteGuard(options.guard, keySpace);
+    const copy = keys.copy(moved.dead, "jobs", moved.id);
+    const conditions = [...copy.conditions, ...(guard ? [guard] : [])];
+    if (!(await commit(client, { ...copy, conditions }, { signal, timeoutMs })).succeeded) {
+      if (guard) await checkGuard(guard, { signal, timeoutMs }, client);
       return false;
+    }
     // Workers find the copy abandoned. So they complete this step if it fails, and may also be faster.
-    await this.#withJob("retry", moved.id, options, (tx, stored) => stored.jobs && this.#revive(tx, stored));
+    await this.#withJob(
+      "retry",
+      moved.id,
+      { signal, timeoutMs },
+      (tx, stored) => stored.jobs && this.#revive(tx, stored),
+    );
     return true;
   }
 
@@ -153,26 +166,29 @@ export class StoredJobs {
   async #withJob<T>(
     call: "get" | "cancel" | "reschedule" | "retry" | "deleteDead",
     id: string,
-    given: WaitOptions,
+    given: ChangeOptions,
     run: (tx: Transaction, stored: Stored) => T | Promise<T>,
   ): Promise<T | undefined> {
-    const options = checkOptions("queue.retry", given);
+    const { guard, ...options } = checkOptions("queue.retry", given);
     if (typeof id !== "string") throw invalidArgument(`${call} needs the id of a job, as a string`);
     const { client, keys } = this.context;
     const storedId = await this.#storedIdOf(id, call === "retry" || call === "deleteDead", options);
     if (storedId === undefined) return undefined;
-    return client.transact(async (tx) => {
-      const entries = ENDING_PARTS.map(async (part) => [part, await tx.get(keys.of(part, storedId))]);
-      const found = Object.fromEntries(await Promise.all(entries)) as JobKeys;
-      if ((found.jobs ?? found.dead) === undefined) return undefined;
-      const delayedKey =
-        stateOf(found) === "delayed" ? await this.#delayedKey(storedId, found.taken!, options) : undefined;
-      return run(tx, {
-        ...found,
-        id: storedId,
-        delayed: delayedKey === undefined ? undefined : await tx.get(delayedKey),
-      });
-    }, options);
+    return client.transact(
+      async (tx) => {
+        const entries = ENDING_PARTS.map(async (part) => [part, await tx.get(keys.of(part, storedId))]);
+        const found = Object.fromEntries(await Promise.all(entries)) as JobKeys;
+        if ((found.jobs ?? found.dead) === undefined) return undefined;
+        const delayedKey =
+          stateOf(found) === "delayed" ? await this.#delayedKey(storedId, found.taken!, options) : undefined;
+        return run(tx, {
+          ...found,
+          id: storedId,
+          delayed: delayedKey === undefined ? undefined : await tx.get(delayedKey),
+        });
+      },
+      { ...options, guard },
+    );
   }
 
   /** Earlier releases don't write the time into `taken`, so their key is searched by the revision that it shares with `taken`. */
@@ -184,7 +200,7 @@ export class StoredJobs {
     const { client, keys } = this.context;
     if (text !== "") return keys.delayedUntil(text, id);
     const bounds = { minModRevision: modRevision, maxModRevision: modRevision };
-    const { keyValues } = await client.range(keys.all("delayed"), { ...options, ...bounds, keysOnly: true });
+    const { keyValues } = await client.range(keys.delays, { ...options, ...bounds, keysOnly: true });
     return keyValues.find((key) => keys.delayOf(key).id === id)?.keyText;
   }
 

@@ -15,26 +15,33 @@ function queueOf(jobs: number): Set<string> {
 
 function read(planner: TakePlanner, ready: Set<string>, takers: number): (readonly string[])[] {
   const ids = [...ready].slice(0, planner.jobsToRead(takers));
-  return ids.length === 0 ? [] : planner.plan(ids, Math.min(takers, ids.length)).flat();
+  return ids.length === 0
+    ? []
+    : planner
+        .plan(
+          ids.map((id) => ({ id })),
+          Math.min(takers, ids.length),
+        )
+        .map((jobs) => jobs.map(({ id }) => id));
 }
 
 /** Returns the jobs that the takes get. */
 function take(planner: TakePlanner, ready: Set<string>, takes: (readonly string[])[]): string[] {
   const hasMetRival = takes.some(([first]) => !ready.has(first!));
-  planner.learn([{ jobs: [], hasMetRival, wasTooLarge: false }]);
+  planner.learn([{ hasMetRival }]);
   return takes.flatMap((ids) => ids.find((id) => ready.delete(id)) ?? []);
 }
 
 function afterRivals(random: () => number): TakePlanner {
-  const planner = new TakePlanner(random);
-  planner.learn([{ jobs: [], hasMetRival: true, wasTooLarge: false }]);
+  const planner = new TakePlanner(true, random);
+  planner.learn([{ hasMetRival: true }]);
   return planner;
 }
 
-describe("TakePlanner", () => {
+describe("TakePlanner of a worker that may skip ahead", () => {
   it("names fewer than two candidates for a job when ten workers with 100 handlers race", () => {
     const [ready, random] = [queueOf(30_000), seeded(7)];
-    const workers = Array.from({ length: 10 }, () => new TakePlanner(random));
+    const workers = Array.from({ length: 10 }, () => new TakePlanner(true, random));
     const plans = workers.map((worker) => read(worker, ready, 100));
     const order: string[] = [];
     let candidates = 0;
@@ -65,7 +72,7 @@ describe("TakePlanner", () => {
   });
 
   it("keeps the order of a lone worker although somebody cancels a job that each round has named", () => {
-    const [planner, ready] = [new TakePlanner(() => 0.99), queueOf(5000)];
+    const [planner, ready] = [new TakePlanner(true, () => 0.99), queueOf(5000)];
     for (let round = 0; round < 10; round += 1) {
       const [oldest] = ready;
       const takes = read(planner, ready, 100);

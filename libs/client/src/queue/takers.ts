@@ -9,16 +9,15 @@ import { delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
 import { retryDelayMs, step } from "../policy/retries";
 import { between } from "../values/key-range";
-import type { KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
 import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
-import { IdleWait } from "./idle-wait";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
-import { CRASH_SUSPECT, keysRead } from "./queue-keys";
+import { countOf, CRASH_SUSPECT, keysRead, type ReadyJob } from "./queue-keys";
+import { ReadyWatch, type ReadyJobs } from "./ready-watch";
 import { ReleasedTurns } from "./released-turns";
-import { takeJobs } from "./take-jobs";
+import { takeJob } from "./take-job";
 import { TakePlanner } from "./take-planner";
 import { WorkerLease } from "./worker-lease";
 
@@ -40,18 +39,10 @@ interface Taker extends Deferred<Job | undefined> {
   readonly mayWait: boolean;
 }
 
-interface ReadyJobs {
-  /** The oldest ones. */
-  readonly ready: readonly KeyValue[];
-  readonly revision: number;
-  /** The time until a job is due or counts as abandoned. May be `Infinity`. */
-  readonly dueInMs: number;
-}
-
 /** The calls of one queue object that want a job. They share reads, a watch and a lease, and are served in order. */
 export class Takers {
   readonly #takers = new Set<Taker>();
-  readonly #idle: IdleWait;
+  readonly #watch: ReadyWatch;
   #lease: WorkerLease | undefined;
   /** Interrupts the present round. `undefined` while nobody wants a job. */
   #round: AbortController | undefined;
@@ -70,21 +61,31 @@ export class Takers {
   /** Set while abandoned jobs wait for the excuses of their workers. */
   #excusesUntil: number | undefined;
 
-  constructor(private readonly context: QueueContext) {
+  constructor(
+    private readonly context: QueueContext,
+    skipsAhead: boolean,
+  ) {
     const random = (): number => Number(context.randomId() & 0xffffn) / 0x10000;
-    this.#idle = new IdleWait(context, random, this.#noteOutage);
-    this.#planner = new TakePlanner(random);
+    this.#watch = new ReadyWatch(context, random, this.#noteOutage);
+    this.#planner = new TakePlanner(skipsAhead, random);
   }
 
   /** @returns `undefined` if no job is ready and the caller may not wait. */
   async take(kind: TakerKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
-    if (signal?.aborted === true) throw cancelled(signal);
+    if (signal?.aborted === true) {
+      if (this.#takers.size === 0) this.#watch.close();
+      throw cancelled(signal);
+    }
+    // Events are a little late. A caller must see the jobs that were ready before its call, but the loops of `work` have no such moment.
+    if (kind !== "work" && !(this.#isIdle && kind === "take")) this.#watch.doubt();
     const mayWait = kind !== "tryTake";
     const taker = { ...deferred<Job | undefined>(), kind, mayWait };
     const abort = (): void => {
       this.#takers.delete(taker);
       taker.reject(cancelled(signal!));
-      if (this.#takers.size === 0) this.#round?.abort();
+      if (this.#takers.size > 0) return;
+      this.#round?.abort();
+      this.#watch.close();
     };
     signal?.addEventListener("abort", abort, { once: true });
     this.#takers.add(taker);
@@ -99,6 +100,7 @@ export class Takers {
 
   /** Called when `work` is done with a job. */
   workedOn(job: Job): void {
+    if (!job.isFinished) this.#watch.doubt(); // it may be the oldest again
     if (job.releasedId !== undefined) this.#turns.released(job.releasedId);
     if (this.#suspects.delete(job) && this.#waitsForSuspect) this.#round?.abort();
   }
@@ -118,6 +120,7 @@ export class Takers {
         failures = 0;
         outage.succeeded();
       } catch (error) {
+        this.#watch.doubt();
         if (signal.aborted) continue;
         failures += 1;
         outage.failed(error);
@@ -130,26 +133,31 @@ export class Takers {
       }
     }
     this.#round = undefined;
+    this.#watch.rest();
   }
 
   async #takeOrWait(signal: AbortSignal): Promise<void> {
     // A later call must not be told that the queue is empty by this read.
     const askers = [...this.#takers];
     const limit = this.#planner.jobsToRead(Math.min(TAKES_MAX, askers.length));
-    const { ready, revision, dueInMs } = await this.#readReady(limit, signal);
+    const seen = this.#watch.known() ?? (await this.#readReady(limit, signal));
+    const { ready, dueInMs } = seen;
     const suspectInMs = this.#suspectInMs();
-    const ids = this.#allowed(await this.#inTurn(ready, limit, signal), suspectInMs > 0);
-    if (ids.length > 0) return this.#takeAmong(ids, signal);
+    const allowed = this.#allowed(await this.#inTurn(ready, limit, signal), suspectInMs > 0);
+    if (allowed.length > 0) return this.#takeAmong(allowed, signal);
     this.#planner.keepOrder();
-    if (this.#expectsJob) this.#idle.lost();
+    if (this.#expectsJob) this.#watch.lost();
     this.#expectsJob = false;
     for (const asker of askers) if (!asker.mayWait && this.#takers.delete(asker)) asker.resolve(undefined);
     if (this.#takers.size === 0 || [...this.#takers].some(({ mayWait }) => !mayWait)) return;
     this.#isIdle = true;
     this.#waitsForSuspect = ready.length > 0;
     const waitMs = this.#waitsForSuspect ? Math.min(dueInMs, suspectInMs) : dueInMs;
-    this.#expectsJob = await this.#idle
-      .after(revision, waitMs, signal)
+    // The next job shouldn't wait for a lease. If none is granted now, its take tells why.
+    this.context.markers.keepReady();
+    using _kept = (await this.#liveLease(signal).catch(() => undefined))?.use();
+    this.#expectsJob = await this.#watch
+      .wait({ ...seen, dueInMs: waitMs }, signal)
       .finally(() => (this.#isIdle = this.#waitsForSuspect = false));
   }
 
@@ -174,23 +182,33 @@ export class Takers {
       next === undefined ? Infinity : keys.delayOf(next).untilMs - wallClock(),
       (this.#excusesUntil ?? Infinity) - clock.now(),
     );
-    return { ready: keysRead(answer.results[1]), revision: answer.revision, dueInMs };
+    const ready = keysRead(answer.results[1]).map((key) => keys.readyJobOf(key));
+    const read = {
+      ready,
+      isComplete: ready.length === countOf(answer.results[1]),
+      revision: answer.revision,
+      dueInMs,
+    };
+    this.#watch.follow(read);
+    return read;
   }
 
   /** Puts the ready jobs whose turn it is in front of `ready`. */
   async #inTurn(
-    ready: readonly KeyValue[],
+    ready: readonly ReadyJob[],
     limit: number,
     signal: AbortSignal,
-  ): Promise<readonly KeyValue[]> {
+  ): Promise<readonly ReadyJob[]> {
     const { client, keys } = this.context;
     for (let after; ready.length > 0 && (after = this.#turns.next()) !== undefined;) {
       const behind = between(keys.of("ready", `${after}\0`), keys.all("ready").end!);
       const { keyValues } = await client.range(behind, { limit, signal });
-      const ahead = new Set(keyValues.map(({ keyText }) => keyText));
-      if (ahead.size === 0) continue;
+      if (keyValues.length === 0) continue;
+      const ahead = keyValues.map((key) => keys.readyJobOf(key));
+      const ids = new Set(ahead.map(({ id }) => id));
       this.#planner.keepOrder();
-      return [...keyValues, ...ready.filter(({ keyText }) => !ahead.has(keyText))];
+      this.#watch.close(); // it may learn of these jobs only after they are taken
+      return [...ahead, ...ready.filter(({ id }) => !ids.has(id))];
     }
     return ready;
   }
@@ -198,7 +216,7 @@ export class Takers {
   /** Reads on while it finds only suspects, so that they hide no other job. */
   async #read(limit: number, signal: AbortSignal): Promise<TransactionResult> {
     const { client, clock, keys, ttlSeconds } = this.context;
-    const delayed = operation.range(keys.all("delayed"), { limit: DELAYED_PAGE_JOBS });
+    const delayed = operation.range(keys.delays, { limit: DELAYED_PAGE_JOBS });
     for (;;) {
       const jobsMax = limit + 2 * this.#suspectsReady;
       const first = operation.range(keys.all("ready"), { limit: jobsMax });
@@ -208,7 +226,7 @@ export class Takers {
         .then(keys.count("jobs"), first, keys.count("taken"), delayed)
         .commit({ signal });
       if (clock.now() - sentAt > (ttlSeconds * 1000) / 2) this.#noteOutage();
-      this.#suspectsReady = keysRead(answer.results[1]).filter(isSuspect).length;
+      this.#suspectsReady = keysRead(answer.results[1]).filter(({ text }) => text === CRASH_SUSPECT).length;
       if (this.#suspectsReady < jobsMax) return answer;
     }
   }
@@ -223,15 +241,13 @@ export class Takers {
   }
 
   /**
-   * Returns the ids that may be taken. If two suspects ran side by side, one could use up all attempts of the other. Callers of `take` may
+   * Returns the jobs that may be taken. If two suspects ran side by side, one could use up all attempts of the other. Callers of `take` may
    * hold jobs while they wait for more, so only `work` keeps suspects apart.
    */
-  #allowed(ready: readonly KeyValue[], hasSuspect: boolean): string[] {
+  #allowed(ready: readonly ReadyJob[], hasSuspect: boolean): ReadyJob[] {
     const takesAny = [...this.#takers].some(({ kind }) => kind !== "work");
     const nextSuspect = hasSuspect ? undefined : ready.find(isSuspect);
-    return ready
-      .filter((key) => takesAny || !isSuspect(key) || key === nextSuspect)
-      .map((key) => this.context.keys.idOf("ready", key)!);
+    return ready.filter((job) => takesAny || !isSuspect(job) || job === nextSuspect);
   }
 
   /** Returns the time until `work` may begin another suspect. */
@@ -239,35 +255,40 @@ export class Takers {
     return maxOf([-Infinity, ...this.#suspects.values()]) + SUSPECTS_APART_MS - this.context.clock.now();
   }
 
-  async #takeAmong(ids: readonly string[], signal: AbortSignal): Promise<void> {
-    const { client, ttlSeconds, looseEnds } = this.context;
-    if (this.#lease?.isAlive !== true) {
-      // It is safe to repeat: a lease whose answer was lost has no keys and expires.
-      const granted = await client.lease(ttlSeconds, { signal, ...step() });
-      granted.lost.addEventListener("abort", this.#noteOutage);
-      this.#lease = new WorkerLease(granted, this.context);
-    }
-    const lease = this.#lease;
+  async #liveLease(signal: AbortSignal): Promise<WorkerLease> {
+    if (this.#lease?.isAlive === true) return this.#lease;
+    // It is safe to repeat: a lease whose answer was lost has no keys and expires.
+    const granted = await this.context.client.lease(this.context.ttlSeconds, { signal, ...step() });
+    granted.lost.addEventListener("abort", this.#noteOutage);
+    return (this.#lease = new WorkerLease(granted, this.context));
+  }
+
+  async #takeAmong(ready: readonly ReadyJob[], signal: AbortSignal): Promise<void> {
+    const lease = await this.#liveLease(signal);
     await untilAborted(
-      looseEnds.add(() => this.#takeWith(lease, ids)),
+      this.context.looseEnds.add(() => this.#takeWith(lease, ready)),
       lease.over,
     ).catch((error: unknown) => {
       if (!lease.over.aborted) throw error;
     });
   }
 
-  async #takeWith(lease: WorkerLease, ids: readonly string[]): Promise<void> {
-    const takes = Math.min(TAKES_MAX, this.#takers.size, ids.length);
+  async #takeWith(lease: WorkerLease, ready: readonly ReadyJob[]): Promise<void> {
+    const takes = Math.min(TAKES_MAX, this.#takers.size, ready.length);
     if (takes === 0) return;
-    const plan = this.#planner.plan(ids, takes);
-    const outcomes = await Promise.all(plan.map((shared) => takeJobs(shared, lease, this.context)));
-    const jobs = outcomes.flatMap((outcome) => outcome.jobs);
+    using _use = lease.use();
+    const plan = this.#planner.plan(ready, takes);
+    const outcomes = await Promise.all(plan.map((candidates) => takeJob(candidates, lease, this.context)));
     this.#planner.learn(outcomes);
-    for (const job of jobs) this.#handOut(job);
+    this.#watch.forget(outcomes.flatMap(({ gone }) => gone));
+    if (outcomes.some(({ wasLost }) => wasLost)) this.#watch.doubt();
+    // A take that has got a later candidate has a younger job than the next take.
+    const got = outcomes.filter(({ job }) => job !== undefined).sort((a, b) => a.gone.length - b.gone.length);
+    for (const { job } of got) this.#handOut(job!);
     this.#expectsJob = false;
-    if (jobs.length > 0) return this.#idle.won();
-    for (const { errors } of outcomes) if (errors.length > 0) throw errors[0];
-    this.#idle.lost();
+    if (got.length > 0) return this.#watch.won();
+    for (const outcome of outcomes) if ("error" in outcome) throw outcome.error;
+    this.#watch.lost();
   }
 
   #handOut(job: Job): void {
@@ -280,6 +301,6 @@ export class Takers {
   }
 }
 
-function isSuspect(ready: KeyValue): boolean {
-  return ready.text === CRASH_SUSPECT;
+function isSuspect({ mark }: ReadyJob): boolean {
+  return mark === CRASH_SUSPECT;
 }

@@ -5,6 +5,7 @@ import { delay } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
 import { QuorateError } from "../errors";
 import type { Job } from "./job";
+import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
 import { reasonOf } from "./reason";
 import type { Takers } from "./takers";
@@ -37,9 +38,13 @@ export async function work(
   handler: (job: Job) => unknown,
   options: WorkOptions,
   takers: Takers,
-  { clock, keys, looseEnds, ttlSeconds }: QueueContext,
+  context: QueueContext,
 ): Promise<void> {
+  const { clock, keys, looseEnds, ttlSeconds, schema } = context;
+  const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
+  const handle =
+    schema === undefined ? handler : (job: Job) => decodePayload(job, context).then(() => handler(job));
   const backOff =
     retryDelayMs === undefined
       ? DEFAULT_BACK_OFF
@@ -48,12 +53,6 @@ export async function work(
   using stop = new FirstAbort(signal === undefined ? [failed.signal] : [failed.signal, signal]);
   setMaxListeners(0, stop.signal);
   const delayed = new Set<Promise<void>>();
-
-  function warn(error: unknown, job: Job): void {
-    process.emitWarning(
-      `Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${reasonOf(error, String).slice(0, WARNING_CHARACTERS_MAX)}`,
-    );
-  }
 
   async function retryLater(job: Job, error: unknown): Promise<void> {
     const delayMs = backOffMs(backOff, job.attempt);
@@ -76,7 +75,7 @@ export async function work(
     };
     if (timeoutMs !== undefined) limit(timeoutMs);
     try {
-      await Promise.race([job.timedOut, handler(job)]);
+      await Promise.race([job.timedOut, handle(job)]);
     } finally {
       timer?.cancel();
     }
@@ -120,6 +119,25 @@ export async function work(
   await Promise.all(delayed);
   await looseEnds.settled(ttlSeconds * 1000);
   failed.signal.throwIfAborted();
+}
+
+/** Returns whether a job from `take` fits the schema. If not, its attempt has failed, as in `work`. */
+export async function fitsSchema(job: Job, context: QueueContext): Promise<boolean> {
+  try {
+    await decodePayload(job, context);
+    return true;
+  } catch (error) {
+    warnOfFailure(error, job, context.keys);
+    if (!(await job.fail(reasonOf(error), backOffMs(DEFAULT_BACK_OFF, job.attempt))))
+      await job.fail(reasonOf(error), 0);
+    return false;
+  }
+}
+
+function warnOfFailure(error: unknown, job: Job, keys: QueueContext["keys"]): void {
+  process.emitWarning(
+    `Attempt ${job.attempt} of ${keys.of("jobs", job.id)} failed: ${reasonOf(error, String).slice(0, WARNING_CHARACTERS_MAX)}`,
+  );
 }
 
 /** Calls that take a signal throw its reason, or an error with the reason as its cause. */

@@ -1,5 +1,6 @@
 import { textOf } from "@quorate/base";
 import { QuorateError } from "../errors";
+import { guardIn } from "../kv/guard";
 import type { Condition } from "../kv/transaction";
 import type { ClaimLease } from "./claim-source";
 import { isQueued } from "./contender-queue";
@@ -34,7 +35,7 @@ export interface ClaimFields {
  * A held lock or leadership: a key with a lease of its own, until it is released or lost.
  *
  * A claim alone doesn't exclude two holders: one that was frozen or cut off may continue while the next one has begun. Use
- * `guard` in transactions, or pass `fencingToken` to other systems, so that they refuse the old holder.
+ * `guard` in each write, or pass `fencingToken` to other systems, so that they refuse the old holder.
  */
 export class Claim implements AsyncDisposable {
   readonly key: Uint8Array;
@@ -44,6 +45,7 @@ export class Claim implements AsyncDisposable {
   readonly revision: number;
   protected readonly lease: ClaimLease;
   protected readonly client: RecipeClient;
+  readonly #keySpace: RecipeDependencies["keySpace"];
   readonly #lost = new AbortController();
   /** Aborted when the claim is released or lost. */
   readonly #over = new AbortController();
@@ -55,6 +57,7 @@ export class Claim implements AsyncDisposable {
     this.revision = fields.revision;
     this.lease = fields.lease;
     this.client = dependencies.client;
+    this.#keySpace = dependencies.keySpace;
     const leaseLost = (): void => void this.lose("its lease is lost", this.lease.lost.reason);
     this.lease.lost.addEventListener("abort", leaseLost, { once: true, signal: this.#over.signal });
     this.#untilDeleted(new RepeatingStore(this.#over.signal, dependencies)).then(
@@ -89,9 +92,9 @@ export class Claim implements AsyncDisposable {
     return !this.#over.signal.aborted && this.lease.remainingMs > 0;
   }
 
-  /** A condition that is true as long as the claim is held: `client.txn().if(lock.guard).then(...)`. */
+  /** A condition that is true as long as the claim is held: `client.put(key, value, { guard: lock.guard })`. */
   get guard(): Condition {
-    return isQueued({ key: this.key, createRevision: this.fencingToken });
+    return guardIn(this.#keySpace, isQueued({ key: this.key, createRevision: this.fencingToken }));
   }
 
   /**

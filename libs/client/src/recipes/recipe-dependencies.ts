@@ -1,5 +1,6 @@
 import type { Clock } from "@quorate/base";
 import type { KeyRange } from "../values/key-range";
+import type { KeySpace } from "../kv/key-space";
 import type { Lease } from "../kv/lease";
 import type { CallOptions } from "../calls/pending-call";
 import type { RangeOptions } from "../kv/requests";
@@ -34,6 +35,8 @@ export interface RecipeClient {
 export interface RecipeDependencies {
   readonly client: RecipeClient;
   readonly clock: Clock;
+  /** @internal The namespace of `client`. */
+  readonly keySpace?: KeySpace | undefined;
   /** Default: each claim gets a lease of its own. */
   readonly claims?: ClaimSource;
 }

@@ -3,10 +3,12 @@ import { cancelled, QuorateError } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import type { CallOptions } from "../calls/pending-call";
+import { untilAborted } from "../calls/abort";
 import { isRefusal } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
 import type { Admission } from "../policy/admission";
 import { step } from "../policy/retries";
+import type { ExpiringLeases } from "../kv/expiring-leases";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
 import { operation } from "../kv/transaction";
@@ -29,6 +31,7 @@ export interface TransactDependencies extends CommitDependencies {
   };
   readonly keys: KeySpace;
   readonly turns: KeyTurns;
+  readonly expiring: Pick<ExpiringLeases, "leaseFor" | "forget">;
   /** Default: every transaction begins at once. */
   readonly admission?: Admission | undefined;
 }
@@ -41,7 +44,13 @@ export type FailedAttempt =
   | { readonly kind: "failed"; readonly pauseMs: number; readonly error: QuorateError };
 
 type AttemptResult<T> =
-  { readonly kind: "done"; readonly value: T; readonly header: ResponseHeader | undefined } | FailedAttempt;
+  | {
+      readonly kind: "done";
+      readonly value: T;
+      readonly header: ResponseHeader | undefined;
+      readonly hasWritten: boolean;
+    }
+  | FailedAttempt;
 
 interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
@@ -65,6 +74,7 @@ export class Attempts<T> {
   #reservation: Reservation | undefined = new Reservation();
   #count = 0;
   #losses = 0;
+  #hasNewLeases = false;
   #startedAt = 0;
   /** How long the function ran the last time, without the wait for its turn. */
   #functionMs = 0;
@@ -114,6 +124,7 @@ export class Attempts<T> {
         this.#turnTimer?.cancel();
         this.#functionMs = this.dependencies.clock.now() - this.#startedAt;
       }
+      if (scope.hasExpiries) await scope.keepLeases();
     } catch (error) {
       if (!(await this.#isForecastValid(scope))) return undefined;
       // The revision of the reads is gone, so they have to begin anew.
@@ -123,12 +134,26 @@ export class Attempts<T> {
     if (this.#forecast?.isWrong === true) return undefined;
     if (this.#compacted !== undefined) return this.#failed(this.#compacted);
     if (!scope.hasWrites)
-      return (await this.#isForecastValid(scope)) ? { kind: "done", value, header: scope.header } : undefined;
+      return (await this.#isForecastValid(scope))
+        ? { kind: "done", value, header: scope.header, hasWritten: false }
+        : undefined;
+    const { expiring } = this.dependencies;
+    const ttls: number[] = [];
     try {
+      if (scope.hasExpiries) {
+        const attached = scope.attachLeases((seconds) => (ttls.push(seconds), expiring.leaseFor(seconds)));
+        await untilAborted(attached, this.options.signal);
+      }
       return await this.#commitInTurn(scope, value, isLast);
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#failed(error);
+      if (error.code === "NOT_FOUND" && ttls.length > 0 && !this.#hasNewLeases) {
+        // Somebody has revoked a lease, or the store was restored. If new ones don't help, it was a lease of the caller.
+        this.#hasNewLeases = true;
+        for (const seconds of ttls) expiring.forget(seconds);
+        return this.#failed(error);
+      }
       // The refusal may be due to the forecast, or to its conditions.
       if (this.#forecast !== undefined) return undefined;
       throw isRefusal(error, "too-many-operations") ? tooLarge(scope, error) : error;
@@ -178,16 +203,18 @@ export class Attempts<T> {
       if (!(await this.#confirm(scope, this.#forecast))) throw Forecast.stop();
       return this.#read(range, scope.header!.revision, limit);
     }
-    if (revision !== 0 || this.#count > 1) return this.#read(range, revision, limit);
+    if (revision !== 0 || this.#count > 1 || scope.isOver) return this.#read(range, revision, limit);
     const { turns } = this.dependencies;
     const key = this.#nameOf(range);
     if (!turns.isBusy(key)) {
       const result = await this.#read(range, revision, limit);
       await turns.letFirstReaderRun(key);
-      if (!turns.isBusy(key)) return result;
+      // The function may have thrown meanwhile. Nobody would give up the place of its read.
+      if (!turns.isBusy(key) || scope.isOver) return result;
     }
     this.#turnTimer?.cancel();
     const sent = await this.options.turn.waitToRead(key);
+    if (scope.isOver) return this.#read(range, revision, limit);
     this.#startClock();
     if (sent === undefined) return this.#read(range, revision, limit);
     this.#forecast = new Forecast(key, range.start, sent);
@@ -232,7 +259,7 @@ export class Attempts<T> {
     const header = headerIfApplied(decision);
     if (header !== undefined) {
       if (forecast !== undefined) await this.#findRevision(forecast, header).catch(() => undefined);
-      return { kind: "done", value, header };
+      return { kind: "done", value, header, hasWritten: true };
     }
     if (follows) return undefined;
     if (decision.kind !== "answered")

@@ -207,6 +207,7 @@ export class Turn implements Disposable {
 
   [Symbol.dispose](): void {
     this.#leaveAllBut([]);
+    this.#place.wake(); // a read that the function hasn't awaited may still wait
   }
 
   #leaveAllBut(keys: readonly string[]): void {

@@ -1,10 +1,10 @@
-import type { Clock } from "@quorate/base";
+import type { Clock, Timer } from "@quorate/base";
 import { AccessError } from "../calls/access-error";
 import type { CallOptions } from "../calls/pending-call";
 import { repeat } from "../calls/repeat";
 import { compare, operation, type TransactionBuilder } from "../kv/transaction";
 import { step } from "../policy/retries";
-import type { LeaseGrant, TransactionResult } from "../values/results";
+import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
 /**
@@ -24,17 +24,21 @@ export interface Marker {
 
 /** The markers of clients without a user, and of users who have no right to a prefix of their own. */
 export const SHARED_PREFIX = "quorate/transactions/";
-/** Markers are deleted after this time. No timer renews their lease, so an idle client costs nothing. */
+/** Markers are deleted after this time. Their lease is never renewed. */
 const TTL_SECONDS = 60;
 /** For so long a marker must exist when a transaction gets it. The transaction is decided in less. */
 const NEEDED_MS = 40_000;
 /** The longest wait for a lease, so that a call fails if the cluster can't be reached at all. */
 const GRANT_MS = 10_000;
+/** For so long after `keepReady` an idle client has a lease for its next marker. Later it costs nothing again. */
+const READY_MS = 600_000;
+/** The lease is replaced so long before it would be too old. */
+const AHEAD_MS = 2000;
 
 interface MarkerLease {
   readonly id: bigint;
   /** On the client's clock, and never later than in the cluster. */
-  readonly endsAt: number;
+  endsAt: number;
   /** Markers that no transaction uses. */
   readonly free: Marker[];
   made: number;
@@ -44,6 +48,7 @@ interface MarkerLease {
 
 interface MarkerClient {
   grantLease(ttlSeconds: number, options?: CallOptions): Promise<LeaseGrant>;
+  keepAliveOnce(id: bigint, options?: CallOptions): Promise<LeaseRenewal>;
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
 }
 
@@ -53,12 +58,34 @@ export class Markers {
   #granting: Promise<void> | undefined;
   /** `undefined`: the user's own prefix has not been tried yet. */
   #isSharing: boolean | undefined;
+  #readyUntil = 0;
+  /** Set while the lease is kept ready. */
+  #timer: Timer | undefined;
+  #isClosed = false;
 
   constructor(
     private readonly client: () => MarkerClient,
     private readonly clock: Clock,
     private readonly user: () => string | undefined,
+    /** Keeps a task out of the trace of the call that has caused it. */
+    private readonly inBackground: (task: () => Promise<void>) => Promise<void> = (task) => task(),
   ) {}
+
+  /** A revision that the store had at most 20 s ago. `undefined` if the next transaction has to wait for a lease. */
+  get recentRevision(): number | undefined {
+    return this.#spareMs < 0 ? undefined : this.#lease!.revision;
+  }
+
+  /** Spares the next transaction the grant of a lease, also after a pause. */
+  keepReady(): void {
+    this.#readyUntil = this.clock.now() + READY_MS;
+    if (this.#timer === undefined) this.#prepareLater();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
 
   /** The prefixes that the user may have a right to. The user's own comes first. */
   get prefixes(): readonly [string, ...string[]] {
@@ -89,11 +116,8 @@ export class Markers {
 
   /** @throws {QuorateError} The cluster grants no lease, or the signal was aborted. */
   async take(signal?: AbortSignal): Promise<Marker> {
-    while (this.#lease === undefined || this.#lease.endsAt - this.clock.now() < NEEDED_MS) {
-      this.#granting ??= this.#grant().finally(() => (this.#granting = undefined));
-      await untilAborted(this.#granting, signal);
-    }
-    const lease = this.#lease;
+    while (this.#spareMs < 0) await untilAborted(this.#grantOnce(), signal);
+    const lease = this.#lease!;
     const prefix = this.#isSharing === true ? SHARED_PREFIX : this.prefixes[0];
     const marker = lease.free.pop();
     if (marker?.prefix === prefix) return marker;
@@ -118,6 +142,39 @@ export class Markers {
   /** Called when somebody deleted a marker or revoked its lease. */
   deleted(marker: Marker): void {
     if (this.#lease?.id === marker.lease) this.#lease = undefined;
+  }
+
+  /** For so long transactions can still get the lease. */
+  get #spareMs(): number {
+    return (this.#lease?.endsAt ?? -Infinity) - this.clock.now() - NEEDED_MS;
+  }
+
+  #prepareLater(): void {
+    if (this.#isClosed) return;
+    const stop = (): void => void (this.#timer = undefined);
+    this.#timer = this.clock.setTimer(Math.max(0, this.#spareMs - AHEAD_MS), () => {
+      if (this.clock.now() > this.#readyUntil) return stop();
+      // After a failure, the next transaction asks for a lease itself.
+      this.inBackground(() => this.#prepare()).then(() => this.#prepareLater(), stop);
+    });
+  }
+
+  /** A lease without markers is renewed, because that writes nothing to the log. */
+  async #prepare(): Promise<void> {
+    const [lease, sentAt] = [this.#lease, this.clock.now()];
+    if (this.#spareMs > AHEAD_MS) return;
+    if (lease?.made === 0) {
+      const onHeader = ({ revision }: { readonly revision: number }): void =>
+        void (lease.revision = revision);
+      const { ttlSeconds } = await this.client().keepAliveOnce(lease.id, { onHeader });
+      lease.endsAt = sentAt + ttlSeconds * 1000;
+      if (ttlSeconds > 0) return;
+    }
+    await this.#grantOnce();
+  }
+
+  #grantOnce(): Promise<void> {
+    return (this.#granting ??= this.#grant().finally(() => (this.#granting = undefined)));
   }
 
   async #grant(): Promise<void> {

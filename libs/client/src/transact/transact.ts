@@ -1,5 +1,6 @@
 import { cancelled, invalidArgument, QuorateError } from "../errors";
-import { delay } from "../calls/repeat";
+import { delay, isTemporary } from "../calls/repeat";
+import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
 import { PLACE } from "../policy/admission";
 import type { ResponseHeader } from "../values/results";
 import {
@@ -10,8 +11,9 @@ import {
 } from "./attempts";
 import { Turn } from "./key-turns";
 import { SHARING, type Sharing } from "./shared-commits";
+import { assume } from "./transaction-scope";
 
-export interface TransactOptions {
+export interface TransactOptions extends GuardOptions {
   /** Milliseconds after which no new attempt starts. Default: 30,000, counted anew while the calls before it on a busy key succeed, up to 5 minutes. */
   readonly timeoutMs?: number | undefined;
   /** How often the function may be called. Default: as often as the time allows. */
@@ -55,15 +57,23 @@ export async function transact<T>(
   using turn = new Turn({ timeoutMs, timeoutMsMax, signal, waits: leavePlace, mayFollow }, dependencies);
   const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
   using place = entered instanceof Promise ? await entered : entered;
-  const attempts = new Attempts(run, { signal, turn, sharing: options[SHARING] }, dependencies);
+  const guard = absoluteGuard(options.guard, dependencies.keys);
+  const guarded: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
+  const attempts = new Attempts(guarded, { signal, turn, sharing: options[SHARING] }, dependencies);
   for (let attempt = 1; ; attempt += 1) {
     if (signal?.aborted === true) throw cancelled(signal);
     const result = await attempts.next(attempt >= attemptsMax);
     if (result.kind === "done") {
       turn.wrote();
+      if (guard !== undefined && !result.hasWritten) await checkGuard(guard, { signal }, dependencies.client);
       if (result.header !== undefined) onHeader?.(result.header);
       return result.value;
     }
+    // A commit doesn't tell which of its conditions has failed.
+    if (guard !== undefined && result.kind === "conflict")
+      await checkGuard(guard, { signal }, dependencies.client).catch((error: unknown) => {
+        if (!isTemporary(error)) throw error;
+      });
     if (attempt >= attemptsMax || clock.now() + result.pauseMs >= turn.end) throw givenUp(attempt, result);
     leavePlace();
     if (result.pauseMs > 0) await delay(clock, result.pauseMs, signal);

@@ -6,7 +6,14 @@ import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import { wholeNumber } from "../values/whole-number";
 import { checkNoOptions, checkOptions } from "../calls/options";
+import type { TimeToLiveOptions } from "../kv/expiring-leases";
+import { warnOnce } from "../warnings";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
+
+export interface TransactionPutOptions extends TimeToLiveOptions {
+  /** The lease to attach the key to. Default: none. */
+  readonly lease?: bigint | undefined;
+}
 
 /** What the function of `transact` reads and writes with, until it has returned. */
 export interface Transaction {
@@ -21,8 +28,8 @@ export interface Transaction {
    * @param options.limit The most keys to return. Changes behind the last of them are no conflict. Default: no limit.
    */
   range(range: Bytes | KeyRange, options?: { readonly limit?: number | undefined }): Promise<KeyValue[]>;
-  /** Writes a key when the function has returned. @param options.lease The lease to attach the key to. Default: none. */
-  put(key: Bytes, value: Bytes, options?: { readonly lease?: bigint | undefined }): void;
+  /** Writes a key when the function has returned. Without options, the key loses its TTL or its lease. */
+  put(key: Bytes, value: Bytes, options?: TransactionPutOptions): void;
   /** Deletes a key when the function has returned. */
   delete(key: Bytes): void;
 }
@@ -34,12 +41,18 @@ interface Write {
   readonly operation: Operation;
   /** `undefined` if the key is deleted. */
   readonly after: KeyValue | undefined;
+  /** Set until the lease for these options is known. */
+  readonly expiry?: TimeToLiveOptions | undefined;
+  /** True if the operation ignores the lease, and `after` has the one that the key keeps. */
+  readonly keepsLease?: true;
 }
 
 /** One attempt of a function: what it has read, and what it wants to write. */
 export class TransactionScope implements Transaction {
   /** The header of the first read. Its revision is that of all reads. */
   header: ResponseHeader | undefined;
+  /** True if a put has a TTL or keeps one. {@link keepLeases} and {@link attachLeases} must then precede the commit. */
+  hasExpiries = false;
   readonly #read: SnapshotRead;
   /** The first read, which finds the revision for the others. */
   #first: Promise<RangeResult> | undefined;
@@ -71,10 +84,13 @@ export class TransactionScope implements Transaction {
     return this.during(() => this.#range(range, options));
   }
 
-  async #get(key: Bytes): Promise<KeyValue | undefined> {
+  #get(key: Bytes): Promise<KeyValue | undefined> {
     const id = binaryString(bytesOf(key, "key"));
     const own = this.#writes.get(id);
-    if (own !== undefined) return own.after;
+    return own === undefined ? this.#stored(id, key) : Promise.resolve(own.after);
+  }
+
+  async #stored(id: string, key: Bytes): Promise<KeyValue | undefined> {
     if (!this.#found.has(id)) {
       const { keyValues } = await this.#readAtOneRevision(exactly(key), 0);
       this.#found.set(id, keyValues[0]);
@@ -108,17 +124,53 @@ export class TransactionScope implements Transaction {
     return last === undefined ? sorted : sorted.slice(0, limit);
   }
 
-  put(key: Bytes, value: Bytes, options: { readonly lease?: bigint | undefined } = {}): void {
-    checkOptions("tx.put", options);
-    const written = { key: bytesOf(copyIfBytes(key), "key"), value: bytesOf(copyIfBytes(value)) };
-    const after = { ...written, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
-    this.#write(written.key, operation.put(written.key, written.value, options), new KeyValue(after));
+  put(key: Bytes, value: Bytes, given: TransactionPutOptions = {}): void {
+    const { ttlSeconds, keepTtl, ...options } = checkOptions("tx.put", given, "operation.put");
+    const [ownKey, ownValue] = [bytesOf(copyIfBytes(key), "key"), bytesOf(copyIfBytes(value))];
+    const own = keepTtl === true ? this.#writes.get(binaryString(ownKey)) : undefined;
+    const ownLease = own?.after?.lease ?? 0n;
+    if (ownLease !== 0n || own?.expiry?.ttlSeconds !== undefined)
+      return this.#write(ownKey, { ...putOf(ownKey, ownValue, { lease: ownLease }), expiry: own!.expiry });
+    const expiry = {
+      ttlSeconds: usableTtl(ttlSeconds, options.lease),
+      // An earlier write of this function may have dropped the stored lease.
+      keepTtl: keepTtl === true && (own === undefined || own.expiry !== undefined),
+    };
+    const isOpen = expiry.keepTtl || expiry.ttlSeconds !== undefined;
+    this.hasExpiries ||= isOpen;
+    this.#write(ownKey, { ...putOf(ownKey, ownValue, options), expiry: isOpen ? expiry : undefined });
+  }
+
+  /** Reads the leases that keys are to keep. The commit then depends on these keys too. */
+  async keepLeases(): Promise<void> {
+    const keep = async ([id, { after, expiry }]: [string, Write]): Promise<void> => {
+      if (expiry?.keepTtl !== true) return;
+      const lease = (await this.#stored(id, after!.key))?.lease ?? 0n;
+      if (lease === 0n) return;
+      // To name the lease, a user would need the right to write all its keys.
+      const step = operation.put(after!.key, after!.value, { ignoreLease: true });
+      this.#writes.set(id, {
+        ...putOf(after!.key, after!.value, { lease }),
+        operation: step,
+        keepsLease: true,
+      });
+    };
+    await Promise.all([...this.#writes].map(keep));
+  }
+
+  /** Gives the keys with a TTL their leases. */
+  async attachLeases(leaseFor: (ttlSeconds: number) => Promise<bigint>): Promise<void> {
+    const attach = async ([id, { after, expiry }]: [string, Write]): Promise<void> => {
+      if (expiry?.ttlSeconds === undefined) return;
+      this.#writes.set(id, putOf(after!.key, after!.value, { lease: await leaseFor(expiry.ttlSeconds) }));
+    };
+    await Promise.all([...this.#writes].map(attach));
   }
 
   delete(key: Bytes, options?: unknown): void {
     checkNoOptions("tx.delete", options);
     const deleted = bytesOf(copyIfBytes(key), "key");
-    this.#write(deleted, operation.delete(deleted), undefined);
+    this.#write(deleted, { operation: operation.delete(deleted), after: undefined });
   }
 
   /** Does a step of the function, which has to await it. */
@@ -147,6 +199,10 @@ export class TransactionScope implements Transaction {
     this.#isOver = true;
   }
 
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
   get hasWrites(): boolean {
     return this.#writes.size > 0;
   }
@@ -171,9 +227,10 @@ export class TransactionScope implements Transaction {
   /** Returns a key that the function has read and puts, before and after; `undefined` if it is missing at either time. */
   changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
     const id = binaryString(key);
-    const [before, { after, operation: step } = {}] = [this.#found.get(id), this.#writes.get(id)];
+    const [before, { after, operation: step, keepsLease } = {}] = [this.#found.get(id), this.#writes.get(id)];
     // Untyped callers can pass these options, and `after` doesn't show their effect.
-    if (step?.message.requestPut?.ignoreValue || step?.message.requestPut?.ignoreLease) return undefined;
+    if (step?.message.requestPut?.ignoreValue || (step?.message.requestPut?.ignoreLease && !keepsLease))
+      return undefined;
     return before && after && { before, after };
   }
 
@@ -213,9 +270,9 @@ export class TransactionScope implements Transaction {
     return { conditions: [...this.#assumed, ...conditions], then, otherwise: [] };
   }
 
-  #write(key: Uint8Array, step: Operation, after: KeyValue | undefined): void {
+  #write(key: Uint8Array, write: Write): void {
     this.#mustRun();
-    this.#writes.set(binaryString(key), { operation: step, after });
+    this.#writes.set(binaryString(key), write);
   }
 
   async #readAtOneRevision(range: KeyRange, limit: number): Promise<RangeResult> {
@@ -235,6 +292,21 @@ export class TransactionScope implements Transaction {
     const message = "the transaction has ended: its function must await everything that it starts";
     throw new QuorateError("FAILED_PRECONDITION", message, "definite");
   }
+}
+
+function putOf(key: Uint8Array, value: Uint8Array, options: { readonly lease?: bigint | undefined }): Write {
+  const after = { key, value, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
+  return { operation: operation.put(key, value, options), after: new KeyValue(after) };
+}
+
+/** 0.3.0 has ignored this option, so a value that `put` would refuse is still ignored. */
+function usableTtl(ttlSeconds: number | undefined, lease: bigint | undefined): number | undefined {
+  if (ttlSeconds === undefined || (ttlSeconds > 0 && ttlSeconds < Infinity && !lease)) return ttlSeconds;
+  warnOnce(
+    "QUORATE_UNKNOWN_OPTION",
+    "ttlSeconds of tx.put is ignored: it must be above 0, and can't go with a lease",
+  );
+  return undefined;
 }
 
 function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
