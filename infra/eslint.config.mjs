@@ -33,7 +33,10 @@ const onlyImports = (allowed, own) => [
         message: "A project imports only what its package.json names, and nothing of a layer above it.",
       },
       { group: [`@quorate/${own}`], message: "Inside a project, import the file itself." },
-      { group: ["@quorate/*/*"], message: "Import a package through its index." },
+      {
+        group: ["@quorate/*/*", "!@quorate/client/internal"],
+        message: "Import a package through its index.",
+      },
       {
         // What a project has in `testing/` may serve another's tests.
         regex: "^(\\.\\./)+[\\w/-]+/src/",

@@ -24,6 +24,7 @@ const common = {
   moduleNameMapper: {
     "^@quorate/(member|raft-node|kv-gateway|watch-fanout|backup-agent)$": `${root}/services/$1/src/index.ts`,
     "^@quorate/([^/]+)$": `${root}/libs/$1/src/index.ts`,
+    "^@quorate/client/internal$": `${root}/libs/client/src/internal.ts`,
     // An `import()` names the compiled file.
     "^(\\.\\.?/[\\w/-]+(?:\\.part)?)\\.js$": "$1",
   },

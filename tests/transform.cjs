@@ -12,7 +12,7 @@ const transformer = (lazy) =>
 const usual = transformer(false);
 // Each spec loads its modules anew. The `index.ts` of a project therefore loads a file only when one of its names is used.
 const forIndex = transformer({ patterns: ["."] });
-const transformerOf = (path) => (path.endsWith("/src/index.ts") ? forIndex : usual);
+const transformerOf = (path) => (/\/(?:src\/index|client\/src\/internal)\.ts$/.test(path) ? forIndex : usual);
 
 module.exports = {
   canInstrument: usual.canInstrument,

@@ -38,9 +38,10 @@ function threadsOf(service) {
  * Our packages are bundled from their sources, because esbuild can't leave out unused parts of the CommonJS that tsc writes.
  * `sideEffects` in each package.json lets it leave out the files that a program doesn't use.
  */
-const SOURCES = Object.fromEntries(
-  projects().map(({ name, folder }) => [`@quorate/${name}`, `./${folder}/src/index.ts`]),
-);
+const SOURCES = Object.fromEntries([
+  ...projects().map(({ name, folder }) => [`@quorate/${name}`, `./${folder}/src/index.ts`]),
+  ["@quorate/client/internal", "./libs/client/src/internal.ts"],
+]);
 
 /** This package looks for its native library beside itself. */
 const NATIVE = ["koffi"];
@@ -134,18 +135,33 @@ export function bundleProgram(entryPoints, outdir, { plugins = [], ...options })
   });
 }
 
-/** The client library as other projects install it: one file, without the packages of this workspace. */
+/** Makes an entry point of the client library take all its names from `library.js`. */
+const fromLibrary = {
+  name: "from-library",
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /./ }, ({ kind }) =>
+      kind === "entry-point" ? undefined : { path: "./library.js", external: true },
+    ),
+};
+
+/** The client library as other projects install it: one file without the packages of this workspace, and two entry points into it. */
 async function bundleClient() {
   const folder = join(root, "libs/client/dist/package");
   const packages = await Promise.all([
-    bundle({ index: "libs/client/src/index.ts" }, folder, {
+    bundle({ library: "libs/client/src/library.ts" }, folder, {
       target: "node20",
       // An application may hand its own connection to the client, so they share this package if they can.
       plugins: [withoutRequire({ nats: "./nats.js" })],
     }),
     bundle({ nats: "nats" }, folder, { target: "node20", plugins: [withoutRequire(), keepErrorListeners] }),
   ]);
-  await writeModuleEntry(folder, "index");
+  for (const name of ["index", "internal"]) {
+    await bundle({ [name]: `libs/client/src/${name}.ts` }, folder, {
+      target: "node20",
+      plugins: [fromLibrary],
+    });
+    await writeModuleEntry(folder, name);
+  }
   await writeFile(join(folder, LICENCES_FILE), packageLicences(packages.flat()));
 }
 

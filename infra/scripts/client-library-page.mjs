@@ -6,7 +6,7 @@ import ts from "typescript";
 
 const libraries = resolve(dirname(fileURLToPath(import.meta.url)), "../../libs");
 /** What users begin with. The page has these and everything that their signatures name. */
-const ROOTS = ["QuorateClient", "compare", "operation"];
+const ROOTS = ["QuorateClient", "compare", "failureOf", "operation"];
 /** Exported for tests and for Quorate's own services. */
 const INTERNAL = new Set(["ClientDependencies"]);
 
@@ -29,7 +29,7 @@ ${sections(client)}
 
 ## Functions
 
-Ranges, conditions and operations.
+Ranges, conditions, operations, and the cause of an error.
 
 ${sections(ofKind("function", "const"))}
 

@@ -14,8 +14,8 @@ const mutation = told === undefined ? undefined : (JSON.parse(told) as Mutation)
 
 registerHooks({
   resolve(specifier, context, next) {
-    const library = /^@quorate\/([^/]+)$/.exec(specifier)?.[1];
-    if (library !== undefined) return next(`${root}/libs/${library}/src/index.ts`, context);
+    const [, library, entry = "index"] = /^@quorate\/([^/]+)(?:\/(internal))?$/.exec(specifier) ?? [];
+    if (library !== undefined) return next(`${root}/libs/${library}/src/${entry}.ts`, context);
     const parent = context.parentURL;
     const isRelativeInSource = specifier.startsWith(".") && parent?.endsWith(".ts") === true;
     if (!isRelativeInSource) return next(specifier, context);

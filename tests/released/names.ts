@@ -51,7 +51,10 @@ export async function commandsOf(root: string): Promise<string[]> {
   // Early releases import this S3 client, which is no longer installed.
   const minio = join(folder.path, "minio.js");
   await writeFile(minio, "export class Client {}\nexport class S3Error {}");
-  const sourceOf = (name: string) => globSync(join(root, "*", name, "src/index.ts"))[0];
+  const sourceOf = (path: string) => {
+    const [name, entry = "index"] = path.split("/");
+    return globSync(join(root, "*", name!, `src/${entry}.ts`))[0];
+  };
   const resolve = ({ path }: OnResolveArgs): OnResolveResult => {
     if (path.startsWith("@quorate/"))
       return { path: sourceOf(path.slice("@quorate/".length))!, sideEffects: false };

@@ -14,6 +14,7 @@ const OPTIONS: ts.CompilerOptions = {
 /** Each entry of the published packages: its source in a release, and the declarations of today's build. */
 const ENTRIES = [
   ["libs/client/src/index.ts", "libs/client/dist/package/index.d.ts"],
+  ["libs/client/src/internal.ts", "libs/client/dist/package/internal.d.ts"],
   ["libs/testcontainers/src/index.ts", "libs/testcontainers/dist/package/index.d.mts"],
   ["libs/testcontainers/src/local.ts", "libs/testcontainers/dist/package/local.d.mts"],
 ] as const;

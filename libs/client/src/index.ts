@@ -11,14 +11,8 @@ export type { BucketEntry } from "./bucket/bucket-entry";
 export { BucketWatch, type BucketEvent } from "./bucket/bucket-watch";
 export { InvalidValueError } from "./bucket/bucket-entry";
 export type { InputOf, OutputOf, ParseSchema, Schema, StandardSchema } from "./bucket/schema";
-export type {
-  ClientTransport,
-  EndpointConnection,
-  WatchListener,
-  WatchStream,
-} from "./calls/client-transport";
+export type { ClientTransport } from "./calls/client-transport";
 export type { BrokerOptions, ClusterOptions, SharedConnectionOptions } from "./connection/connect";
-export { clustersHeard, type ListenOptions } from "./connection/clusters-heard";
 export { UnknownClusterError } from "./connection/find-cluster";
 export type {
   NatsConnectionLike,
@@ -49,15 +43,8 @@ export type { Bytes } from "./values/bytes";
 export { between, everyKey, exactly, prefix, startingAt, type KeyRange } from "./values/key-range";
 export { KeyValue, type KeyValueFields } from "./values/key-value";
 export { Lease, LeaseLostError, type LeaseCalls, type LeaseFields } from "./kv/lease";
-export {
-  AccessError,
-  accessReasonOf,
-  failureOf,
-  type AccessErrorReason,
-  type Failure,
-} from "./calls/access-error";
+export { AccessError, failureOf, type AccessErrorReason, type Failure } from "./calls/access-error";
 export type { Credentials, CredentialsSource } from "./login/login";
-export type { LoginSession, RequestLogin } from "./calls/login-session";
 export {
   ClusterMembership,
   type MemberAddition,
@@ -88,47 +75,31 @@ export {
 } from "./queue/queue";
 export type { WorkOptions } from "./queue/work";
 export { Claim, ClaimLostError } from "./recipes/claim";
-export {
-  contenderKeys,
-  ContenderQueue,
-  FIRST_CONTENDER,
-  isQueued,
-  valueChange,
-  type Contender,
-  type ContenderStore,
-  type JoinResult,
-} from "./recipes/contender-queue";
 export { Election, Leadership } from "./recipes/election";
-export { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./recipes/leader-events";
 export { HeldLock, Mutex } from "./recipes/mutex";
 export type { RecipeOptions, WaitOptions } from "./recipes/recipe-dependencies";
 export type { ListOptions } from "./kv/range-pages";
-export {
-  rangeRequest,
-  type CreateOptions,
-  type DeleteOptions,
-  type PutOptions,
-  type RangeOptions,
-  type ReadOptions,
-  type SortTarget,
+export type {
+  CreateOptions,
+  DeleteOptions,
+  PutOptions,
+  RangeOptions,
+  ReadOptions,
+  SortTarget,
 } from "./kv/requests";
-export {
-  keyValueOf,
-  rangeResult,
-  responseHeader,
-  transactionResult,
-  type Alarm,
-  type DeleteResult,
-  type LeaseGrant,
-  type LeaseRenewal,
-  type LeaseTimeToLive,
-  type Member,
-  type MemberStatus,
-  type OperationResult,
-  type PutResult,
-  type RangeResult,
-  type ResponseHeader,
-  type TransactionResult,
+export type {
+  Alarm,
+  DeleteResult,
+  LeaseGrant,
+  LeaseRenewal,
+  LeaseTimeToLive,
+  Member,
+  MemberStatus,
+  OperationResult,
+  PutResult,
+  RangeResult,
+  ResponseHeader,
+  TransactionResult,
 } from "./values/results";
 export { Session } from "./session/session";
 export type { TransactOptions } from "./transact/transact";
@@ -137,19 +108,12 @@ export {
   compare,
   operation,
   TransactionBuilder,
-  transactionRequest,
   type CompareOperator,
   type Condition,
   type Operation,
   type TransactionPlan,
 } from "./kv/transaction";
 export {
-  WatchConnection,
-  type WatchConnectionDependencies,
-  type WatchConnectionOptions,
-} from "./calls/watch-connection";
-export {
-  eventOf,
   Watch,
   WatchCompactedError,
   type WatchedRanges,
@@ -157,7 +121,7 @@ export {
   type WatchOptions,
 } from "./watch/watch";
 export { ClusterInspection, type EventsOptions, type UsageOptions } from "./admin/cluster-inspection";
-export { QuotaError, quotaErrorOf } from "./calls/quota-error";
+export { QuotaError } from "./calls/quota-error";
 export {
   ClusterQuotas,
   type Quota,
@@ -196,3 +160,67 @@ export type {
   UsageEntry,
 } from "@quorate/inspection";
 export { inTraceOf, type Traced } from "./calls/traces";
+
+// Earlier releases exported these names here, so they stay. Each needs a tag of its own, because TypeScript ignores one on the statement.
+export {
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  accessReasonOf,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  clustersHeard,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  contenderKeys,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  ContenderQueue,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  eventOf,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  FIRST_CONTENDER,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  isQueued,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  keyValueOf,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  leaderEvents,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  quotaErrorOf,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  rangeRequest,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  rangeResult,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  responseHeader,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  transactionRequest,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  transactionResult,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  valueChange,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  WatchConnection,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type Contender,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type ContenderStore,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type EndpointConnection,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type JoinResult,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type LeaderEvent,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type LeaderEventSource,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type ListenOptions,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type LoginSession,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type RequestLogin,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type WatchConnectionDependencies,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type WatchConnectionOptions,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type WatchListener,
+  /** @deprecated Import it from `@quorate/client/internal`. */
+  type WatchStream,
+} from "./internal";

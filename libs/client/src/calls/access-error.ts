@@ -69,7 +69,10 @@ const FAILURE_TEXTS = {
 /** One of etcd's errors, which a status code alone doesn't tell from others. */
 export type Failure = keyof typeof FAILURE_TEXTS;
 
-/** Returns which of etcd's errors has this text, or `undefined` for another one. */
+/**
+ * Tells errors with the same `code` apart. Given the `message` of a {@link QuorateError}, it returns which of etcd's errors that is, such as
+ * `compacted`, `future-revision`, `no-space`, `lease-not-found` or `lease-exists`. It returns `undefined` for another error.
+ */
 export function failureOf(message: string): Failure | undefined {
   return (Object.keys(FAILURE_TEXTS) as Failure[]).find((failure) =>
     message.includes(FAILURE_TEXTS[failure]),

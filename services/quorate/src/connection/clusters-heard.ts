@@ -1,5 +1,5 @@
 import { systemClock } from "@quorate/base";
-import { clustersHeard as listenForClusters } from "@quorate/client";
+import { clustersHeard as listenForClusters } from "@quorate/client/internal";
 import { parseClusterName, SERVICE_NAME } from "@quorate/protocol";
 import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
 import { brokerUserOptions } from "@quorate/wire";

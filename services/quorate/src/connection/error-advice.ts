@@ -1,10 +1,5 @@
-import {
-  type QuorateError,
-  type Failure,
-  type AccessErrorReason,
-  failureOf,
-  accessReasonOf,
-} from "@quorate/client";
+import { type QuorateError, type Failure, type AccessErrorReason, failureOf } from "@quorate/client";
+import { accessReasonOf } from "@quorate/client/internal";
 import { commandName } from "../terminal/command-name";
 
 /** What to do after an error of the cluster. `quorate` stands for the name of this command. */

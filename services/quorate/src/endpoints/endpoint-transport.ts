@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
-import type { EndpointConnection, RequestLogin } from "@quorate/client";
+import type { EndpointConnection, RequestLogin } from "@quorate/client/internal";
 import { type RequestOptions, type RequestResult, serviceErrorHeaders } from "@quorate/transport";
 import { type CallOptions, type GrpcConnection, type GrpcStatus, GrpcCode } from "@quorate/grpc";
 import {

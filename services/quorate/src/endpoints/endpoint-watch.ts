@@ -1,14 +1,13 @@
 import { startTimer, type Timer, BackOff } from "@quorate/base";
+import { AccessError, QuorateError } from "@quorate/client";
 import {
-  AccessError,
   accessReasonOf,
-  QuorateError,
   quotaErrorOf,
   type LoginSession,
   type RequestLogin,
   type WatchListener,
   type WatchStream,
-} from "@quorate/client";
+} from "@quorate/client/internal";
 import {
   type GrpcConnection,
   type GrpcStatus,

@@ -6,7 +6,7 @@
  * show the progress. Waiting for a pause in the events would be cheaper, but a slow server would then shorten the history unnoticed.
  */
 import { compareBytes, EMPTY_BYTES } from "@quorate/base";
-import type { WatchStream } from "@quorate/client";
+import type { WatchStream } from "@quorate/client/internal";
 import { GrpcCode, type GrpcConnection } from "@quorate/grpc";
 import { decodeMessage, etcdserverpb, grpcPathOf, mvccpb } from "@quorate/protocol";
 

@@ -1,5 +1,5 @@
 import { copyOf, messageOf, utf8 } from "@quorate/base";
-import { accessReasonOf } from "@quorate/client";
+import { accessReasonOf } from "@quorate/client/internal";
 import { GrpcCode, type GrpcAddress } from "@quorate/grpc";
 import { Command, Option } from "commander";
 import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";

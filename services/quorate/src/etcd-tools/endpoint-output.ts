@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import { responseHeader } from "@quorate/client";
+import { responseHeader } from "@quorate/client/internal";
 import { saturatingNumber, unsignedId, type etcdserverpb } from "@quorate/protocol";
 import { headerFields } from "../output/kv-fields";
 import { headerJson } from "../output/kv-json";

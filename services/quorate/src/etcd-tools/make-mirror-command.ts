@@ -1,6 +1,5 @@
 import { EMPTY_BYTES, messageOf, pause } from "@quorate/base";
 import {
-  eventOf,
   operation,
   prefix,
   QuorateError,
@@ -8,6 +7,7 @@ import {
   type Operation,
   type QuorateClient,
 } from "@quorate/client";
+import { eventOf } from "@quorate/client/internal";
 import { Command, Option } from "commander";
 import { keyPages } from "../admin/export/key-pages";
 import { withClient, withEndpoints } from "../connection/connection";

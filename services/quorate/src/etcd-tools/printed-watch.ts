@@ -1,7 +1,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "@quorate/base";
-import { eventOf, responseHeader, type RequestLogin, type WatchEvent } from "@quorate/client";
+import type { WatchEvent } from "@quorate/client";
+import { eventOf, responseHeader, type RequestLogin } from "@quorate/client/internal";
 import { etcdserverpb, saturatingNumber, signedId } from "@quorate/protocol";
 import { eventFieldLines, eventJson, renderEvent, type WatchFlags } from "../client/watch-command";
 import type { EndpointTransport } from "../endpoints/endpoint-transport";

@@ -1,5 +1,5 @@
 // Scripts branch on the exit codes of etcd's tools. These follow from the place in the tool where a failure shows, and have no simpler rule.
-import { accessReasonOf } from "@quorate/client";
+import { accessReasonOf } from "@quorate/client/internal";
 import type { Command } from "commander";
 import { LEADER_NOT_NAMED } from "../endpoints/endpoint-transport";
 import { CommandError, ToolExit, UsageError } from "../terminal/command-error";

@@ -1,5 +1,6 @@
 // The client library gives the events of a watch one by one. etcdctl's commands need the server's responses, with their headers and ends.
-import type { KeyRange, RequestLogin } from "@quorate/client";
+import type { KeyRange } from "@quorate/client";
+import type { RequestLogin } from "@quorate/client/internal";
 import { warnOfInterruption } from "../client/watch-command";
 import type { EndpointTransport } from "../endpoints/endpoint-transport";
 import type { EndpointWatch, Revision, WatchResponse } from "../endpoints/endpoint-watch";

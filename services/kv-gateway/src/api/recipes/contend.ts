@@ -1,12 +1,6 @@
 import { binaryString, equalBytes } from "@quorate/base";
-import {
-  ContenderQueue,
-  isQueued,
-  operation,
-  valueChange,
-  type Contender,
-  type ResponseHeader,
-} from "@quorate/client";
+import { operation, type ResponseHeader } from "@quorate/client";
+import { ContenderQueue, isQueued, valueChange, type Contender } from "@quorate/client/internal";
 import type { LeaseId } from "@quorate/lease";
 import { signedId, type v3lockpb } from "@quorate/protocol";
 import type { FailureCode } from "../../call/request-failure";

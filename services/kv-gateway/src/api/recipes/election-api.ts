@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
-import { contenderKeys, FIRST_CONTENDER, valueChange, type Contender } from "@quorate/client";
+import { contenderKeys, FIRST_CONTENDER, valueChange, type Contender } from "@quorate/client/internal";
 import type { LeaseId } from "@quorate/lease";
 import { saturatingNumber, signedId, v3electionpb, wireId } from "@quorate/protocol";
 import type { ApiMethod } from "../../call/api-method";

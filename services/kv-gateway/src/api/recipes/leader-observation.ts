@@ -1,5 +1,10 @@
 import type { Clock, Timer } from "@quorate/base";
-import { contenderKeys, FIRST_CONTENDER, leaderEvents, type LeaderEventSource } from "@quorate/client";
+import {
+  contenderKeys,
+  FIRST_CONTENDER,
+  leaderEvents,
+  type LeaderEventSource,
+} from "@quorate/client/internal";
 import { DecodeError, decodeMessage, v3electionpb } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";

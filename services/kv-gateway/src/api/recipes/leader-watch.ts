@@ -1,12 +1,6 @@
 import { Deque } from "@quorate/base";
-import {
-  keyValueOf,
-  responseHeader,
-  WatchCompactedError,
-  type KeyRange,
-  type LeaderEvent,
-  type ResponseHeader,
-} from "@quorate/client";
+import { WatchCompactedError, type KeyRange, type ResponseHeader } from "@quorate/client";
+import { keyValueOf, responseHeader, type LeaderEvent } from "@quorate/client/internal";
 import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId } from "@quorate/protocol";
 import { failureFor } from "../../middleware/auth/permissions";
 import type { CallContext, WatchableRanges } from "../../call/api-method";

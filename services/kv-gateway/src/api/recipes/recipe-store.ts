@@ -1,17 +1,19 @@
 import type { Clock } from "@quorate/base";
+import type {
+  KeyRange,
+  RangeOptions,
+  RangeResult,
+  ResponseHeader,
+  TransactionPlan,
+  TransactionResult,
+} from "@quorate/client";
 import {
   rangeRequest,
   rangeResult,
   responseHeader,
   transactionRequest,
   transactionResult,
-  type KeyRange,
-  type RangeOptions,
-  type RangeResult,
-  type ResponseHeader,
-  type TransactionPlan,
-  type TransactionResult,
-} from "@quorate/client";
+} from "@quorate/client/internal";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import { decodeMessage, etcdserverpb, signedId } from "@quorate/protocol";
 import type { ApiMethod, CallContext } from "../../call/api-method";

@@ -1,5 +1,5 @@
 import { Deque } from "@quorate/base";
-import type { WatchConnection } from "@quorate/client";
+import type { WatchConnection } from "@quorate/client/internal";
 import type { Revision } from "@quorate/mvcc";
 import type { WatcherSpec, WatchItem } from "@quorate/watch";
 import { encodeEvents, type AnswerPart, type RevisionAnswers } from "./revision-answers";

@@ -1,4 +1,4 @@
-import { WatchConnection } from "@quorate/client";
+import { WatchConnection } from "@quorate/client/internal";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import { shareOfSender, type Share } from "@quorate/protocol";
 import type { ClientMemory } from "@quorate/service";

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@quorate/base";
-import type { WatchConnection } from "@quorate/client";
+import type { WatchConnection } from "@quorate/client/internal";
 import type { HealthVerdict } from "@quorate/service";
 
 export const NO_FANOUT = "no fan-out serves watches";

@@ -1,5 +1,5 @@
 import { assertNever, Deque, type Clock, type Timer, messageOf } from "@quorate/base";
-import type { WatchConnection } from "@quorate/client";
+import type { WatchConnection } from "@quorate/client/internal";
 import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
 import { traceHeaders, type ClientMemory } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";

@@ -1,0 +1,27 @@
+// `@quorate/client/internal`: the parts of the library that Quorate's own services and tools use. Applications don't need them.
+import "./missing-features";
+export { accessReasonOf } from "./calls/access-error";
+export type { EndpointConnection, WatchListener, WatchStream } from "./calls/client-transport";
+export type { LoginSession, RequestLogin } from "./calls/login-session";
+export { quotaErrorOf } from "./calls/quota-error";
+export {
+  WatchConnection,
+  type WatchConnectionDependencies,
+  type WatchConnectionOptions,
+} from "./calls/watch-connection";
+export { clustersHeard, type ListenOptions } from "./connection/clusters-heard";
+export { rangeRequest } from "./kv/requests";
+export { transactionRequest } from "./kv/transaction";
+export {
+  contenderKeys,
+  ContenderQueue,
+  FIRST_CONTENDER,
+  isQueued,
+  valueChange,
+  type Contender,
+  type ContenderStore,
+  type JoinResult,
+} from "./recipes/contender-queue";
+export { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./recipes/leader-events";
+export { keyValueOf, rangeResult, responseHeader, transactionResult } from "./values/results";
+export { eventOf } from "./watch/watch";
