@@ -5,7 +5,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 
 import { killAndWait } from "../harness/child-process";
+import { buildEarlier } from "../harness/earlier-build";
 import { eventually } from "../harness/eventually";
+import { temporaryFolder } from "../harness/temporary-folder";
 import { threadUsage, usedSince } from "../harness/thread-usage";
 import type { Application } from "./application/application-process";
 import { SERVERS, type Servers } from "./application/servers";
@@ -17,7 +19,9 @@ const usage = `Measures jobs and transactions of the client library, beside Bull
 
   --rounds N   after one that only warms up (5)
   --calls N    jobs or calls of each measurement (6000)
-  --only LIST  of ${Object.keys(SERVERS).join(",")}`;
+  --only LIST  of ${Object.keys(SERVERS).join(",")}
+  --earlier C  also measures the library of this commit, with the first store
+  --idle N     seconds of idleness before the last lone jobs (61); 0 leaves them out`;
 
 /** The calls or handlers that run at once. */
 const CALLERS = 100;
@@ -67,10 +71,14 @@ async function measure({ address, pids }: Servers, all: readonly Remote[], calls
   };
   await row(ADDED, () => first.ask("call", "add", CALLERS, calls));
   await row(WORKED, () => drain([first], CALLERS, calls));
-  for (const concurrency of [CALLERS, CALLERS / PROCESSES]) {
-    await first.ask("call", "add", CALLERS, calls);
-    await row(`the same by ${PROCESSES} processes × ${concurrency}`, () => drain(all, concurrency, calls));
-  }
+  for (const skipsAhead of address.kind === "quorate" && address.library === undefined
+    ? [false, true]
+    : [false])
+    for (const concurrency of [CALLERS, CALLERS / PROCESSES]) {
+      await first.ask("call", "add", CALLERS, calls);
+      const name = `the same by ${PROCESSES} processes × ${concurrency}${skipsAhead ? " with skipAhead" : ""}`;
+      await row(name, () => drain(all, concurrency, calls, skipsAhead));
+    }
   if (address.kind === "quorate")
     for (const name of ["put", "transact on 100 keys", "transact on one key"] as const)
       await row(name, () => first.ask("call", name, CALLERS, calls));
@@ -81,9 +89,32 @@ async function measure({ address, pids }: Servers, all: readonly Remote[], calls
   return { ...sample, [LONE]: median(lone) };
 }
 
+/** Each process has a queue of its own, so that one pause gives several samples. @returns Their median. */
+async function loneAfterPauseMs(
+  { address }: Servers,
+  all: readonly Remote[],
+  seconds: number,
+): Promise<number> {
+  for (const [at, remote] of all.entries()) {
+    await remote.ask("use", { ...address, queue: `idle${at}` });
+    await remote.ask("work", 1);
+    for (let job = 0; job < LONE_JOBS; job += 1) await remote.ask("loneJobMs");
+  }
+  await pause(seconds * 1000);
+  const lone: number[] = [];
+  for (const remote of all) lone.push(await pause(10 * IDLE_MS).then(() => remote.ask("loneJobMs")));
+  await Promise.all(all.map((remote) => remote.ask("stop")));
+  return median(lone);
+}
+
 /** @returns Jobs a second, without the start of the workers and the last jobs. */
-async function drain(workers: readonly Remote[], concurrency: number, jobs: number): Promise<number> {
-  await Promise.all(workers.map((worker) => worker.ask("work", concurrency)));
+async function drain(
+  workers: readonly Remote[],
+  concurrency: number,
+  jobs: number,
+  skipsAhead = false,
+): Promise<number> {
+  await Promise.all(workers.map((worker) => worker.ask("work", concurrency, skipsAhead)));
   await eventually("the jobs", { withinMs: 600_000, everyMs: 250 }, async () => {
     const counts = await Promise.all(workers.map((worker) => worker.ask("handled")));
     return counts.reduce((sum, count) => sum + count) >= jobs;
@@ -127,6 +158,8 @@ async function main(): Promise<void> {
       rounds: { type: "string", default: "5" },
       calls: { type: "string", default: "6000" },
       only: { type: "string", default: Object.keys(SERVERS).join() },
+      earlier: { type: "string" },
+      idle: { type: "string", default: "61" },
     },
   });
   const [rounds, calls, names] = [Number(values.rounds), Number(values.calls), values.only.split(",")];
@@ -136,8 +169,18 @@ async function main(): Promise<void> {
   await using cleanUp = new AsyncDisposableStack();
   const running: [string, Servers][] = [];
   for (const name of names) running.push([name, await SERVERS[name as keyof typeof SERVERS](cleanUp)]);
+  if (values.earlier !== undefined) {
+    const [[name, servers]] = running as [[string, Servers]];
+    if (servers.address.kind !== "quorate") throw new TypeError("--earlier needs Quorate as the first store");
+    const folder = cleanUp.use(await temporaryFolder("earlier-library"));
+    const library = join(
+      await buildEarlier(values.earlier, join(folder.path, "build")),
+      "libs/client/dist/package/index.js",
+    );
+    running.push([`${name}, ${values.earlier}`, { ...servers, address: { ...servers.address, library } }]);
+  }
   const remotes = Array.from({ length: PROCESSES }, () => cleanUp.use(new Remote()));
-  const samples = new Map(names.map((name): [string, Sample[]] => [name, []]));
+  const samples = new Map(running.map(([name]): [string, Sample[]] => [name, []]));
   for (let round = 0; round <= rounds; round += 1)
     // Every second round has the reverse order, so that no store always follows the same one.
     for (const [name, servers] of round % 2 === 0 ? running : running.toReversed()) {
@@ -145,6 +188,19 @@ async function main(): Promise<void> {
       if (round > 0) samples.get(name)!.push(sample);
       console.error(`round ${round}, ${name}: ${Math.round(sample[WORKED]!)} jobs a second`);
     }
+  for (const [name, servers] of Number(values.idle) > 0 ? running : []) {
+    const late = {
+      [`the same after ${values.idle} s of idleness, ms`]: await loneAfterPauseMs(
+        servers,
+        remotes,
+        Number(values.idle),
+      ),
+    };
+    samples.set(
+      name,
+      samples.get(name)!.map((sample) => ({ ...sample, ...late })),
+    );
+  }
   console.log(tables(samples));
 }
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 
-import { ClaimLostError, prefix, QuorateError, type Job, type QuorateClient } from "@quorate/client";
+import { prefix, QuorateError, type Job, type QuorateClient } from "@quorate/client";
 
 import { eventually } from "../harness/eventually";
 
@@ -27,6 +27,8 @@ export class QueueLoad {
   readonly violations: string[] = [];
   /** The jobs that the workers of this load have finished. */
   finished = 0;
+  /** The workers that have finished a job. */
+  readonly finishers = new Set<QuorateClient>();
   /** How often a worker tried to finish a job that another had finished. */
   overtaken = 0;
   /** What became of the `add` of each job, and of its cancellation, by its number. */
@@ -36,6 +38,9 @@ export class QueueLoad {
   readonly #revoked = new Set<number>();
   /** The time before which a delayed job must not be taken, by its number. */
   readonly #notBefore = new Map<number, number>();
+  /** The job of each fencing token, and the last token of each job. */
+  readonly #jobsOfTokens = new Map<number, number>();
+  readonly #lastTokens = new Map<number, number>();
   readonly #stopAdding = new AbortController();
   readonly #stopWorking = new AbortController();
   readonly #adding: Promise<void>;
@@ -45,11 +50,13 @@ export class QueueLoad {
    * The load closes the clients.
    *
    * @param countsAttempts Checks that only the failures of handlers use attempts. No worker may crash then, and none is overtaken.
+   * @param sharesTokens True for a worker of 0.3.0, whose jobs may have the same fencing token.
    */
   constructor(
     private readonly producer: QuorateClient,
     private readonly workers: readonly QuorateClient[],
     private readonly countsAttempts = false,
+    private readonly sharesTokens: (worker: QuorateClient) => boolean = () => false,
   ) {
     this.#adding = this.#add();
     this.#working = Promise.all(workers.map((worker) => this.#work(worker)));
@@ -68,7 +75,10 @@ export class QueueLoad {
     this.#stopAdding.abort();
     await this.#adding;
     await eventually("the queue to be empty", { withinMs }, async () => {
-      return (await this.producer.range(prefix(`${QUEUE.name}/`), { countOnly: true })).count === 0;
+      const { keyValues } = await this.producer.range(prefix(`${QUEUE.name}/`), { keysOnly: true });
+      // Workers of earlier releases leave the notes of a job behind.
+      const isMixed = this.workers.some((worker) => !(worker instanceof this.producer.constructor));
+      return keyValues.every(({ keyText }) => isMixed && keyText.startsWith(`${QUEUE.name}/excused/`));
     });
     this.#stopWorking.abort();
     await this.#working;
@@ -119,6 +129,7 @@ export class QueueLoad {
     const handler = async (job: Job): Promise<void> => {
       const number = Number(job.text);
       if ((begun += 1) % DEPLOYED_EVERY === 0) deployment.abort();
+      this.#checkToken(number, job.fencingToken, client);
       const failures = Number(this.#failed.has(number));
       if (this.countsAttempts && job.attempt !== failures + 1)
         this.violations.push(`job ${number} is in attempt ${job.attempt} after ${failures} failures`);
@@ -134,14 +145,12 @@ export class QueueLoad {
         tx.put(done + job.text, "");
       });
       this.finished += 1;
+      this.finishers.add(client);
     };
     const onError = (error: unknown): void => {
-      if (!(
-        error instanceof QuorateError ||
-        error instanceof ClaimLostError ||
-        error instanceof HandlerFailure
-      ))
-        this.violations.push(String(error));
+      // Each release has classes of its own.
+      const isExpected = "outcome" in (error as object) || (error as Error).name === "ClaimLostError";
+      if (!isExpected && !(error instanceof HandlerFailure)) this.violations.push(String(error));
     };
     const queue = client.queue(name, { ttlSeconds, attemptsMax });
     try {
@@ -152,6 +161,15 @@ export class QueueLoad {
     } catch (error) {
       this.violations.push(`a worker has ended: ${String(error)}`);
     }
+  }
+
+  #checkToken(number: number, token: number, worker: QuorateClient): void {
+    if (token <= (this.#lastTokens.get(number) ?? 0))
+      this.violations.push(`the token of job ${number} hasn't risen`);
+    if (this.#jobsOfTokens.has(token) && !this.sharesTokens(worker))
+      this.violations.push(`jobs ${this.#jobsOfTokens.get(token)} and ${number} have the token ${token}`);
+    this.#lastTokens.set(number, token);
+    this.#jobsOfTokens.set(token, number);
   }
 
   /** Does what happens to a frozen worker: its lease ends, and another worker finishes its job. */

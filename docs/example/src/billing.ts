@@ -1,9 +1,9 @@
 // Writes an invoice for each order. Any number of copies can run: they share the jobs, and one of them writes the report.
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { exactly, operation, type Job, type Leadership } from "@quorate/client";
+import { exactly, type Leadership, type TypedJob } from "@quorate/client";
 import {
-  BillingJob,
+  type BillingJob,
   DEFAULT_SETTINGS,
   invoicesOf,
   LAST_INVOICE,
@@ -50,8 +50,8 @@ function followSettings(): Promise<void> {
 }
 
 /** A job may be begun twice, but is finished once. So all its effects are in `finish`, and no number is skipped or given twice. */
-function bill(job: Job): Promise<void> {
-  const order = BillingJob.parse(job.json());
+function bill(job: TypedJob<BillingJob>): Promise<void> {
+  const order = job.data;
   const cents = Math.round(order.cents * (1 + settings.taxPercent / 100));
   return inSpan("write invoice", () =>
     job.finish(async (tx) => {
@@ -82,7 +82,7 @@ async function reportWhenLeader(): Promise<void> {
 async function report(leadership: Leadership): Promise<void> {
   const text = JSON.stringify({ by: me, ...(await unbilled.counts()) });
   // A leader that was frozen may not know of its successor yet. The guard refuses its write.
-  await client.txn().if(leadership.guard).then(operation.put(REPORT, text)).commit();
+  await client.put(REPORT, text, { guard: leadership.guard });
 }
 
 /** Waits for the time of the next report, or for the signal to stop. */

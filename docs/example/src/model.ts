@@ -16,8 +16,9 @@ export const DEFAULT_SETTINGS = { taxPercent: 0 };
 export const Order = z.object({ cents: z.int().positive() });
 export const Invoice = z.object({ number: z.int(), cents: z.int() });
 export const BillingJob = Order.extend({ id: z.string() });
+export type BillingJob = z.output<typeof BillingJob>;
 
 export const ordersOf = (client: QuorateClient) => client.bucket("shop/orders/", Order);
 export const invoicesOf = (client: QuorateClient) => client.bucket("shop/invoices/", Invoice);
 export const unbilledOf = (client: QuorateClient) =>
-  client.queue("shop/unbilled", { ttlSeconds: TTL_SECONDS });
+  client.queue("shop/unbilled", BillingJob, { ttlSeconds: TTL_SECONDS });

@@ -27,12 +27,16 @@ export class Application {
     return (1000 * calls) / (now() - startedAt);
   }
 
-  async work(concurrency: number): Promise<void> {
+  async work(concurrency: number, skipsAhead = false): Promise<void> {
     this.#handledAt = [];
-    this.#stop = await this.#client.work(concurrency, () => {
-      this.#handledAt.push(now());
-      this.#handled?.();
-    });
+    this.#stop = await this.#client.work(
+      concurrency,
+      () => {
+        this.#handledAt.push(now());
+        this.#handled?.();
+      },
+      skipsAhead,
+    );
   }
 
   handled(): number {

@@ -1,4 +1,5 @@
 // What an application does with Quorate, with BullMQ and with a work queue of JetStream, behind one interface.
+import { createRequire } from "node:module";
 import { QuorateClient } from "@quorate/client";
 import { Queue, Worker } from "bullmq";
 import { AckPolicy, connect, RetentionPolicy, StorageType } from "nats";
@@ -7,12 +8,14 @@ import { clientFiles, clientPaths, natsTls } from "../../harness/certificate-fol
 import { JETSTREAM_LOGIN } from "../../harness/jetstream-bucket";
 
 /** In a form that can be sent to another process. All use the certificates of this folder. */
-export type Address = { readonly certificates: string } & (
+export type Address = { readonly certificates: string; readonly queue?: string } & (
   | {
       readonly kind: "quorate";
       readonly servers: string;
       readonly cluster: string;
       readonly credentialsFile: string;
+      /** The path of another build of the library. */
+      readonly library?: string;
     }
   | { readonly kind: "bullmq"; readonly port: number; readonly password: string }
   | { readonly kind: "jetstream"; readonly servers: string }
@@ -25,7 +28,11 @@ export type CallName = "add" | "put" | "transact on 100 keys" | "transact on one
 export interface ApplicationClient {
   readonly calls: Partial<Record<CallName, Call>> & { readonly add: Call };
   /** Finishes each job when `handler` has returned. @returns What stops the worker. */
-  readonly work: (concurrency: number, handler: () => void) => Promise<() => Promise<unknown>>;
+  readonly work: (
+    concurrency: number,
+    handler: () => void,
+    skipsAhead: boolean,
+  ) => Promise<() => Promise<unknown>>;
 }
 
 const QUEUE = "jobs";
@@ -44,14 +51,22 @@ async function quorate({
   cluster,
   credentialsFile,
   certificates,
+  library,
+  queue: name = QUEUE,
 }: Address & { kind: "quorate" }): Promise<ApplicationClient> {
-  const client = await QuorateClient.connect({
+  const loaded =
+    library === undefined
+      ? { QuorateClient }
+      : (createRequire(library)(library) as { QuorateClient: typeof QuorateClient });
+  const client = await loaded.QuorateClient.connect({
     servers,
     cluster,
     credentialsFile,
     tls: clientPaths(certificates),
   });
-  const queue = client.queue(QUEUE);
+  const queue = client.queue(name);
+  // 0.3.0 always skips ahead, and has no such option.
+  const skipping = library === undefined ? client.queue(name, { skipAhead: true }) : queue;
   const increment = (key: string): Promise<void> =>
     client.transact(async (tx) => tx.put(key, `${Number((await tx.get(key))?.text ?? 0) + 1}`));
   return {
@@ -61,9 +76,9 @@ async function quorate({
       "transact on 100 keys": (caller) => increment(`own/${caller}`),
       "transact on one key": () => increment("shared"),
     },
-    work: (concurrency, handler) => {
+    work: (concurrency, handler, skipsAhead) => {
       const stop = new AbortController();
-      const working = queue.work(handler, { concurrency, signal: stop.signal });
+      const working = (skipsAhead ? skipping : queue).work(handler, { concurrency, signal: stop.signal });
       return Promise.resolve(() => (stop.abort(), working));
     },
   };
@@ -73,14 +88,15 @@ async function bullMq({
   port,
   password,
   certificates,
+  queue: name = QUEUE,
 }: Address & { kind: "bullmq" }): Promise<ApplicationClient> {
   const connection = { host: "127.0.0.1", port, password, tls: clientFiles(certificates) };
-  const queue = new Queue(QUEUE, { connection });
+  const queue = new Queue(name, { connection });
   await queue.waitUntilReady();
   return {
     calls: { add: () => queue.add("job", PAYLOAD, { removeOnComplete: true }) },
     work: async (concurrency, handler) => {
-      const worker = new Worker(QUEUE, () => Promise.resolve(handler()), { connection, concurrency });
+      const worker = new Worker(name, () => Promise.resolve(handler()), { connection, concurrency });
       await worker.waitUntilReady();
       return () => worker.close();
     },
@@ -90,6 +106,7 @@ async function bullMq({
 async function jetStream({
   servers,
   certificates,
+  queue: name = QUEUE,
 }: Address & { kind: "jetstream" }): Promise<ApplicationClient> {
   const connection = await connect({
     servers,
@@ -99,11 +116,11 @@ async function jetStream({
   });
   const [streams, manager] = [connection.jetstream(), await connection.jetstreamManager()];
   const stream = { retention: RetentionPolicy.Workqueue, storage: StorageType.File, num_replicas: 3 };
-  await manager.streams.add({ name: QUEUE, subjects: [QUEUE], ...stream });
-  await manager.consumers.add(QUEUE, { durable_name: QUEUE, ack_policy: AckPolicy.Explicit });
-  const consumer = await streams.consumers.get(QUEUE, QUEUE);
+  await manager.streams.add({ name, subjects: [name], ...stream });
+  await manager.consumers.add(name, { durable_name: name, ack_policy: AckPolicy.Explicit });
+  const consumer = await streams.consumers.get(name, name);
   return {
-    calls: { add: () => streams.publish(QUEUE, JSON.stringify(PAYLOAD)) },
+    calls: { add: () => streams.publish(name, JSON.stringify(PAYLOAD)) },
     work: async (concurrency, handler) => {
       const messages = await consumer.consume({ max_messages: concurrency });
       const running = new Set<Promise<unknown>>();

@@ -6,7 +6,10 @@ import {
   type Condition,
   type RangeOptions,
 } from "../../../libs/client/src/index";
+import { collectWarnings } from "../../../libs/client/testing/warnings";
 import { bench, client, done, itemsOf } from "./bench";
+
+const warnings = collectWarnings();
 
 /** The revisions are 2 to 5. */
 beforeEach(async () => {
@@ -35,12 +38,17 @@ describe("a read", () => {
     expect(counted).toMatchObject({ keyValues: [], count: 3 });
   });
 
-  it.each(["k/b", "k/a", ""])(
+  it.each(["k/b", "k/a"])(
     "finds no key between k/b and %j, which doesn't come after it (4edbb2b1)",
     async (end) => {
       expect((await done(client.range(between("k/b", end)))).keyValues).toEqual([]);
     },
   );
+
+  it("takes an empty end for no end, as every release has, and warns of it", async () => {
+    expect((await done(client.range(between("k/b", "")))).count).toBe(2);
+    expect(warnings()).toEqual([expect.stringContaining("write startingAt(start)")]);
+  });
 
   it("lists the keys of a past revision, without values if asked (4edbb2b1)", async () => {
     expect(

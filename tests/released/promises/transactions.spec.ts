@@ -71,34 +71,32 @@ describe("transact", () => {
   });
 });
 
-describe("a function on a busy key", () => {
+// Since 909b5673 a function may also run on a forecast, but no call ends with such a run.
+describe("a call on a busy key", () => {
   beforeEach(async () => {
     bench.network.faults.setEverywhere({ delayMs: { min: 20, max: 20 } });
     await done(client.put("n", "0"));
   });
 
-  it("reads the modRevision of the put that wrote the key (4edbb2b1)", async () => {
-    const revisions: number[] = [];
-    const run = async (tx: Transaction): Promise<unknown> =>
-      revisions.push((await increment(tx))!.modRevision);
-    await done(Promise.all(times(20, () => client.transact(run))));
+  it("ends with the modRevision of the put that wrote the key (4edbb2b1)", async () => {
+    const run = async (tx: Transaction): Promise<number> => (await increment(tx))!.modRevision;
+    const revisions = await done(Promise.all(times(20, () => client.transact(run))));
     expect(revisions).not.toContain(0);
   });
 
-  it("reads only values that the store has had at some revision (4edbb2b1)", async () => {
-    const seen = new Set<string>();
+  it("ends only with values that the store has had at some revision (4edbb2b1)", async () => {
     const append = (name: number) => async (tx: Transaction) => {
       const { text } = (await tx.get("n"))!;
-      seen.add(text);
       tx.put("n", `${text} ${name}`);
+      return text;
     };
     const rival = bench.client("rival");
     const puts = times(10, (at) => after(290 * at).then(() => rival.put("n", `rival${at}`)));
-    await done(Promise.all([...puts, ...times(100, (at) => client.transact(append(at)))]));
+    const [seen] = await done(
+      Promise.all([Promise.all(times(100, (at) => client.transact(append(at)))), ...puts]),
+    );
     const { revision: newest } = await done(client.range("n"));
     const stored = await done(Promise.all(times(newest, (at) => client.get("n", { revision: at + 1 }))));
-    expect([...seen].filter((text) => !stored.some((version) => version?.text === text)).slice(0, 3)).toEqual(
-      [],
-    );
+    expect(seen.filter((text) => !stored.some((version) => version?.text === text)).slice(0, 3)).toEqual([]);
   });
 });

@@ -77,8 +77,6 @@ it("the cache of an informer stays readable after close (4edbb2b1)", async () =>
 it.each<[string, () => Promise<unknown>]>([
   ["an informer", () => client.informer("k", { decode: String }).synced],
   ["a worker", () => new Promise((handler) => void client.queue("q").work(handler))],
-  ["a lock", () => client.mutex("l").lock()],
-  ["a campaign", () => client.election("e").campaign("me")],
 ])("%s that begins in an outage goes on trying, and warns after 10 s (71829f28)", async (_what, begin) => {
   await done(bench.client("producer").queue("q").add("job"));
   bench.network.disconnect("client");

@@ -163,9 +163,8 @@ export class Bucket<S extends Schema> {
 
   /** The key of a guard is not in the bucket. */
   #guarded<Options extends GuardOptions>(options: Options): Options {
-    return options?.guard === undefined
-      ? options
-      : { ...options, guard: absoluteGuard(options.guard, this.#outer) };
+    const guard = absoluteGuard(options?.guard, this.#outer);
+    return guard === undefined ? options : { ...options, guard };
   }
 
   async #entryOf(keyValue: KeyValue): Promise<BucketEntry<OutputOf<S>>> {

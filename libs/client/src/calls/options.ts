@@ -154,7 +154,10 @@ const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
   "observe",
 ]);
 
-const PREFIX_ADVICE = "Give prefix(p) in place of a key, to range, list, watch or deleteRange.";
+const ADVICE: Readonly<Record<string, string>> = {
+  prefix: "Give prefix(p) in place of a key, to range, list, watch or deleteRange.",
+  guard: "Writes take a guard only if it is a condition, such as lock.guard.",
+};
 
 /** The calls that write without a condition of their own. `create` and `update` have one, which a further name may only repeat. */
 const PLAIN_WRITES: ReadonlySet<string> = new Set([
@@ -224,7 +227,7 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
     if ((call === "queue.add" || call === "queue.in.add") && name === "id") checkJobId(value);
     else if (names.includes(name)) checkValue(name as OptionName, value);
     else {
-      warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
+      warnOfOption(call, name, names, Object.hasOwn(ADVICE, name) ? ADVICE[name] : undefined);
       hasUnknown = true;
     }
   }
@@ -233,12 +236,18 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
   return Object.fromEntries(known.map((name) => [name, options[name as keyof Options]])) as Options;
 }
 
-/** The `modRevision` of a key-value or an entry is data. It made no delete conditional before `delete` had an option of that name. */
+/** Leaves out the names that are data here. Released programs passed such objects before the calls had these options. */
 function namesOf(call: CallName, options: object): readonly string[] {
   const names: readonly string[] = OPTIONS[call];
+  const { guard } = options as { readonly guard?: unknown };
+  // A lock in place of its guard, or a list of guards, is meant as a condition, and is refused.
+  const isGuard = (one: unknown): boolean =>
+    isCondition(one) || isCondition((one as { guard?: unknown } | null)?.guard);
+  const known =
+    guard === undefined || [guard].flat().some(isGuard) ? names : names.filter((name) => name !== "guard");
   return call === "delete" && "createRevision" in options
-    ? names.filter((name) => name !== "modRevision")
-    : names;
+    ? known.filter((name) => name !== "modRevision")
+    : known;
 }
 
 /** Checks the values of the options that every call has. */

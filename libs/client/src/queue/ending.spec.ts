@@ -55,16 +55,33 @@ describe("an attempt", () => {
     expect(bench.cluster.keys.filter((key) => key.startsWith("q/"))).toEqual([]);
   });
 
-  it("is used by closing the client with a job from take, unless the job is being released", async () => {
-    const ids = await add(2);
-    const client = bench.client("closing");
-    const closing = client.queue("q", { ttlSeconds: 2 });
-    const [job, released] = await done(Promise.all([closing.take(), closing.take()]));
-    await done(Promise.all([released.release(), client.close()]));
-    expect(job.lost.reason).toMatchObject({ name: "ClaimLostError" });
-    await bench.pass(2500);
-    expect(await done(queue.take())).toMatchObject({ id: ids[1], attempt: 1 });
-    expect(await done(queue.get(ids[0]!))).toMatchObject({ state: "dead", attempts: 1 });
+  it("is used by closing the client with a job from take from the second time on, unless the job is being released", async () => {
+    await add(2);
+    const attempts: number[][] = [];
+    for (let life = 0; life < 4; life += 1) {
+      const client = bench.client(`life${life}`);
+      const closing = client.queue("q", { ttlSeconds: 2 });
+      await bench.pass(2500);
+      const [job, released] = await done(Promise.all([closing.take(), closing.take()]));
+      await done(Promise.all([released.release(), client.close()]));
+      expect(job.lost.reason).toMatchObject({ name: "ClaimLostError" });
+      attempts.push([job.attempt, released.attempt]);
+    }
+    expect(attempts).toEqual([1, 1, 2, 3].map((attempt) => [attempt, 1]));
+  });
+
+  it("is not given back for a take that a restore has undone", async () => {
+    const [id] = await add();
+    const [producer, job] = [bench.client("restoring"), await done(worker("early").take())];
+    const { lease } = (await done(producer.get(`q/taken/${id}`)))!;
+    // The job is as in a backup from before its take.
+    await done(producer.delete(`q/jobs/${id}`));
+    await done(Promise.all(["jobs", "ready"].map((part) => producer.put(`q/${part}/${id}`, ""))));
+    bench.cluster.revoke(lease);
+    await done(aborted(job.lost));
+    await bench.pass(100);
+    expect(bench.cluster.keys).not.toContain(`q/excused/${id}`);
+    expect(await done(queue.take())).toMatchObject({ id, attempt: 1 });
   });
 
   it.each([
@@ -211,11 +228,28 @@ describe("an attempt", () => {
       if (isTake && (takes += 1) === 2) bench.cluster.unanswered = 1;
     };
     const jobs = await done(Promise.all([one.take(), other.take()]));
+    // The third transaction finds out what the second has done.
     expect([takes, ...jobs.map(({ text, attempt }) => `${text} ${attempt}`).sort()]).toEqual([
-      2,
+      3,
       "0 1",
       "1 1",
     ]);
+  });
+
+  it("is not used by a take whose answer is lost until another worker has given the job up", async () => {
+    const [id] = await add();
+    const cut = worker("cut");
+    bench.cluster.beforeBatch = ([call]) => {
+      if (Buffer.from(call!.bytes).includes(`q/taken/${id}`)) bench.network.disconnect("cut");
+    };
+    const taking = cut.take();
+    await bench.pass(100);
+    bench.cluster.beforeBatch = undefined;
+    for (let more = 0; more < 20; more += 1) await done(bench.client(`writer${more}`).put("other", ""));
+    await bench.pass(2500);
+    expect([await done(queue.tryTake()), (await done(queue.get(id!)))?.state]).toEqual([undefined, "dead"]);
+    bench.network.reconnect("cut");
+    expect(await done(taking)).toMatchObject({ id, attempt: 1 });
   });
 
   it("is the last one if the handler gives the job up", async () => {

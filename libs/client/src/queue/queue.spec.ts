@@ -118,7 +118,8 @@ describe("a queue", () => {
   it.each(["unanswered", "late"] as const)(
     "adds, takes and finishes once if a batch is %s",
     async (fault) => {
-      for (let batch = 0; batch < 6; batch += 1) {
+      // An add, a read, a take, and the read and the commit of a finish.
+      for (let batch = 0; batch < 5; batch += 1) {
         const before = bench.cluster.batches;
         bench.cluster.beforeBatch = () => {
           if (bench.cluster.batches === before + batch) bench.cluster[fault] = 1;
@@ -126,7 +127,7 @@ describe("a queue", () => {
         await add(`${batch}`);
         const job = await done(queue.take());
         await done(job.finish((tx) => tx.put(`done/${batch}`, `${job.attempt}`)));
-        expect(bench.cluster.batches).toBeGreaterThan(before + 6);
+        expect(bench.cluster.batches).toBeGreaterThan(before + 5);
         bench.cluster.deliverLate();
         expect(await done(client.get(`done/${batch}`))).toMatchObject({ text: "1", version: 1 });
         expect(keys().filter((key) => key.startsWith("q/"))).toEqual([]);

@@ -86,10 +86,10 @@ describe("jobs that share transactions", () => {
     await bench.settled(bench.queue.work(handler, { concurrency: 100, signal: stop.signal }));
     expect(bench.keysIn("q/")).toEqual([]);
     // Each 100 jobs wait for a read and a write to be added, and for a read, a take and a finish. Each job has two puts for its add, and two
-    // for its take. The other puts are markers.
+    // for its take. The other puts are markers. Each take is a call, because it needs a revision of its own.
     expect([added, steps]).toEqual([
       { batches: 20, calls: 30, puts: 2020, bytes: expect.closeTo(290_000, -5) },
-      { batches: 30, calls: 89, puts: 2079, bytes: expect.closeTo(510_000, -5) },
+      { batches: 30, calls: 1040, puts: 2030, bytes: expect.closeTo(510_000, -5) },
     ]);
   });
 
@@ -186,7 +186,7 @@ describe("jobs that share transactions", () => {
     const counts = bench.count();
     await bench.settled(Promise.all((await bench.taken(60)).map((job) => job.finish())));
     expect(bench.keysIn("q/")).toEqual([]);
-    expect(counts.calls).toBeLessThan(60);
+    expect(counts.calls - 60).toBeLessThan(30); // without the takes
   });
 
   it("are taken although a limit has no room for further candidates", async () => {
@@ -196,15 +196,30 @@ describe("jobs that share transactions", () => {
     for (const text of times(20, String)) expect((await bench.settled(bench.queue.take())).text).toBe(text);
   });
 
-  it("are taken a few at a time if they are large", async () => {
-    const bench = new StepsBench();
-    await bench.add(40, () => "x".repeat(300_000));
-    await bench.settled(bench.queue.take());
-    const jobs = await bench.settled(Promise.all(times(39, () => bench.queue.take())));
-    expect(new Set(jobs.map(({ fencingToken }) => fencingToken)).size).toBe(13);
-  });
+  it.each([
+    ["of this release", true, 4],
+    ["whose ids tell no size", false, 32],
+  ])(
+    "are taken a few at a time if large ones follow small ones, from a producer %s",
+    async (_, isSized, most) => {
+      const bench = new StepsBench();
+      const payloads = times(340, (at) => (at < 300 ? "small" : "x".repeat(600_000)));
+      for (const [at, payload] of payloads.entries()) {
+        const id = `${at}`.padStart(16, "0");
+        const puts = () => [bench.worker.put(`q/jobs/${id}`, payload), bench.worker.put(`q/ready/${id}`, "")];
+        await bench.settled<unknown>(isSized ? bench.queue.add(payload) : Promise.all(puts()));
+      }
+      const takesAt = new Map<number, number>();
+      const handler = ({ value }: Job): void =>
+        void (value.length > 5 && takesAt.set(bench.time.now(), (takesAt.get(bench.time.now()) ?? 0) + 1));
+      void bench.queue.work(handler, { concurrency: 100 });
+      await bench.pass(300);
+      expect(bench.keysIn("q/")).toEqual([]);
+      expect(Math.max(...takesAt.values())).toBeLessThanOrEqual(most);
+    },
+  );
 
-  it("waste few takes when ten busy workers want the same ones", async () => {
+  it("waste few takes when ten busy workers want the same ones, and may skip ahead", async () => {
     const bench = new StepsBench();
     await bench.add(2000);
     const [counts, stop] = [bench.count(), new AbortController()];
@@ -213,12 +228,16 @@ describe("jobs that share transactions", () => {
     let id = 1n;
     const randomId = (): bigint => (id = BigInt.asUintN(64, id * 6364136223846793005n + 1n)) >> 20n;
     const workers = times(10, (at) =>
-      bench.client(`w${at}`, { randomId }).queue("q").work(handler, { concurrency: 10, signal: stop.signal }),
+      bench
+        .client(`w${at}`, { randomId })
+        .queue("q", { skipAhead: true })
+        .work(handler, { concurrency: 10, signal: stop.signal }),
     );
     await bench.settled(Promise.all(workers));
     expect(new Set(handled).size).toBe(2000);
     // A job has two puts. Each take that gets no job names two more.
     expect(counts.puts / 2000).toBeLessThan(2.8);
-    expect(Math.max(...handled.map((text, at) => Math.abs(Number(text) - at)))).toBeLessThan(300);
+    // A worker skips up to 16 rounds, and a job that is passed over may wait as long again.
+    expect(Math.max(...handled.map((text, at) => Math.abs(Number(text) - at)))).toBeLessThan(2 * 16 * 10);
   });
 });

@@ -6,7 +6,7 @@ function seeded(seed: number): () => number {
 }
 
 function idAt(place: number): string {
-  return `${place}`.padStart(5, "0");
+  return `${`${place}`.padStart(16, "0")}-000000producer-000000001`;
 }
 
 function queueOf(jobs: number): Set<string> {
@@ -53,7 +53,7 @@ describe("TakePlanner of a worker that may skip ahead", () => {
       plans[reader] = read(workers[reader]!, ready, 100);
     }
     expect(candidates / order.length).toBeLessThan(2);
-    expect(Math.max(...order.map((id, at) => Math.abs(Number(id) - at)))).toBeLessThan(3000);
+    expect(Math.max(...order.map((id, at) => Math.abs(parseInt(id) - at)))).toBeLessThan(3000);
   });
 
   /** Another worker takes the oldest 200 jobs just before this one, which has passed over some of them. */

@@ -33,6 +33,8 @@ const SPREAD_ROUNDS = 16;
 const RIVAL_ROUNDS = 8;
 /** The payloads that a round lets the cluster write again and return. */
 const ROUND_BYTES = 4 * 1024 * 1024;
+/** A job of unknown size may be far larger than those before it. So a round has at most 32 of them. */
+const UNKNOWN_BYTES_MIN = ROUND_BYTES / 32;
 
 export class TakePlanner {
   #rivalRounds = 0;
@@ -89,7 +91,8 @@ export class TakePlanner {
     if (outcomes.some(({ wasTooLarge }) => wasTooLarge))
       this.#candidatesMax = Math.ceil(this.#candidatesMax / 2);
     const sizes = outcomes.flatMap(({ job }) => job?.value.length ?? []);
-    if (sizes.length > 0) this.#payloadBytes = Math.max(1, this.#payloadBytes / 4, maxOf(sizes));
+    if (sizes.length > 0)
+      this.#payloadBytes = Math.max(UNKNOWN_BYTES_MIN, this.#payloadBytes / 4, maxOf(sizes));
   }
 
   /** Returns where in `jobs` the first candidates of the takes begin, where the second ones, and so on. */

@@ -2,6 +2,7 @@ import { types } from "node:util";
 import { afterPrefix } from "@quorate/base";
 import { bytesOf, described, copyIfBytes, type Bytes } from "./bytes";
 import { invalidArgument } from "../errors";
+import { warnOnce } from "../warnings";
 
 /**
  * The keys from `start` (included) to `end` (excluded), like etcd's `key` and `range_end`. Without `end`: only the key `start`.
@@ -59,8 +60,13 @@ export function prefix(text: Bytes): KeyRange {
   return start.length === 0 ? everyKey() : { start, end: afterPrefix(start) ?? UNBOUNDED };
 }
 
-/** Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end` comes after `start`. */
+/** Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no end. */
 export function between(start: Bytes, end: Bytes): KeyRange {
+  if (end === "")
+    warnOnce(
+      "QUORATE_OPEN_RANGE",
+      'between(start, "") means every key from start on. If you mean that, write startingAt(start)',
+    );
   return { start: boundOf(start, "start"), end: boundOf(end, "end") };
 }
 

@@ -78,7 +78,7 @@ function deadJobsCommand(verb: string, { description, change, field, sentence }:
       if (ids.length > 0 === (flags.all === true)) throw usageError("Give the ids of dead jobs, or --all.");
       const [format, timeoutMs] = [parseOutputFormat(flags.writeOut), timeoutOf(flags)];
       return withClient(flags, async (client) => {
-        const queue = client.queue(name);
+        const queue = queueNamed(name, client);
         await warnIfMissing(name, queue);
         // The ids are read first, so that a job which dies again isn't put back for ever.
         const chosen = [...ids];
@@ -93,6 +93,12 @@ function deadJobsCommand(verb: string, { description, change, field, sentence }:
     });
 }
 
+/** An operator must also reach the stored jobs of a name that `client.queue` refuses, such as `mails/delayed`. */
+function queueNamed(name: string, client: QuorateClient): Queue {
+  const end = name.slice(0, -1).lastIndexOf("/") + 1;
+  return end === 0 ? client.queue(name) : client.namespace(name.slice(0, end)).queue(name.slice(end));
+}
+
 /** A queue exists only as the keys of its jobs. So a mistyped name looks like an empty queue, and is no error. */
 async function warnIfMissing(name: string, queue: Queue): Promise<void> {
   const { waiting, taken, dead } = await queue.counts();
@@ -105,7 +111,7 @@ async function warnIfMissing(name: string, queue: Queue): Promise<void> {
 async function printQueues(start: Uint8Array, isJson: boolean, client: QuorateClient): Promise<void> {
   const queues = [];
   for (const name of await findQueues(prefix(start), client)) {
-    const { waiting, delayed = 0, taken, dead } = await client.queue(name).counts();
+    const { waiting, delayed = 0, taken, dead } = await queueNamed(name, client).counts();
     queues.push({ name, waiting, delayed, taken, dead });
   }
   const head = ["QUEUE", "WAITING", "OF THESE DELAYED", "TAKEN", "DEAD"];
@@ -119,7 +125,7 @@ async function printDeadJobs(
   { isJson, limit }: { readonly isJson: boolean; readonly limit: number },
   client: QuorateClient,
 ): Promise<void> {
-  const queue = client.queue(name);
+  const queue = queueNamed(name, client);
   await warnIfMissing(name, queue);
   const jobs: DeadJobFields[] = [];
   const ids = new Set<string>();

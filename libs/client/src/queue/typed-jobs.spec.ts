@@ -1,0 +1,68 @@
+import { z } from "zod";
+import { RecipeBench } from "../../testing/recipe-bench";
+import { collectWarnings } from "../../testing/warnings";
+import { InvalidValueError } from "../bucket/bucket-entry";
+
+const MAIL = z.object({ to: z.string(), copies: z.number().default(1) });
+
+describe("a queue with a schema", () => {
+  const warnings = collectWarnings();
+
+  function setUp(attemptsMax = 1) {
+    const bench = new RecipeBench(50);
+    const client = bench.client("client");
+    const mails = client.queue("mails", MAIL, { attemptsMax, onDead: () => undefined });
+    return { bench, client, mails, untyped: client.queue("mails") };
+  }
+
+  it("gives a worker what the schema makes of the payload, in the order of the calls", async () => {
+    const { bench, client, mails } = setUp();
+    await bench.settled(Promise.all([mails.add({ to: "ann" }), mails.add({ to: "bob", copies: 2 })]));
+    await bench.settled(client.transact((tx) => mails.in(tx).add({ to: "eve" })));
+    const copies: number = (await bench.settled(mails.take())).data.copies;
+    const seen: string[] = [];
+    void mails.work(({ data }) => seen.push(`${data.to} ${data.copies}`));
+    await bench.pass(100);
+    expect([copies, ...seen]).toEqual([1, "bob 2", "eve 1"]);
+  });
+
+  it("stores a text as JSON", async () => {
+    const { bench, client } = setUp();
+    const names = client.queue("names", z.string());
+    await bench.settled(names.add("ann"));
+    expect(await bench.settled(names.take())).toMatchObject({ data: "ann", text: '"ann"' });
+  });
+
+  it("refuses a payload that doesn't fit, when it is compiled and when it is added", async () => {
+    const { bench, client, mails } = setUp();
+    // @ts-expect-error: the field is misspelt
+    await expect(bench.settled(mails.add({ too: "ann" }))).rejects.toThrow(InvalidValueError);
+    // @ts-expect-error: the field has another type
+    const adding = client.transact((tx) => mails.in(tx).add({ to: 7 }));
+    await expect(bench.settled(adding)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+    expect(bench.cluster.keys).toEqual([]);
+  });
+
+  it.each(["work", "take"])("fails only the job whose stored payload doesn't fit, under %s", async (way) => {
+    const { bench, mails, untyped } = setUp();
+    const ids = await bench.settled(
+      Promise.all(["no JSON", { to: 7 }, { to: "ann" }].map((one) => untyped.add(one))),
+    );
+    const got = way === "take" ? mails.take() : new Promise((resolve) => void mails.work(resolve));
+    expect(await bench.settled(got)).toMatchObject({ data: { to: "ann" } });
+    await bench.pass(100);
+    expect(await bench.settled(mails.get(ids[1]!))).toMatchObject({
+      state: "dead",
+      reason: expect.stringMatching(/doesn't fit the schema: to: .*expected string/),
+    });
+    expect(warnings()).toEqual(ids.slice(0, 2).map((id) => expect.stringContaining(id)));
+  });
+
+  it("retries such a job later, when a worker with a newer schema may run", async () => {
+    const { bench, client, mails, untyped } = setUp(5);
+    await bench.settled(untyped.add({ to: ["ann"] }));
+    expect(await bench.settled(mails.tryTake())).toBeUndefined();
+    const newer = client.queue("mails", z.object({ to: z.array(z.string()) }));
+    expect(await bench.settled(newer.take())).toMatchObject({ data: { to: ["ann"] }, attempt: 2 });
+  });
+});

@@ -1,0 +1,94 @@
+import { RecipeBench } from "../../testing/recipe-bench";
+import { collectWarnings } from "../../testing/warnings";
+import type { QuorateClient } from "../quorate-client";
+import type { TransactionPutOptions } from "./transaction-scope";
+
+describe("the TTL of a key", () => {
+  const warnings = collectWarnings();
+  let bench: RecipeBench;
+  let client: QuorateClient;
+
+  beforeEach(() => {
+    bench = new RecipeBench(50);
+    client = bench.client("client");
+  });
+
+  const done = <T>(promise: Promise<T>): Promise<T> => bench.settled(promise);
+  const counters = () => client.bucket("n/", { parse: Number });
+  const PUTS: Readonly<Record<string, (options: TransactionPutOptions) => Promise<unknown>>> = {
+    put: (options) => client.put("n/k", "1", options),
+    "bucket.update": async (options) =>
+      counters().update("k", 1, (await counters().get("k"))?.revision ?? 0, options),
+    "tx.put": (options) => client.transact((tx) => tx.put("n/k", "1", options)),
+    "bucket.in(tx).put": (options) => client.transact((tx) => counters().in(tx).put("k", 1, options)),
+  };
+
+  /** Returns the whole seconds after which the key is gone. */
+  async function secondsLeft(): Promise<number> {
+    for (let seconds = 0; seconds < 8; seconds += 1) {
+      if (!bench.cluster.keys.includes("n/k")) return seconds;
+      await bench.pass(1000);
+    }
+    return Infinity;
+  }
+
+  describe.each(Object.entries(PUTS))("in %s", (_, put) => {
+    // A key lives up to a second longer than its TTL of 3 s.
+    it.each<[string, TransactionPutOptions, number]>([
+      ["is dropped by default", {}, Infinity],
+      ["begins anew with ttlSeconds", { ttlSeconds: 3 }, 4],
+      ["is kept with keepTtl", { keepTtl: true }, 2],
+      ["is kept with both", { ttlSeconds: 3, keepTtl: true }, 2],
+    ])("%s", async (_what, options, expected) => {
+      await done(put({ ttlSeconds: 3, keepTtl: true }));
+      await bench.pass(2000);
+      await done(put(options));
+      expect(await secondsLeft()).toBe(expected);
+    });
+
+    it("is given to a key that had none, although its lease was revoked before", async () => {
+      await done(put({ ttlSeconds: 3 }));
+      bench.cluster.revoke((await done(client.get("n/k")))!.lease);
+      await done(put({}));
+      await done(put({ ttlSeconds: 3, keepTtl: true }));
+      expect(await secondsLeft()).toBe(4);
+    });
+  });
+
+  it("ends the window of a counter that many calls raise at once", async () => {
+    bench.network.faults.setEverywhere({ delayMs: { min: 5, max: 5 } });
+    const hit = () =>
+      client.transact(async (tx) => {
+        const count = ((await counters().in(tx).get("k")) ?? 0) + 1;
+        await counters().in(tx).put("k", count, { ttlSeconds: 3, keepTtl: true });
+        return count;
+      });
+    const counts = await done(Promise.all(Array.from({ length: 50 }, hit)));
+    expect([new Set(counts).size, await secondsLeft(), await done(hit())]).toEqual([50, 3, 1]);
+  });
+
+  it.each<[string, TransactionPutOptions | "delete", number]>([
+    ["a TTL", { ttlSeconds: 1 }, 2],
+    ["no TTL", {}, Infinity],
+    ["a delete", "delete", Infinity],
+  ])("is kept as the same transaction has left it: after %s", async (_, first, expected) => {
+    await done(client.put("n/k", "1", { ttlSeconds: 5 }));
+    await done(
+      client.transact((tx) => {
+        if (first === "delete") tx.delete("n/k");
+        else tx.put("n/k", "2", first);
+        tx.put("n/k", "3", { keepTtl: true });
+      }),
+    );
+    expect(await secondsLeft()).toBe(expected);
+  });
+
+  it("is ignored beside a lease in tx.put, as in 0.3.0, with a warning", async () => {
+    const { id: lease } = await done(client.grantLease(60));
+    await done(client.transact((tx) => tx.put("k", "", { lease, ttlSeconds: 1 })));
+    expect([(await done(client.get("k")))!.lease, ...warnings()]).toEqual([
+      lease,
+      expect.stringContaining("ignored"),
+    ]);
+  });
+});
