@@ -126,7 +126,7 @@ describe("quotas in a cluster with users", () => {
       /RESOURCE_EXHAUSTED.*limit of 2 watchers and uses 2/,
     );
     await owned.use(clients.bob.watch("a")).started;
-    // The library creates the watchers of several ranges in two messages.
+    // Each range of a watch counts as a watcher.
     await clients.root.quotas.set({ user: "root" }, { watchers: 2 });
     await expect(clients.root.watch(["a", "b", "c"]).next()).rejects.toThrow("the request would add 3");
     await clients.root.quotas.remove({ user: "root" });

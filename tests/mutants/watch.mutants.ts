@@ -135,4 +135,22 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     suites: ["unit:watch"],
     unsimulated: "separate gateways serve writes and watches there",
   },
+  {
+    name: "ranges-not-merged",
+    breaks: "a watch of several ranges catches up in order",
+    file: "libs/watch/src/watch-hub.ts",
+    find: "if (!mergesWith(command, commands[at + 1])) this.#create(",
+    replace: "if (!mergesWith(command, undefined)) this.#create(",
+    suites: ["unit:watch"],
+    unsimulated: "its watchers have one range each",
+  },
+  {
+    name: "merged-watchers-left-behind",
+    breaks: "all ranges of a watch continue at the same position in a new stream",
+    file: "libs/watch/src/watch-subscriber.ts",
+    find: "[watched.next, watched.nextSub] = [first.next, first.nextSub];",
+    replace: "watched.next = first.next;",
+    suites: ["unit:watch"],
+    unsimulated: "its watchers have one range each",
+  },
 ];

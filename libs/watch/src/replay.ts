@@ -61,7 +61,7 @@ export function replay(
 ): Iterable<ReplayGroup> {
   const waiting = grouped(watchers);
   const index = new WatcherIndex<ReplayGroup>();
-  for (const group of waiting) index.add(group.first.spec.range, group);
+  for (const group of waiting) index.addAll(group.first.ranges, group);
   const takePart = (group: ReplayGroup): Part => {
     const part = group.part!;
     group.part = undefined;
@@ -70,7 +70,7 @@ export function replay(
   };
   const stop = (group: ReplayGroup): void => {
     waiting.delete(group);
-    index.delete(group.first.spec.range, group);
+    index.deleteAll(group.first.ranges, group);
   };
   const flush = (group: ReplayGroup): void => {
     if (group.part !== undefined && !send(group, takePart(group))) stop(group);

@@ -37,6 +37,11 @@ export interface WatcherSpec {
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
+  /**
+   * Asks to serve this watcher and the next one as one, so that the events of both ranges come in order. Both must be created in the same
+   * message. Merged watchers go by the number of the first: only it gets items, and all end with it.
+   */
+  readonly mergeWithNext?: boolean;
 }
 
 /** A subscriber's command to its stream. Commands are numbered from 1 and carried out in order, each once. */

@@ -31,6 +31,7 @@ import { CatchUpTurns } from "./catch-up-turns";
 import { DeliveryTurns } from "./delivery-turns";
 import { KeyPrefixes } from "./key-prefixes";
 import { MatchedWatchers } from "./matched-watchers";
+import { mergesWith, type CreateCommand } from "./merged-watchers";
 import { EventWindow } from "./event-window";
 import { endOfRevision, replay, type Part, type ReplayGroup } from "./replay";
 import type {
@@ -158,7 +159,7 @@ export class WatchHub {
 
   get unsyncedCount(): number {
     let count = 0;
-    for (const { unsynced } of this.#lagging) count += unsynced.size;
+    for (const { unsynced } of this.#lagging) for (const { ranges } of unsynced) count += ranges.length;
     return count;
   }
 
@@ -168,7 +169,7 @@ export class WatchHub {
 
   /** Returns the ranges of all watchers of the stream. */
   rangesOf(id: StreamId): readonly KeyRange[] {
-    return Array.from(this.#streams.get(id)?.watchers.values() ?? [], ({ spec }) => spec.range);
+    return [...(this.#streams.get(id)?.watchers.values() ?? [])].flatMap(({ requested }) => requested);
   }
 
   /** The number of commands that the stream has carried out. */
@@ -212,10 +213,13 @@ export class WatchHub {
   command(id: StreamId, first: number, commands: readonly WatchCommand[]): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
+    const merged: CreateCommand[] = [];
     commands.forEach((command, at) => {
       if (first + at !== stream.commands + 1) return;
       stream.commands += 1;
-      this.#perform(stream, command);
+      if (command.kind !== "create") return this.#perform(stream, command);
+      merged.push(command);
+      if (!mergesWith(command, commands[at + 1])) this.#create(stream, merged.splice(0));
     });
   }
 
@@ -290,7 +294,7 @@ export class WatchHub {
       for (const watcher of stream.watchers.values()) {
         // A watcher that starts after the gap misses nothing.
         if (!watcher.synced || watcher.next > revision) continue;
-        if (changed?.overlaps(watcher.spec.range) === false) continue;
+        if (changed !== undefined && !watcher.ranges.some((range) => changed.overlaps(range))) continue;
         watcher.wasSynced = wasSynced;
         this.#desync(watcher, missing);
       }
@@ -397,10 +401,8 @@ export class WatchHub {
     return { stream: stream.id, sequence: stream.queue.sequence, commands, items, revision, behind };
   }
 
-  #perform(stream: HubStream, command: WatchCommand): void {
+  #perform(stream: HubStream, command: Exclude<WatchCommand, CreateCommand>): void {
     switch (command.kind) {
-      case "create":
-        return this.#create(stream, command);
       case "cancel": {
         const watcher = stream.watchers.get(command.watcher);
         if (watcher !== undefined) this.#remove(watcher);
@@ -413,18 +415,21 @@ export class WatchHub {
     }
   }
 
-  #create(stream: HubStream, command: Extract<WatchCommand, { kind: "create" }>): void {
+  /** Creates one watcher for the ranges of all these commands. */
+  #create(stream: HubStream, merged: readonly CreateCommand[]): void {
+    const command = merged[0]!;
+    const requested = merged.map((each) => each.spec.range);
     const { spec, seen, nextSub } = command;
     const now = Math.max(this.revision, seen) as Revision;
     const next = command.next > 0 ? command.next : ((now + 1) as Revision);
-    const watcher = new Watcher(stream, command.watcher, { spec, seen }, next, nextSub);
+    const watcher = new Watcher(stream, command.watcher, { spec, requested, seen }, next, nextSub);
     stream.watchers.set(command.watcher, watcher);
-    this.#count(stream, hubBytesOf(spec.range));
+    for (const range of requested) this.#count(stream, hubBytesOf(range));
     if (spec.prevKv) this.#needPrevious.add(watcher);
     if (watcher.sub > 0) stream.inParts = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
     this.#push(stream, { kind: "created", watcher: command.watcher, next, ...sub, revision: now });
-    if (next > now) return this.#synced.add(spec.range, watcher);
+    if (next > now) return this.#synced.addAll(watcher.ranges, watcher);
     watcher.synced = false;
     this.#highestSeen = Math.max(this.#highestSeen, seen) as Revision;
     this.#addUnsynced(watcher);
@@ -672,7 +677,7 @@ export class WatchHub {
 
   #desync(watcher: Watcher, next: Revision): void {
     invariant(watcher.synced, "only a synced watcher becomes unsynced");
-    this.#synced.delete(watcher.spec.range, watcher);
+    this.#synced.deleteAll(watcher.ranges, watcher);
     watcher.synced = false;
     watcher.advance(next);
     this.#addUnsynced(watcher);
@@ -690,7 +695,7 @@ export class WatchHub {
     this.#removeUnsynced(watcher);
     watcher.synced = true;
     watcher.wasSynced = false;
-    this.#synced.add(watcher.spec.range, watcher);
+    this.#synced.addAll(watcher.ranges, watcher);
   }
 
   #removeUnsynced(watcher: Watcher): void {
@@ -703,10 +708,11 @@ export class WatchHub {
   }
 
   #remove(watcher: Watcher): void {
-    if (watcher.synced) this.#synced.delete(watcher.spec.range, watcher);
+    if (watcher.synced) this.#synced.deleteAll(watcher.ranges, watcher);
     else this.#removeUnsynced(watcher);
     const { stream, number } = watcher;
-    if (stream.watchers.delete(number)) this.#count(stream, -hubBytesOf(watcher.spec.range));
+    if (stream.watchers.delete(number))
+      for (const range of watcher.requested) this.#count(stream, -hubBytesOf(range));
     this.#needPrevious.delete(watcher);
     if (stream.inParts === watcher) stream.inParts = undefined;
     stream.joiner?.forget(number);

@@ -102,6 +102,7 @@ export class WatchSubscriber {
   }
 
   /**
+   * @param spec If a watcher with `mergeWithNext` ends, the owner must give up the subscriber: a new stream would create the merged ones again.
    * @param next The first revision to receive. 0 means only new events.
    * @param clientSeen The newest state that the client has seen elsewhere.
    */
@@ -127,6 +128,7 @@ export class WatchSubscriber {
   /** Starts a new stream. @returns Its first commands. */
   begin(stream: StreamId): readonly WatchCommand[] {
     this.#applyPosition();
+    this.#moveMerged();
     this.#stream = stream;
     this.#source = undefined;
     this.#earlier += this.#received;
@@ -236,6 +238,19 @@ export class WatchSubscriber {
       if (!watched.confirmed || behind.has(number) || watched.next > revision) continue;
       watched.next = (revision + 1) as Revision;
       watched.nextSub = 0;
+    }
+  }
+
+  /**
+   * Gives merged watchers the position of the first of them, because the next fan-out may serve them separately. The fan-out has created
+   * them all in one delivery, so a watcher without a "created" item of its own was merged.
+   */
+  #moveMerged(): void {
+    let first: Watched | undefined;
+    for (const watched of this.#watchers.values()) {
+      if (watched.confirmed) first = watched;
+      else if (first !== undefined) [watched.next, watched.nextSub] = [first.next, first.nextSub];
+      if (watched.spec.mergeWithNext !== true) first = undefined;
     }
   }
 

@@ -31,6 +31,14 @@ export class WatcherIndex<T> {
     if (values.size === 0) this.#singles.delete(key);
   }
 
+  addAll(ranges: readonly KeyRange[], value: T): void {
+    for (const range of ranges) this.add(range, value);
+  }
+
+  deleteAll(ranges: readonly KeyRange[], value: T): void {
+    for (const range of ranges) this.delete(range, value);
+  }
+
   /** @param key A binary string. */
   visit(key: string, visitor: (value: T) => void): void {
     this.#singles.get(key)?.forEach(visitor);

@@ -1,6 +1,7 @@
 import { binaryString } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { DeliveryQueue } from "./delivery-queue";
+import { withoutOverlaps } from "./merged-watchers";
 import { PartJoiner } from "./part-joiner";
 import type {
   EventPosition,
@@ -67,18 +68,24 @@ export class Watcher {
   /** The last revision with several events that it has matched. */
   matchedAt = 0;
   #specText: string | undefined;
-  readonly spec: WatcherSpec;
+  readonly spec: Omit<WatcherSpec, "range">;
+  /** The ranges as the subscriber has named them: one, or those of all merged watchers. */
+  readonly requested: readonly KeyRange[];
+  /** The same keys in ranges that don't overlap. */
+  readonly ranges: readonly KeyRange[];
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;
 
   constructor(
     readonly stream: HubStream,
     readonly number: WatcherNumber,
-    { spec, seen }: { readonly spec: WatcherSpec; readonly seen: Revision },
+    { spec, requested, seen }: Pick<Watcher, "spec" | "requested" | "seen">,
     next: Revision,
     sub = 0,
   ) {
     this.spec = spec;
+    this.requested = requested;
+    this.ranges = withoutOverlaps(requested);
     this.seen = seen;
     this.#next = next;
     this.#sub = sub;
@@ -109,8 +116,9 @@ export class Watcher {
   }
 
   #describeSpec(): string {
-    const { range, prevKv, noPut, noDelete } = this.spec;
-    const { key, rangeEnd } = range;
+    if (this.ranges.length > 1) return `merged ${this.number}`; // it shares no items with other watchers
+    const { prevKv, noPut, noDelete } = this.spec;
+    const { key, rangeEnd } = this.ranges[0]!;
     const end = rangeEnd === undefined ? "" : binaryString(rangeEnd);
     return `${Number(prevKv)}${Number(noPut)}${Number(noDelete)} ${key.length} ${binaryString(key)}${end}`;
   }

@@ -202,6 +202,7 @@ export class WatchConnection {
   create(spec: WatcherSpec, next: Revision, headers?: Headers, seen?: SeenRevision): WatcherNumber {
     if (headers !== undefined) this.#nextHeaders = headers;
     const watcher = this.#subscriber.create(spec, next, seen);
+    if (spec.mergeWithNext === true) return watcher; // it must leave in one message with the next watcher
     if (this.#subscriber.stream === undefined) this.#open();
     else this.#sendCommandsSoon();
     return watcher;

@@ -1,4 +1,4 @@
-import { seededPrng, VirtualTime } from "@quorate/base";
+import { randomPick, seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { parseClusterName } from "@quorate/protocol";
 import { serviceErrorHeaders } from "@quorate/transport";
@@ -126,6 +126,36 @@ describe("QuorateClient.watch", () => {
     second.put("a3", 13);
     expect(await bench.next(watch)).toBe("a2=v12@12");
     expect(await bench.next(watch)).toBe("a3=v13@13");
+  });
+
+  it("asks for all its ranges in one request, so that they start at the same revision", async () => {
+    const bench = new Bench();
+    const fanout = bench.fanout(1, 10);
+    const watch = bench.client.watch(["a", "b", "c"]);
+    await bench.settled(watch.started);
+    expect(fanout.wanted).toEqual([[0, 0, 0]]);
+    fanout.put("c", 11);
+    expect(await bench.next(watch)).toBe("c=v11@11");
+  });
+
+  it("keeps several ranges in order for a slow loop, and leaves with the fan-out what exceeds its window", async () => {
+    const bench = new RecipeBench();
+    const [client, writer] = [bench.client("client"), bench.client("writer")];
+    const watch = client.watch([prefix("a/"), prefix("c/")]);
+    await bench.settled(watch.started);
+    const prng = seededPrng(7);
+    const expected: number[] = [];
+    // 21 events fill the stream. The fan-out of this bench reads no history, so the rest must fit into its memory.
+    for (let at = 0; at < 36; at += 1) {
+      const key = randomPick(prng, [`a/${at}`, `c/${at}`]);
+      const { revision } = await bench.settled(writer.put(key, "x".repeat(50_000)));
+      expected.push(revision);
+    }
+    await bench.pass(3000);
+    expect(bench.cluster.fanout.hub.unsyncedCount).toBeGreaterThan(0);
+    const got: number[] = [];
+    while (got.length < expected.length) got.push((await bench.settled(watch.next())).value!.revision);
+    expect(got).toEqual(expected);
   });
 
   it("notices a lost delivery and gets its events again", async () => {

@@ -179,8 +179,11 @@ export class Watch
       noPut: options.without === "puts",
       noDelete: options.without === "deletes",
     };
-    for (const { start, end } of ranges.map((range) => dependencies.keys.range(range)))
-      connection.create({ range: { key: start, rangeEnd: end }, ...wanted }, next);
+    for (const [at, { start, end }] of ranges.map((range) => dependencies.keys.range(range)).entries()) {
+      // Separate watchers would catch up one after the other, and so out of order.
+      const mergeWithNext = at < ranges.length - 1;
+      connection.create({ range: { key: start, rangeEnd: end }, ...wanted, mergeWithNext }, next);
+    }
     return connection;
   }
 

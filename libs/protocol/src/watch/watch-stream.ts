@@ -221,7 +221,7 @@ function wireCommand(command: WatchCommand): quorate.api.v1.WatchCommand.$Proper
   switch (command.kind) {
     case "create": {
       const { watcher, next, nextSub = 0, seen, spec } = command;
-      const { range, prevKv, noPut, noDelete } = spec;
+      const { range, prevKv, noPut, noDelete, mergeWithNext } = spec;
       return {
         create: {
           watcher,
@@ -233,6 +233,7 @@ function wireCommand(command: WatchCommand): quorate.api.v1.WatchCommand.$Proper
           prevKv,
           noPut,
           noDelete,
+          ...(mergeWithNext === true && { mergeWithNext }),
         },
       };
     }
@@ -260,6 +261,7 @@ function commandOf(message: quorate.api.v1.WatchCommand.$Properties): WatchComma
         prevKv: create.prevKv ?? false,
         noPut: create.noPut ?? false,
         noDelete: create.noDelete ?? false,
+        ...(create.mergeWithNext === true && { mergeWithNext: true }),
       },
       next: revisionOf(create.next),
       ...subOf(create),

@@ -27,6 +27,13 @@ const commands: WatchCommand[] = [undefined, Uint8Array.of(0), Uint8Array.of(9)]
   seen: revision(7),
 }));
 commands.push(
+  {
+    kind: "create",
+    watcher,
+    spec: { range: { key, rangeEnd: key }, prevKv: false, noPut: true, noDelete: false, mergeWithNext: true },
+    next: revision(0),
+    seen: revision(0),
+  },
   { kind: "cancel", watcher },
   { kind: "progress", watchers: [watcher] },
   { kind: "progress", watchers: [] },
