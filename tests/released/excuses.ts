@@ -105,8 +105,12 @@ export const EXCUSES: readonly Excuse[] = [
     reason:
       "A stop, and a take whose caller has left, no longer use an attempt. The tests expect that, or let `close` stand for a crash",
     items: {
-      "10c51d1d": ["gives back a job that arrives after its caller has left"],
+      "10c51d1d": [
+        "gives back a job that arrives after its caller has left",
+        "gives the job of a dead worker to one that waits",
+      ],
       "71829f28": [
+        "gives the job of a dead worker to one that waits",
         "gives back a job that arrives after its caller has left",
         "retries the jobs of a crashed worker alone, so that only the bad one dies",
       ],
@@ -121,6 +125,16 @@ export const EXCUSES: readonly Excuse[] = [
     items: {
       "71829f28": ["keeps no job waiting for ever beside a crashed one, whose handler may need its result"],
     },
+  },
+  {
+    reason:
+      "The test demands six batches for a job, which now needs five. Today's version of it loses each of those",
+    items: Object.fromEntries(
+      ["10c51d1d", "71829f28", "c79b34b0"].map((release) => [
+        release,
+        ["adds, takes and finishes once if a batch is %s"],
+      ]),
+    ),
   },
   {
     reason: "The test counts the client's batches to find its moment",

@@ -18,6 +18,23 @@ const queueOf = (client: QuorateClient) =>
   queues.get(client) ?? queues.set(client, client.queue("mails")).get(client)!;
 
 describe("a client that offers more than the cluster takes", () => {
+  it("begins no further adds while those that share transactions are under way", async () => {
+    const bench = new PolicyBench();
+    bench.members[0].callMs = 40;
+    let added = 0;
+    for (let job = 0; job < 10_000; job += 1)
+      queueOf(bench.client)
+        .add("mail")
+        .then(
+          () => (added += 1),
+          () => undefined,
+        );
+    await bench.pass(3000);
+    expect(added).toBeGreaterThan(2000);
+    // 1,024 places, with 63 adds in a transaction.
+    expect(bench.members[0].callsInFlightMax).toBeLessThanOrEqual(20);
+  });
+
   it.each([
     [
       "puts",
