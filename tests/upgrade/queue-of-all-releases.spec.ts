@@ -23,7 +23,7 @@ const releases = COMMITS.map((commit) => new ReleasedBuild(commit));
       library.connect({ servers: cluster.brokerUrl, cluster: cluster.name });
     const libraries = releases.map(({ workspace }): typeof QuorateClient => {
       const path = join(workspace, "libs/client/dist/package/index.js");
-      return createRequire(path)(path).QuorateClient;
+      return (createRequire(path)(path) as { QuorateClient: typeof QuorateClient }).QuorateClient;
     });
     const workers = await Promise.all([...libraries, QuorateClient].map(connect));
     const sharing = workers[COMMITS.indexOf("909b5673")];

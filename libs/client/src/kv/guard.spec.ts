@@ -1,5 +1,6 @@
 import { RecipeBench } from "../../testing/recipe-bench";
 import type { QuorateClient } from "../quorate-client";
+import type { Transaction } from "../transact/transaction-scope";
 import { prefix } from "../values/key-range";
 import { GuardError, type GuardOptions } from "./guard";
 import { compare, operation } from "./transaction";
@@ -76,7 +77,7 @@ describe("a guard", () => {
   it("fails a transaction that has lost its lock while it ran, also one that only reads", async () => {
     for (const writes of [true, false]) {
       const lock = await done(root.mutex("l").lock());
-      const run = jest.fn(async (tx) => {
+      const run = jest.fn(async (tx: Transaction) => {
         await tx.get("k");
         await lock.unlock();
         if (writes) tx.put("k", "");

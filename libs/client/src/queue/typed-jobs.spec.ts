@@ -55,7 +55,7 @@ describe("a queue with a schema", () => {
       state: "dead",
       reason: expect.stringMatching(/doesn't fit the schema: to: .*expected string/),
     });
-    expect(warnings()).toEqual(ids.slice(0, 2).map((id) => expect.stringContaining(id)));
+    expect(warnings()).toEqual(ids.slice(0, 2).map((id) => expect.stringContaining(id) as string));
   });
 
   it("retries such a job later, when a worker with a newer schema may run", async () => {
