@@ -1,7 +1,11 @@
+import { utf8 } from "@quorate/base";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { collectWarnings } from "../../testing/warnings";
+import { KeyValue } from "../values/key-value";
+import { writesFor, type JobKeys } from "./ending";
 import type { Job } from "./job";
 import type { Queue, QueueOptions } from "./queue";
+import { QueueKeys } from "./queue-keys";
 
 describe("an attempt", () => {
   let bench: RecipeBench;
@@ -70,18 +74,25 @@ describe("an attempt", () => {
     expect(attempts).toEqual([1, 1, 2, 3].map((attempt) => [attempt, 1]));
   });
 
-  it("is not given back for a take that a restore has undone", async () => {
-    const [id] = await add();
-    const [producer, job] = [bench.client("restoring"), await done(worker("early").take())];
-    const { lease } = (await done(producer.get(`q/taken/${id}`)))!;
-    // The job is as in a backup from before its take.
-    await done(producer.delete(`q/jobs/${id}`));
-    await done(Promise.all(["jobs", "ready"].map((part) => producer.put(`q/${part}/${id}`, ""))));
-    bench.cluster.revoke(lease);
-    await done(aborted(job.lost));
-    await bench.pass(100);
-    expect(bench.cluster.keys).not.toContain(`q/excused/${id}`);
-    expect(await done(queue.take())).toMatchObject({ id, attempt: 1 });
+  it.each([
+    ["lacks the take", { modRevision: 5, version: 1 }, undefined],
+    ["has used its revision for another take, which is excused", { modRevision: 12, version: 2 }, 1],
+  ])("is not given back after a restore whose store %s", (_, fields, takes) => {
+    const stored = (text: string, more: object) =>
+      new KeyValue({
+        key: utf8("k"),
+        value: utf8(text),
+        createRevision: 5,
+        modRevision: 13,
+        version: 1,
+        lease: 0n,
+        ...more,
+      });
+    const excused = takes && stored(JSON.stringify({ takes, revisions: [12] }), {});
+    const found = { jobs: stored("", fields), ready: stored("", {}), excused } as JobKeys;
+    const facts = { keys: new QueueKeys("q"), attemptsMax: 5, now: 0, isFrugal: false };
+    const ending = { kind: "excused", delayMs: 0, isSuspect: false } as const;
+    expect(writesFor(ending, { id: "7", revision: 9 }, found, facts)).toBeUndefined();
   });
 
   it.each([
