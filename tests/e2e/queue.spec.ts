@@ -232,6 +232,10 @@ describe("a queue on a cluster of real processes", () => {
     await auth.grantRole("worker", "mail");
     for (const keys of ["mail/", "quorate/users/worker/"])
       await auth.grantPermission("mail", "readwrite", prefix(keys));
+    await Promise.all([auth.addUser("producer", "secret"), auth.addRole("add")]);
+    await auth.grantRole("producer", "add");
+    for (const keys of ["mail/jobs/", "mail/ready/", "quorate/users/producer/"])
+      await auth.grantPermission("add", "readwrite", prefix(keys));
     await auth.enable();
     const worker = await connect({ credentials: { user: "worker", password: "secret" } });
     const queue = worker.queue("mail");
@@ -241,6 +245,9 @@ describe("a queue on a cluster of real processes", () => {
     const job = await taking;
     expect(job.json()).toEqual({ to: "ann" });
     await job.finish();
+    const adding = (await connect({ credentials: { user: "producer", password: "secret" } })).queue("mail");
+    for (const payload of ["a", "b", "c"]) await adding.add(payload);
+    expect((await queue.counts()).waiting).toBe(3);
     await expect(worker.queue("other").work(() => undefined)).rejects.toMatchObject({
       reason: "permission-denied",
     });

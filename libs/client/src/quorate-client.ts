@@ -644,6 +644,8 @@ export class QuorateClient implements AsyncDisposable {
     return new Election(name, options, { client: this, clock: this.#clock, keySpace: this.#keys });
   }
 
+  /** Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in `job.data`. */
+  queue<S extends Schema>(name: string, schema: S, options?: QueueOptions): TypedQueue<S>;
   /**
    * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`, and
    * `await queue.work(handler)`. No other keys may start with the name and a slash. Keep the object: its jobs share a lease.
@@ -651,10 +653,12 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {QuorateError} INVALID_ARGUMENT: the keys of this name would be among those of another queue, as with `mails/delayed`.
    */
   queue(name: string, options?: QueueOptions): Queue;
-  /** Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in `job.data`. */
-  queue<S extends Schema>(name: string, schema: S, options?: QueueOptions): TypedQueue<S>;
-  queue(name: string, second: Schema | QueueOptions = {}, third: QueueOptions = {}): Queue {
-    const [schema, options] = isSchema(second) ? [second, third] : [undefined, second];
+  queue(name: string, second: Schema | QueueOptions = {}, third?: QueueOptions): Queue {
+    if (third !== undefined && !isSchema(second))
+      throw invalidArgument(
+        "A typed queue needs a schema: an object with a parse function, or a Standard Schema",
+      );
+    const [schema, options] = isSchema(second) ? [second, third ?? {}] : [undefined, second];
     return new Queue(name, options, {
       ...this.#transactDependencies(),
       schema,

@@ -143,6 +143,12 @@ const OPTIONS = {
 
 export type CallName = keyof typeof OPTIONS;
 
+/** 0.3.0 has ignored these options. */
+const ONCE_IGNORED: Partial<Record<CallName, readonly OptionName[]>> = {
+  "tx.put": ["ttlSeconds"],
+  "bucket.put": ["lease", "ttlSeconds"],
+};
+
 /** Programs give these calls to `map`, which adds an index in the place of the options. */
 const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
   "this call",
@@ -154,10 +160,7 @@ const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
   "observe",
 ]);
 
-const ADVICE: Readonly<Record<string, string>> = {
-  prefix: "Give prefix(p) in place of a key, to range, list, watch or deleteRange.",
-  guard: "Writes take a guard only if it is a condition, such as lock.guard.",
-};
+const PREFIX_ADVICE = "Give prefix(p) in place of a key, to range, list, watch or deleteRange.";
 
 /** The calls that write without a condition of their own. `create` and `update` have one, which a further name may only repeat. */
 const PLAIN_WRITES: ReadonlySet<string> = new Set([
@@ -227,7 +230,12 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
     if ((call === "queue.add" || call === "queue.in.add") && name === "id") checkJobId(value);
     else if (names.includes(name)) checkValue(name as OptionName, value);
     else {
-      warnOfOption(call, name, names, Object.hasOwn(ADVICE, name) ? ADVICE[name] : undefined);
+      if (name !== "modRevision" && (OPTIONS[call] as readonly string[]).includes(name))
+        warnOnce(
+          "QUORATE_UNKNOWN_OPTION",
+          `The option ${name} of ${call} is ignored: it must be ${CHECKS[name as OptionName][0]}`,
+        );
+      else warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
       hasUnknown = true;
     }
   }
@@ -236,18 +244,25 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
   return Object.fromEntries(known.map((name) => [name, options[name as keyof Options]])) as Options;
 }
 
-/** Leaves out the names that are data here. Released programs passed such objects before the calls had these options. */
+/** Leaves out the names that are data here, or whose values earlier releases have ignored and this one can't use. */
 function namesOf(call: CallName, options: object): readonly string[] {
-  const names: readonly string[] = OPTIONS[call];
-  const { guard } = options as { readonly guard?: unknown };
-  // A lock in place of its guard, or a list of guards, is meant as a condition, and is refused.
-  const isGuard = (one: unknown): boolean =>
-    isCondition(one) || isCondition((one as { guard?: unknown } | null)?.guard);
-  const known =
-    guard === undefined || [guard].flat().some(isGuard) ? names : names.filter((name) => name !== "guard");
-  return call === "delete" && "createRevision" in options
-    ? known.filter((name) => name !== "modRevision")
-    : known;
+  const values = options as Readonly<Record<string, unknown>>;
+  const isIgnored = (name: OptionName): boolean => {
+    if (values[name] === undefined) return false;
+    if (name === "guard") return !isMeantAsGuard(values[name]);
+    if (name === "modRevision") return call === "delete" && "createRevision" in options;
+    return ONCE_IGNORED[call]?.includes(name) === true && !CHECKS[name][1](values[name]);
+  };
+  const names: readonly OptionName[] = OPTIONS[call];
+  const mayIgnore = "guard" in options || call === "delete" || call in ONCE_IGNORED;
+  return mayIgnore ? names.filter((name) => !isIgnored(name)) : names;
+}
+
+/** Also true for a lock in place of its guard, and for a list of guards. They must be refused, and not ignored. */
+function isMeantAsGuard(value: unknown): boolean {
+  return [value]
+    .flat()
+    .some((one) => isCondition(one) || isCondition((one as { guard?: unknown } | null)?.guard));
 }
 
 /** Checks the values of the options that every call has. */
@@ -289,7 +304,7 @@ export function checkNoOptions(call: string, extra: unknown): void {
 
 /** For a call that is only a part of a write, or has conditions of its own. @throws {QuorateError} INVALID_ARGUMENT: it was given a guard. */
 export function refuseGuard(call: string, options: object): void {
-  if ("guard" in options && isCondition(options.guard))
+  if ("guard" in options && isMeantAsGuard(options.guard))
     throw invalidArgument(`${call} can't check a guard. Give it to transact, or to txn().if`);
 }
 

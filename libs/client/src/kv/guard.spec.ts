@@ -100,6 +100,7 @@ describe("a guard", () => {
       () => root.put("k", "", { guard: [lock.guard] } as never),
       () => root.txn().then(operation.put("k", "")).commit(options),
       () => root.transact((tx) => tx.put("k", "", options)),
+      () => root.transact((tx) => tx.put("k", "", { guard: lock } as never)),
       () => root.transact((tx) => bucket(root).in(tx).put("k", 1, options)),
       () => root.transact((tx) => root.queue("q").in(tx).add("", options)),
     ])

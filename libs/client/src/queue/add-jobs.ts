@@ -6,6 +6,7 @@ import { QuorateError } from "../errors";
 import type { GuardOptions } from "../kv/guard";
 import { PLACE } from "../policy/admission";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
+import { isDenial } from "../transact/markers";
 import { SHARING } from "../transact/shared-commits";
 import { assume, hasWritten, type Transaction } from "../transact/transaction-scope";
 import { withChosenId } from "./chosen-ids";
@@ -72,14 +73,18 @@ export class JobAdder {
     options: JobOptions & GuardOptions & WaitOptions,
     span: ClientSpan | undefined,
   ): Promise<AddResult> {
-    const { client, clock, admission, expiring, keys, commits, markers } = this.context;
+    const { client, clock, admission, expiring, commits, markers } = this.context;
     const { timeoutMs = ADD_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
     // Under overload most calls never get a place. So all that costs time comes after the wait, except what fixes the order of the jobs.
     using ticket = this.#ids.ticket(value.length);
     // A schema is the application's code, which may itself wait for a place.
-    if (check !== undefined) await check();
-    using place = await admission?.enter({ timeoutMs, signal: options.signal, keepsPlace: true });
+    if (check !== undefined)
+      await withDeadline({ timeoutMs, signal: options.signal }, this.context, (signal) =>
+        untilAborted(check(), signal),
+      );
+    const leftMs = (): number => Math.max(0, deadline - clock.now());
+    using place = await admission?.enter({ timeoutMs: leftMs(), signal: options.signal, keepsPlace: true });
     let storedId = "";
     const write = (madeId: string, isGuess: boolean, signal: AbortSignal | undefined): Promise<boolean> => {
       storedId = withChosenId(madeId, id);
@@ -87,7 +92,7 @@ export class JobAdder {
       const inner = { ...limits, [PLACE]: place, [SHARING]: { commits, ownConditionsMax: 0 } };
       const commit = (lease?: bigint): Promise<boolean> =>
         client.transact((tx) => {
-          if (isGuess) for (const condition of keys.isLast(madeId)) assume(tx, condition);
+          if (isGuess) assume(tx, () => this.#ids.conditionsOfGuess(madeId));
           return this.#write(tx, { ...options, value, storedId, lease, span });
         }, inner);
       if (!isRemembered(options)) return commit();
@@ -96,7 +101,7 @@ export class JobAdder {
       );
     };
     try {
-      const limits = { timeoutMs: Math.max(0, deadline - clock.now()), signal: options.signal };
+      const limits = { timeoutMs: leftMs(), signal: options.signal };
       const added = await withDeadline(limits, this.context, async (signal) => {
         const guess = ticket.guessedId();
         const guessed =
@@ -155,10 +160,10 @@ export class JobAdder {
   }
 }
 
-/** @throws All but the failures of a single attempt after which `transact` would go on. */
+/** @throws Each failure that would also have ended a call without a guess. Only a guess needs the right to read the dead jobs. */
 function unlessRetried(error: unknown): undefined {
   const isDefinite = error instanceof QuorateError && error.outcome === "definite";
-  if (isDefinite && (error.code === "ABORTED" || isTemporary(error))) return undefined;
+  if (isDefinite && (error.code === "ABORTED" || isTemporary(error) || isDenial(error))) return undefined;
   throw error;
 }
 

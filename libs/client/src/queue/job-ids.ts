@@ -8,6 +8,7 @@
  * survives whatever workers of earlier releases do with the job.
  */
 import { repeat } from "../calls/repeat";
+import { compare, type Condition } from "../kv/transaction";
 import { step } from "../policy/retries";
 import { exactly } from "../values/key-range";
 import type { RangeResult } from "../values/results";
@@ -75,6 +76,13 @@ export class JobIds {
     };
   }
 
+  /** Call it each time that the commit is sent. If the store was restored meanwhile, the guessed revision may lie in its future. */
+  conditionsOfGuess(id: string): Condition[] {
+    const { keys, markers } = this.context;
+    const hasPassed = Number(id.slice(0, REVISION_DIGITS)) <= (markers.recentRevision ?? 0);
+    return hasPassed ? keys.isLast(id) : [compare.version(keys.of("jobs", id), "<", 0)];
+  }
+
   #idMaker(payloadBytes: number): (revision: number) => string {
     this.#count += 1;
     this.#producer ??= this.context.randomId().toString(36).padStart(PRODUCER_DIGITS, "0");
@@ -103,7 +111,7 @@ export class JobIds {
   }
 }
 
-/** Returns the size that a job's payload doesn't reach, if its id tells. The payload has at least half of it. */
+/** Returns an upper bound for the size of a job's payload, if its id tells one. It is at most twice that size. */
 export function payloadBytesOf(id: string): number | undefined {
   const digit = SIZED_ID.exec(id)?.[1];
   return digit === undefined ? undefined : 2 ** parseInt(digit, 36);

@@ -1,3 +1,6 @@
+import { parseClusterName } from "@quorate/protocol";
+import { Subjects } from "@quorate/wire";
+import { MemoryCluster } from "../../testing/memory-cluster";
 import { RecipeBench } from "../../testing/recipe-bench";
 import type { Job } from "./job";
 
@@ -93,6 +96,19 @@ describe("a lone job", () => {
     }
     await done(Promise.all(adds));
     for (let next = 0; next < 9; next += 1) expect((await done(other.take())).text).toBe(`${next}`);
+  });
+
+  it("gets no id from the future of a store that has gone back", async () => {
+    const client = bench.client("producer");
+    const queue = client.queue("q");
+    for (let write = 0; write < 20; write += 1) await done(client.put("other", ""));
+    await done(queue.add("lost"));
+    await passSeconds(20);
+    bench.network.crash("cluster");
+    const subjects = new Subjects(parseClusterName("test"));
+    void new MemoryCluster({ transport: bench.network.connect("restored"), subjects, clock: bench.time });
+    const ids = [await done(queue.add("1")), await done(queue.add("2"))];
+    expect(ids.toSorted()).toEqual(ids);
   });
 
   it("is seldom guessed wrong by producers that take turns", async () => {

@@ -1,5 +1,5 @@
 import type { InputOf, OutputOf, Schema } from "../bucket/schema";
-import { withDeadline } from "../calls/abort";
+import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
 import { checkOptions } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
@@ -244,8 +244,13 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     const job = await withDeadline(options, this.#context, async (signal) => {
       for (;;) {
         const next = await this.#takers.take(kind, signal);
-        if (!next || this.#context.schema === undefined || (await fitsSchema(next, this.#context)))
-          return next;
+        if (next === undefined || this.#context.schema === undefined) return next;
+        try {
+          if (await untilAborted(fitsSchema(next, this.#context), signal)) return next;
+        } catch (error) {
+          void next.excuse(0);
+          throw error;
+        }
       }
     });
     job?.traceWhileHeld();

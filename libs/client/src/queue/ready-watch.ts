@@ -37,12 +37,14 @@ const UNUSED_MS = 10_000;
 export class ReadyWatch {
   #watch: AbortController | undefined;
   #ready = new Map<string, ReadyJob>();
-  /** The revision of the last read or event. */
+  /** The revision of the last read, or of the last event of a ready job. */
   #revision = 0;
   /** Events up to this revision are in the last read. */
   #readRevision = 0;
   /** True if a read may find more than the events tell. */
   #needsRead = true;
+  /** True while no fan-out serves the watch. */
+  #isInterrupted = false;
   #due: { readonly at: number; readonly timer: Timer } | undefined;
   #unused: Timer | undefined;
   #waiter: Waiter | undefined;
@@ -57,7 +59,7 @@ export class ReadyWatch {
   /** `undefined` if the worker must read, and then call {@link follow}. */
   known(): ReadyJobs | undefined {
     this.#unused?.cancel();
-    const needsRead = this.#needsRead || this.#watch === undefined;
+    const needsRead = this.#needsRead || this.#isInterrupted || this.#watch === undefined;
     this.#needsRead = false;
     if (needsRead) return undefined;
     const ready = [...this.#ready.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
@@ -148,7 +150,11 @@ export class ReadyWatch {
     const options = {
       fromRevision: seen.revision + 1,
       signal: watch.signal,
-      onInterrupted: this.onInterrupted,
+      onInterrupted: (): void => {
+        this.#isInterrupted = true;
+        this.onInterrupted();
+        this.#wakeToRead();
+      },
     };
     try {
       for await (const event of client.watch([keys.delays, keys.states], options))
@@ -161,11 +167,12 @@ export class ReadyWatch {
 
   #apply({ type, keyValue, revision }: WatchEvent): void {
     const { keys, wallClock } = this.context;
-    this.#revision = Math.max(this.#revision, revision);
+    this.#isInterrupted = false;
     if (keys.idOf("delayed", keyValue) !== undefined) {
       if (type === "put") this.#readIn(keys.delayOf(keyValue).untilMs - wallClock());
     } else if (keys.idOf("ready", keyValue) !== undefined) {
       const job = keys.readyJobOf(keyValue);
+      this.#revision = revision;
       if (type === "put") this.#ready.set(job.id, job);
       else this.#ready.delete(job.id);
       this.#notice(job.id, type === "put");

@@ -3,6 +3,7 @@
  *
  * A take needs no marker. It compares the revision of the job's key in `ready`, and nothing brings that revision back. So if its answer is
  * lost, the worker writes that key again, after which the take can't happen any more. Then it looks whether its own lease has got the job.
+ * The take itself must never be sent twice, because the second one would get the next candidate. NATS delivers a message at most once.
  */
 import { hasHadNoEffect, isBusy, isExhausted, isOversized } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
@@ -122,7 +123,7 @@ async function findTake(
       return operation.txn({ conditions: [keys.isReady(job)], then, otherwise });
     }),
   );
-  // The end of the lease has deleted its keys in `taken`, so then the past must tell.
+  // The end of the lease has deleted its keys in `taken`, so they are read at the revision of the take.
   const isOver = !lease.isAlive;
   const takeOf = async (job: ReadyJob, at: number): Promise<TakenKeys | undefined> => {
     let [taken] = keysRead(results[at]);

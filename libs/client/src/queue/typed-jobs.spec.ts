@@ -58,6 +58,28 @@ describe("a queue with a schema", () => {
     expect(warnings()).toEqual(ids.slice(0, 2).map((id) => expect.stringContaining(id) as string));
   });
 
+  it("doesn't wait for a slow schema beyond a timeout, and then runs no handler", async () => {
+    const { bench, client, untyped } = setUp();
+    const validate = (value: unknown) =>
+      new Promise<{ value: unknown }>((resolve) => bench.time.setTimer(500, () => resolve({ value })));
+    const slow = client.queue("mails", { "~standard": { validate } }, { attemptsMax: 1, onDead() {} });
+    await bench.settled(untyped.add({}));
+    for (const call of [() => slow.add({}, { timeoutMs: 100 }), () => slow.take({ timeoutMs: 100 })])
+      await expect(bench.settled<unknown>(call())).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED" });
+    expect(bench.time.now()).toBeLessThan(400);
+    const handler = jest.fn();
+    void slow.work(handler, { timeoutMs: 100 });
+    await bench.pass(1000);
+    expect([handler.mock.calls, (await bench.settled(slow.counts())).dead]).toEqual([[], 1]);
+  });
+
+  it("leaves the types of a queue without one as they were, and refuses what is no schema", () => {
+    const { client } = setUp();
+    const options: Parameters<typeof client.queue>[1] = { attemptsMax: 1 };
+    const plain: ReturnType<typeof client.queue> = client.queue("mails", options);
+    expect(() => client.queue("mails", plain as never, options)).toThrow("needs a schema");
+  });
+
   it("retries such a job later, when a worker with a newer schema may run", async () => {
     const { bench, client, mails, untyped } = setUp(5);
     await bench.settled(untyped.add({ to: ["ann"] }));

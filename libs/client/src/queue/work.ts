@@ -43,8 +43,12 @@ export async function work(
   const { clock, keys, looseEnds, ttlSeconds, schema } = context;
   const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
-  const handle =
-    schema === undefined ? handler : (job: Job) => decodePayload(job, context).then(() => handler(job));
+  const handleTyped = async (job: Job): Promise<unknown> => {
+    await decodePayload(job, context);
+    job.lost.throwIfAborted(); // a schema may be slow
+    return handler(job);
+  };
+  const handle = schema === undefined ? handler : handleTyped;
   const backOff =
     retryDelayMs === undefined
       ? DEFAULT_BACK_OFF

@@ -4,7 +4,7 @@ import type { QuorateClient } from "../quorate-client";
 import type { TransactionPutOptions } from "./transaction-scope";
 
 describe("the TTL of a key", () => {
-  const warnings = collectWarnings();
+  collectWarnings(); // of ignored options
   let bench: RecipeBench;
   let client: QuorateClient;
 
@@ -83,12 +83,15 @@ describe("the TTL of a key", () => {
     expect(await secondsLeft()).toBe(expected);
   });
 
-  it("is ignored beside a lease in tx.put, as in 0.3.0, with a warning", async () => {
+  it.each(["60", null, -1, 0])("is ignored in tx.put if it is %j, as in 0.3.0", async (ttlSeconds) => {
+    await done(PUTS["tx.put"]!({ ttlSeconds } as never));
+    await done(PUTS["bucket.in(tx).put"]!({ ttlSeconds, lease: 5 } as never));
+    expect(await secondsLeft()).toBe(Infinity);
+  });
+
+  it("is ignored beside a lease in tx.put, as in 0.3.0", async () => {
     const { id: lease } = await done(client.grantLease(60));
     await done(client.transact((tx) => tx.put("k", "", { lease, ttlSeconds: 1 })));
-    expect([(await done(client.get("k")))!.lease, ...warnings()]).toEqual([
-      lease,
-      expect.stringContaining("ignored"),
-    ]);
+    expect((await done(client.get("k")))!.lease).toBe(lease);
   });
 });

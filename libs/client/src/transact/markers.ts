@@ -144,7 +144,7 @@ export class Markers {
     if (this.#lease?.id === marker.lease) this.#lease = undefined;
   }
 
-  /** For so long transactions can still get the lease. */
+  /** The milliseconds for which new transactions may still use the lease. */
   get #spareMs(): number {
     return (this.#lease?.endsAt ?? -Infinity) - this.clock.now() - NEEDED_MS;
   }

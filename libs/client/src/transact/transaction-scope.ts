@@ -37,6 +37,9 @@ export interface Transaction {
 /** Reads at a revision. 0 stands for the current one, and for no limit. */
 export type SnapshotRead = (range: KeyRange, revision: number, limit: number) => Promise<RangeResult>;
 
+/** A function is called each time that the commit is sent. */
+type Assumption = Condition | (() => Condition[]);
+
 interface Write {
   readonly operation: Operation;
   /** `undefined` if the key is deleted. */
@@ -62,7 +65,7 @@ export class TransactionScope implements Transaction {
   readonly #ranges: { readonly asked: KeyRange; readonly seen: KeyRange }[] = [];
   readonly #writes = new Map<string, Write>();
   /** What the library knows without a read. */
-  readonly #assumed: Condition[] = [];
+  readonly #assumed: Assumption[] = [];
   /** Reads and other steps that the function hasn't seen the end of. */
   #pending = 0;
   #isOver = false;
@@ -215,7 +218,7 @@ export class TransactionScope implements Transaction {
     return this.#writes.size;
   }
 
-  assume(condition: Condition): void {
+  assume(condition: Assumption): void {
     this.#assumed.push(condition);
   }
 
@@ -267,7 +270,8 @@ export class TransactionScope implements Transaction {
 
   writesIf(conditions: readonly Condition[]): TransactionPlan {
     const then = [...this.#writes.values()].map((write) => write.operation);
-    return { conditions: [...this.#assumed, ...conditions], then, otherwise: [] };
+    const assumed = this.#assumed.flatMap((one) => (typeof one === "function" ? one() : one));
+    return { conditions: [...assumed, ...conditions], then, otherwise: [] };
   }
 
   #write(key: Uint8Array, write: Write): void {
@@ -320,7 +324,7 @@ export function during<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
 }
 
 /** Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a read. */
-export function assume(tx: Transaction, condition: Condition): void {
+export function assume(tx: Transaction, condition: Assumption): void {
   if (!(tx instanceof TransactionScope)) throw new TypeError("A condition must never be dropped");
   tx.assume(condition);
 }
