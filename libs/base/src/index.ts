@@ -21,6 +21,7 @@ export * from "./fixed-integers";
 export * from "./heap";
 export * from "./histogram";
 export * from "./invariant";
+export * from "./joined-bytes";
 export * from "./lent-memory";
 export * from "./parcel";
 export * from "./printable";

@@ -37,6 +37,8 @@ export interface BrokerLink {
   isDirect?(subject: string): boolean;
   /** True if a message of this size can go to `subject` in one piece, although it is above the broker's limit. */
   carriesWhole?(subject: string, bytes: number): boolean;
+  /** The bytes that wait in this process for the client that receives `subject`. */
+  unreadBytes?(subject: string): number;
   /**
    * Copies `payload` if it keeps it, unless it is `lasting`. @returns False if the message was certainly dropped. It is
    * never sent later.
@@ -125,6 +127,10 @@ export abstract class LinkLayer implements Omit<BrokerLink, "send"> {
 
   carriesWhole(subject: string, bytes: number): boolean {
     return this.link.carriesWhole?.(subject, bytes) === true;
+  }
+
+  unreadBytes(subject: string): number {
+    return this.link.unreadBytes?.(subject) ?? 0;
   }
 
   sendParcel(

@@ -1,4 +1,4 @@
-import { copyOf, type ByteArena, type Parcel } from "@quorate/base";
+import { copyOf, type ByteArena, type ByteSource, type Parcel } from "@quorate/base";
 
 /**
  * A connection to a message broker: best-effort publish, plain and queue subscriptions, request and reply. Nothing is
@@ -28,6 +28,24 @@ export interface Transport extends AsyncDisposable {
    *   arrives.
    */
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean;
+
+  /**
+   * Like `publish`, for a large answer: it is sent only as fast as it leaves this process. `payload` must not change meanwhile.
+   *
+   * @param sent Called once unless this returns false, possibly before it returns. `isUnused` is false if `payload` is above
+   *   `MESSAGE_BYTES_MAX`, because the requester has yet to fetch it.
+   */
+  publishPaced?(
+    subject: string,
+    payload: ByteSource,
+    options: Pick<PublishOptions, "headers" | "whole">,
+    sent: (isUnused: boolean) => void,
+  ): boolean;
+
+  /**
+   * Sends an answer that is read from `stream` while the requester fetches it. Closes the stream in the end, unless this returns false.
+   */
+  publishStream?(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean;
 
   /** Handlers run one at a time per transport, in order of arrival. Wildcards `*` and `>` work as in NATS. */
   subscribe(
@@ -74,6 +92,15 @@ export interface Transport extends AsyncDisposable {
    * @throws {TransportClosedError}
    */
   flush(): Promise<void>;
+}
+
+/** An answer that is never in memory as a whole. */
+export interface AnswerStream {
+  readonly length: number;
+  /** Reads the next piece, which must not change any more. @param done Called possibly at once, and never if the rest is lost. */
+  next(done: (piece: Uint8Array) => void): void;
+  /** Idempotent. */
+  close(): void;
 }
 
 /** "closed" is final. */

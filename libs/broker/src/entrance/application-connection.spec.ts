@@ -321,6 +321,17 @@ describe("ApplicationConnection", () => {
     expect((await client.got()).slice(-12)).toBe("PING\r\nPING\r\n");
   });
 
+  it("tells how much waits for the client that gets an answer", async () => {
+    const shared = entrance();
+    const { client, answer } = await inUse(shared);
+    client.stopReading();
+    answer(Buffer.alloc(100_000));
+    expect(shared.unread.bytesFor("_INBOX.a.2")).toBeGreaterThan(100_000);
+    expect(shared.unread.bytesFor("_INBOX.b.2")).toBe(0);
+    await client.readAgain();
+    expect(shared.unread.bytesFor("_INBOX.a.2")).toBe(0);
+  });
+
   it.each([
     [false, [200_000, 600_000, 400_000], [false, true, false]],
     [true, [100_000, 300_000, 200_000], [false, true, false]],

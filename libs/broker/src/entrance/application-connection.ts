@@ -141,6 +141,7 @@ export class ApplicationConnection {
     });
     const refused = (why: "too-late" | "too-many"): void => this.#refuse(why);
     this.#upload = new Upload(options.address, { incomplete, turns, pipe: this.#toBroker, refused });
+    unread.register(client, (subject) => this.#sidOf(subject) !== undefined);
     client.on("drain", () => unread.forget(client));
     client.once("close", () => {
       this.#message = undefined;
@@ -232,6 +233,10 @@ export class ApplicationConnection {
   /** @returns `undefined` unless this is a request whose answer is for exactly one subscription of this client. */
   #sidForAnswer({ words: [subject = ""], reply }: Command): string | undefined {
     if (reply === undefined || !USUAL_SUBJECT.test(subject) || !USUAL_SUBJECT.test(reply)) return undefined;
+    return this.#sidOf(reply);
+  }
+
+  #sidOf(reply: string): string | undefined {
     for (const [sid, inbox] of this.#inboxes) if (subjectMatches(inbox, reply)) return sid;
     return undefined;
   }

@@ -13,6 +13,7 @@ import {
 } from "@quorate/transport";
 import { brokerPermissions } from "@quorate/wire";
 import { needsQuorum } from "./lame-duck";
+import type { UnreadMessages } from "./unread-messages";
 
 /** Gives an answer to the client that asked. Returns false if the answer must go through the broker. */
 export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
@@ -36,6 +37,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     link: BrokerLink,
     cluster: ClusterName,
     private readonly serving: (link: GatewayLink) => void,
+    private readonly unread: Pick<UnreadMessages, "bytesFor">,
   ) {
     super(link);
     this.#open = new Set(brokerPermissions(cluster, { roles: ["client"], user: undefined }).publish);
@@ -57,6 +59,10 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     this.#callers.set(message.reply, answer);
     receive(message);
     return true;
+  }
+
+  override unreadBytes(subject: string): number {
+    return this.unread.bytesFor(subject);
   }
 
   override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {

@@ -120,7 +120,10 @@ export class NatsEntrance {
 
   /** Returns the way for the connections of this process's gateway. It then gets the requests of applications from here. */
   gatewayWay(cluster: ClusterName): ShortWay {
-    return { join: (link) => new GatewayLink(link, cluster, (serving) => (this.#gateway = serving)) };
+    return {
+      join: (link) =>
+        new GatewayLink(link, cluster, (serving) => (this.#gateway = serving), this.#shared.unread),
+    };
   }
 
   /** Runs a reload of the broker so that it refuses no client: see {@link LoginGate}. */

@@ -20,6 +20,7 @@ const FREE_BYTES_MAX = 64 * 1024;
 export class UnreadMessages {
   /** The backlog of each client when it last grew. */
   readonly #backlogs = new Map<Client, Backlog>();
+  readonly #receivers = new WeakMap<Client, (subject: string) => boolean>();
   #bytes = 0;
 
   /** @param bytesMax For one client, and for all together while memory is short. */
@@ -29,6 +30,18 @@ export class UnreadMessages {
     private readonly clock: Pick<Clock, "now">,
     private readonly limitReached: () => void,
   ) {}
+
+  /** @param receives True for the subjects on which the client gets its answers. */
+  register(client: Client, receives: (subject: string) => boolean): void {
+    this.#receivers.set(client, receives);
+  }
+
+  /** The backlog of the client that gets the answers on `subject`. */
+  bytesFor(subject: string): number {
+    for (const client of this.#backlogs.keys())
+      if (this.#receivers.get(client)?.(subject) === true) return client.writableLength;
+    return 0;
+  }
 
   /** Must be called after each write to a client. This or other clients may be disconnected. */
   note(client: Client): void {

@@ -1,7 +1,8 @@
-import { textOf, utf8, type Clock, type Timer } from "@quorate/base";
+import { textOf, utf8, type ByteSource, type Clock, type Timer } from "@quorate/base";
 import type { BrokerLink } from "../broker-link";
 import { PartPace } from "../part-pace";
 import { FRAGMENT_HEADER } from "./fragment";
+import { WINDOW_PARTS } from "./streamed-parts";
 import { inboxOf } from "../subject";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
 
@@ -13,7 +14,7 @@ import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../
 /** The value of the fragment header. Older versions ignore it, because it doesn't describe a fragment. */
 const HELD = /^held (\d{1,12})$/;
 
-const PACE = { windowMax: 8, timeoutMsMin: 5000 };
+const PACE = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
 /** How often a part is requested before the requester gives up. */
 const ATTEMPTS_MAX = 4;
 /** How long the sender keeps the answer without a request for a part. */
@@ -29,17 +30,32 @@ export function announceHeld(bytes: number): Headers {
   return { [FRAGMENT_HEADER]: `held ${bytes}` };
 }
 
-/** The sender's side: serves the parts of `payload`, which must not change any more. */
+/** The parts of a held answer. */
+export interface HeldParts {
+  /** @param start The position of the part, as the requester has sent it. */
+  ask(start: number, send: (part: Uint8Array) => void): void;
+  close?(): void;
+}
+
+/** @param payload Must not change any more. */
+export function partsOf(payload: ByteSource, partBytes: number): HeldParts {
+  return {
+    ask: (start, send) => {
+      if (start >= 0 && start < payload.length) send(payload.subarray(start, start + partBytes));
+    },
+  };
+}
+
+/** The sender's side: serves the parts of an answer. */
 export class AnswerPartServer {
   #forgetting: Timer | undefined;
 
   /** @param forget Called once, when no more requests come. */
   constructor(
     private readonly options: {
-      readonly payload: Uint8Array;
+      readonly parts: HeldParts;
       /** The inbox of the requester. Nobody else gets a part. */
       readonly inbox: string;
-      readonly partBytes: number;
     },
     private readonly link: BrokerLink,
     private readonly clock: Clock,
@@ -50,16 +66,15 @@ export class AnswerPartServer {
 
   /** The message contains the position of the requested part. */
   readonly receive = ({ payload: from, reply }: InboundMessage): void => {
-    const { payload, inbox, partBytes } = this.options;
+    const { parts, inbox } = this.options;
     if (reply === undefined || inboxOf(reply) !== inbox) return;
     this.#forgetLater();
-    const start = Number(textOf(from));
-    if (!(start < payload.length)) return;
-    this.link.send(reply, payload.subarray(start, start + partBytes), undefined, undefined);
+    parts.ask(Number(textOf(from)), (part) => this.link.send(reply, part, undefined, undefined));
   };
 
   close(): void {
     this.#forgetting?.cancel();
+    this.options.parts.close?.();
   }
 
   #forgetLater(): void {

@@ -1,4 +1,4 @@
-import { crc32 } from "@quorate/base";
+import { crc32, piecesOf, type ByteSource } from "@quorate/base";
 import type { Headers } from "../transport";
 
 /** The header of each part of a fragmented message: `<id> <part> <total> <bytes> <crc32>[ offer]`. */
@@ -66,22 +66,28 @@ export class Fragmenter {
 
   constructor(readonly options: FragmenterOptions) {}
 
-  mustSplit(payload: Uint8Array): boolean {
+  mustSplit(payload: ByteSource): boolean {
     return payload.length > this.options.fragmentBytes;
   }
 
   /** @param offered Marks the first part, see {@link Fragment.offered}. */
   split(payload: Uint8Array, offered: boolean): FragmentPart[] {
+    return [...this.parts(payload, offered)];
+  }
+
+  /** Like `split`, but reads each part only when it is taken. */
+  *parts(payload: ByteSource, offered: boolean): Generator<FragmentPart, void> {
     const { idPrefix, fragmentBytes } = this.options;
     const id = `${idPrefix}-${this.#split.toString(36)}`;
     this.#split += 1;
     const bytes = payload.length;
     const total = Math.ceil(bytes / fragmentBytes);
-    const checksum = crc32(payload);
-    return Array.from({ length: total }, (_, part) => ({
-      fragment: { id, part, total, bytes, crc32: checksum, offered: offered && part === 0 },
-      payload: payload.subarray(part * fragmentBytes, (part + 1) * fragmentBytes),
-    }));
+    const checksum = piecesOf(payload).reduce((sum, piece) => crc32(piece, sum), 0);
+    for (let part = 0; part < total; part += 1)
+      yield {
+        fragment: { id, part, total, bytes, crc32: checksum, offered: offered && part === 0 },
+        payload: payload.subarray(part * fragmentBytes, (part + 1) * fragmentBytes),
+      };
   }
 }
 

@@ -1,8 +1,9 @@
-import { EMPTY_BYTES, type Clock, type Parcel, type Scheduler } from "@quorate/base";
+import { EMPTY_BYTES, type ByteSource, type Clock, type Parcel, type Scheduler } from "@quorate/base";
 import type { BrokerLink, LinkMessage, LinkReceiver, LinkServiceHandle } from "../broker-link";
 import { headerBytesOf, NO_ROOM, serviceErrorHeaders } from "../headers";
 import { inboxOf, isAnswerSubject, isSendable } from "../subject";
 import type {
+  AnswerStream,
   InboundMessage,
   Inbox,
   InstanceOptions,
@@ -16,11 +17,13 @@ import type {
   Transport,
   TransportStatus,
 } from "../transport";
-import { encodeFragment, FRAGMENT_HEADER, Fragmenter } from "./fragment";
-import { announceHeld, AnswerPartServer } from "./answer-part-server";
+import { encodeFragment, FRAGMENT_HEADER, Fragmenter, type FragmentPart } from "./fragment";
+import { announceHeld, AnswerPartServer, partsOf, type HeldParts } from "./answer-part-server";
 import { InstanceSubjects } from "./instance-subjects";
+import { PacedAnswers, type Sending } from "./paced-answers";
 import { Reassembler, type RequestRoom } from "./reassembler";
 import { RequestMux } from "./request-mux";
+import { StreamedParts } from "./streamed-parts";
 import { SubscriptionIntake } from "./subscription-intake";
 
 export interface TransportCoreOptions {
@@ -54,6 +57,9 @@ export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 /** By default, a broker disconnects a client with more unread data than this (`max_pending`). */
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
+/** A requester doesn't say when it has all parts, and may ask for the last ones again. They are kept for this many streams. */
+const ENDED_STREAMS_MAX = 2;
+
 /**
  * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
  *
@@ -68,6 +74,9 @@ export class TransportCore implements Transport {
   readonly #reassembler: Reassembler;
   readonly #requestRoom: RequestRoom | undefined;
   readonly #mux: RequestMux;
+  readonly #paced: PacedAnswers;
+  /** The scopes of the streams that have ended last. */
+  readonly #endedStreams: string[] = [];
   readonly #intakes = new Map<string, Pick<SubscriptionIntake, "receive" | "close">>();
   readonly #instanceSubjects: InstanceSubjects;
   readonly #messageBytesMax: number;
@@ -103,6 +112,7 @@ export class TransportCore implements Transport {
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
     );
+    this.#paced = new PacedAnswers(link, dependencies.clock);
     this.#acceptsReply = (reply, subject) =>
       isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
     this.#instanceSubjects = new InstanceSubjects(link, dependencies.clock, this.#acceptsReply);
@@ -134,31 +144,78 @@ export class TransportCore implements Transport {
     if (!this.#fragmenter.mustSplit(payload) || this.#link.carriesWhole?.(subject, length) === true)
       return this.#link.send(subject, payload, options?.reply, options?.headers, options?.lasting);
     if (payload.length > this.#messageBytesMax) return this.#hold(subject, payload, options);
-    return this.#fragmenter.split(payload, false).every(({ fragment, payload: part }) => {
-      const header = { [FRAGMENT_HEADER]: encodeFragment(fragment) };
-      return fragment.part === 0
-        ? this.#link.send(subject, part, options?.reply, { ...options?.headers, ...header })
-        : this.#link.send(subject, part, undefined, header);
-    });
+    return this.#fragmenter.split(payload, false).every((part) => this.#sendPart(subject, part, options));
   }
 
-  #publishWhole(subject: string, payload: Uint8Array, { reply, headers }: PublishOptions): boolean {
-    const fits = payload.length + headerBytesOf(headers) <= (this.wholeBytesMax ?? Infinity);
-    return fits && this.#link.send(subject, payload, reply, headers);
+  publishPaced(
+    subject: string,
+    payload: ByteSource,
+    options: Pick<PublishOptions, "headers" | "whole">,
+    sent: (isUnused: boolean) => void,
+  ): boolean {
+    if (!this.#link.connected || (options.whole === true && !this.#fitsWhole(payload, options))) return false;
+    if (options.whole === true || payload.length <= this.#messageBytesMax)
+      this.#paced.add(subject, this.#sending(subject, payload, options), () => sent(true));
+    else if (this.#hold(subject, payload, options)) sent(false);
+    else return false;
+    return true;
+  }
+
+  *#sending(subject: string, payload: ByteSource, options: PublishOptions): Sending {
+    if (options.whole === true || !this.#fragmenter.mustSplit(payload)) {
+      if (this.publish(subject, payload.subarray(0, payload.length), options)) yield payload.length;
+      return;
+    }
+    for (const part of this.#fragmenter.parts(payload, false)) {
+      if (!this.#sendPart(subject, part, options)) return;
+      yield part.payload.length;
+    }
+  }
+
+  #sendPart(subject: string, { fragment, payload }: FragmentPart, options?: PublishOptions): boolean {
+    const header = { [FRAGMENT_HEADER]: encodeFragment(fragment) };
+    return fragment.part === 0
+      ? this.#link.send(subject, payload, options?.reply, { ...options?.headers, ...header })
+      : this.#link.send(subject, payload, undefined, header);
+  }
+
+  #publishWhole(subject: string, payload: Uint8Array, options: PublishOptions): boolean {
+    return (
+      this.#fitsWhole(payload, options) && this.#link.send(subject, payload, options.reply, options.headers)
+    );
+  }
+
+  #fitsWhole({ length }: ByteSource, { headers }: PublishOptions): boolean {
+    return length + headerBytesOf(headers) <= (this.wholeBytesMax ?? Infinity);
+  }
+
+  publishStream(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean {
+    const scope = this.#takeScope("s");
+    const parts = new StreamedParts(stream, this.#fragmenter.options.fragmentBytes, () => {
+      stream.close();
+      this.#endedStreams.push(scope);
+      if (this.#endedStreams.length > ENDED_STREAMS_MAX) this.#closeIntake(this.#endedStreams.shift()!);
+    });
+    return this.#announce(subject, { scope, parts, bytes: stream.length }, options);
+  }
+
+  #hold(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
+    const parts = partsOf(payload, this.#fragmenter.options.fragmentBytes);
+    return this.#announce(subject, { scope: this.#takeScope("s"), parts, bytes: payload.length }, options);
   }
 
   /** Only a requester can fetch the parts. */
-  #hold(subject: string, payload: Uint8Array, options: PublishOptions | undefined): boolean {
+  #announce(
+    subject: string,
+    { scope, parts, bytes }: { readonly scope: string; readonly parts: HeldParts; readonly bytes: number },
+    options: PublishOptions | undefined,
+  ): boolean {
     if (!isAnswerSubject(subject)) return false;
-    const scope = this.#takeScope("s");
-    const held = new AnswerPartServer(
-      { payload, inbox: inboxOf(subject), partBytes: this.#fragmenter.options.fragmentBytes },
-      this.#link,
-      this.#clock,
-      () => this.#closeIntake(scope),
+    const held = new AnswerPartServer({ parts, inbox: inboxOf(subject) }, this.#link, this.#clock, () =>
+      this.#closeIntake(scope),
     );
     this.#intakes.set(scope, held);
-    const headers = { ...options?.headers, ...announceHeld(payload.length) };
+    const headers = { ...options?.headers, ...announceHeld(bytes) };
     return this.#link.send(subject, EMPTY_BYTES, `${this.#link.inbox}.${scope}`, headers);
   }
 
@@ -235,6 +292,7 @@ export class TransportCore implements Transport {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#paced.finish();
     await this.#link.close();
     this.#statusChanged("closed");
   }
@@ -249,6 +307,7 @@ export class TransportCore implements Transport {
 
   #end(): void {
     this.#reassembler.close();
+    this.#paced.abandon();
     for (const intake of this.#intakes.values()) intake.close();
     this.#intakes.clear();
   }

@@ -1,0 +1,95 @@
+/**
+ * Sends large answers only as fast as they leave this process.
+ *
+ * NATS has no flow control. An answer that is published at once waits in the client library, in the broker and at a member's entrance, as a
+ * copy in each. Its sender can't tell when these are gone, and would go on to make the next answer. So an answer is sent here a window at a
+ * time. The next window waits until the broker has read the last one, and until the receiver has too, if the link can see that.
+ *
+ * Receivers could fetch the parts instead, as they do above `MESSAGE_BYTES_MAX`. But a receiver that has given up its request never says so,
+ * and its answer would keep others from their memory until a timeout.
+ */
+import { Deque, type Clock, type Instant, type Timer } from "@quorate/base";
+import type { BrokerLink } from "../broker-link";
+import { inboxOf } from "../subject";
+
+/** The bytes that are sent without a wait, and that a receiver may leave unread. */
+export const WINDOW_BYTES = 1024 * 1024;
+/** Other answers may need the memory. So after this time an answer no longer waits for its receiver, only for the broker. */
+export const PATIENCE_MS = 2000;
+const LOOK_MS = 2;
+
+/** Each step sends one message of an answer, and yields its size. */
+export type Sending = Iterator<number, void>;
+
+interface Answer {
+  readonly subject: string;
+  readonly sending: Sending;
+  readonly patientUntil: Instant;
+  readonly sent: () => void;
+}
+
+/** A receiver has limited memory for incomplete messages, so it gets its answers one after another. */
+interface Receiver {
+  readonly inbox: string;
+  readonly answers: Deque<Answer>;
+  looking: Timer | undefined;
+}
+
+export class PacedAnswers {
+  readonly #receivers = new Map<string, Receiver>();
+
+  constructor(
+    private readonly link: Pick<BrokerLink, "flush" | "unreadBytes">,
+    private readonly clock: Clock,
+  ) {}
+
+  /** @param sent Called once, when `sending` has ended. */
+  add(subject: string, sending: Sending, sent: () => void): void {
+    const inbox = inboxOf(subject);
+    const receiver = this.#receivers.get(inbox) ?? { inbox, answers: new Deque(), looking: undefined };
+    receiver.answers.push({ subject, sending, sent, patientUntil: this.clock.now() + PATIENCE_MS });
+    if (this.#receivers.has(inbox)) return;
+    this.#receivers.set(inbox, receiver);
+    this.#sendWindow(receiver);
+  }
+
+  /** Sends all that is left at once. */
+  finish(): void {
+    for (const { answers } of this.#receivers.values())
+      for (let answer = answers.shift(); answer !== undefined; answer = answers.shift()) {
+        while (answer.sending.next().done !== true);
+        answer.sent();
+      }
+    this.abandon();
+  }
+
+  /** Drops all that is left, without callbacks. */
+  abandon(): void {
+    for (const { looking } of this.#receivers.values()) looking?.cancel();
+    this.#receivers.clear();
+  }
+
+  #sendWindow(receiver: Receiver): void {
+    const { inbox, answers } = receiver;
+    if (this.#receivers.get(inbox) !== receiver) return;
+    const next = (): void => this.#sendWindow(receiver);
+    for (let bytes = 0; bytes < WINDOW_BYTES;) {
+      const answer = answers.peek();
+      if (answer === undefined) {
+        if (bytes > 0) break; // the next answer must wait for this window too
+        return void this.#receivers.delete(inbox);
+      }
+      if (bytes === 0 && this.#waitsForReceiver(answer))
+        return void (receiver.looking = this.clock.setTimer(LOOK_MS, next));
+      const step = answer.sending.next();
+      if (step.done === true) answers.shift()!.sent();
+      else bytes += step.value;
+    }
+    // Without a connection the next message fails, which ends its answer.
+    this.link.flush().then(next, next);
+  }
+
+  #waitsForReceiver({ subject, patientUntil }: Answer): boolean {
+    return this.clock.now() < patientUntil && (this.link.unreadBytes?.(subject) ?? 0) > WINDOW_BYTES;
+  }
+}
