@@ -11,6 +11,8 @@ export interface AnswerPartRequest {
   readonly index: number;
   /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole answer. */
   readonly neededFrom: number;
+  /** Asks only for the size of the answer. A member of an earlier release sends the part too. */
+  readonly isSizeOnly?: boolean;
 }
 
 export interface AnswerPart {
@@ -26,15 +28,17 @@ export function wireAnswerPartRequest({
   answer,
   index,
   neededFrom,
+  isSizeOnly,
 }: AnswerPartRequest): quorate.internal.v1.AnswerPartRequest.$Properties {
-  return { answer: wireId(answer), index, neededFrom };
+  return { answer: wireId(answer), index, neededFrom, sizeOnly: isSizeOnly === true ? true : null };
 }
 
 export function answerPartRequestOf(
   message: quorate.internal.v1.AnswerPartRequest.$Properties,
 ): AnswerPartRequest {
   const { answer, index, neededFrom } = message;
-  return { answer: unsignedId(answer ?? 0), index: index ?? 0, neededFrom: neededFrom ?? 0 };
+  const request = { answer: unsignedId(answer ?? 0), index: index ?? 0, neededFrom: neededFrom ?? 0 };
+  return message.sizeOnly ? { ...request, isSizeOnly: true } : request;
 }
 
 export function encodeAnswerPart({ totalBytes, content }: AnswerPart): Uint8Array {

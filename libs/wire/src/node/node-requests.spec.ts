@@ -29,6 +29,7 @@ describe("proposals", () => {
       gateway: 2n ** 64n - 1n,
       sequence: 2 ** 40,
       answerAs: leader,
+      leavesUnread: true,
     };
     const decoded = decodeProposeRequest(encodeProposeRequest(request));
     expect({ ...decoded, batch: [...decoded.batch] }).toEqual({ ...request, batch: [1, 2] });

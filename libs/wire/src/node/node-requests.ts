@@ -34,6 +34,8 @@ export interface ProposeRequest {
   readonly gateway: bigint;
   readonly sequence: number;
   readonly answerAs?: AnswerAs;
+  /** True if the gateway has no memory for large answers now, and wants to fetch them later. */
+  readonly leavesUnread?: boolean | undefined;
   /** Set if some commands are sampled. */
   readonly traces?: readonly CommandTrace[] | undefined;
 }
@@ -145,6 +147,7 @@ export function encodeProposeRequest(request: ProposeRequest): Uint8Array {
     sequence,
     answerAs: wireId(request.answerAs ?? 0n),
     takesParts: TAKES_PARTS,
+    leavesUnread: request.leavesUnread === true ? true : null,
     traces: request.traces === undefined ? null : [...request.traces],
   }).finish();
 }
@@ -165,10 +168,19 @@ export function proposeRequestOf({
   gateway,
   sequence,
   answerAs,
+  leavesUnread,
   traces,
   commands,
 }: Proposal): ProposeRequest {
-  return { expectedTerm, batch: encodeCommandBatch(commands), gateway, sequence, answerAs, traces };
+  return {
+    expectedTerm,
+    batch: encodeCommandBatch(commands),
+    gateway,
+    sequence,
+    answerAs,
+    leavesUnread,
+    traces,
+  };
 }
 
 /** Encodes a ProposeRequest, and copies each command only once. */
@@ -177,6 +189,7 @@ function encodeProposal({
   gateway,
   sequence,
   answerAs,
+  leavesUnread,
   traces,
   commands,
 }: Proposal): Uint8Array {
@@ -186,6 +199,7 @@ function encodeProposal({
     gateway,
     sequence,
     answerAs,
+    leavesUnread,
     traces,
   });
   return encodeCommandBatch(commands, { others, field: BATCH_FIELD });
@@ -200,6 +214,7 @@ export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
     gateway: unsignedId(message.gateway),
     sequence: counterOf(message.sequence, "sequence"),
     answerAs: knownMember(message.answerAs),
+    ...(message.leavesUnread && { leavesUnread: true }),
     ...(message.traces.length > 0 && { traces: commandTracesOf(message.traces) }),
   };
 }

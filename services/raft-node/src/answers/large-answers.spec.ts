@@ -106,6 +106,20 @@ describe("an answer of a member", () => {
     expect(response.prevKvs[0]!.value).toHaveLength(2 * MIB);
   });
 
+  it("tells its size without encoding a part, and can be fetched afterwards", () => {
+    const bench = new Bench();
+    const result = bench.unreadDeletion();
+    const sizes: unknown[] = [];
+    for (let asked = 0; asked < 2; asked += 1) {
+      const request = { answer: 5n, index: 0, neededFrom: 0, isSizeOnly: true };
+      bench.answers.ask(request, (response) => sizes.push(decodeAnswerPart(response)!.totalBytes));
+      bench.time.advance(100);
+    }
+    expect(bench.encodedParts).toBe(0);
+    const bytes = bench.fetch(result).length - (result.ok ? result.bytes.length : 0);
+    expect(sizes).toEqual([bytes, bytes]);
+  });
+
   it("comes whole up to 1 MiB", () => {
     const bench = new Bench();
     const around = MIB - 25;

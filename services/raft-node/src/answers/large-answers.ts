@@ -8,6 +8,9 @@ const FORGET_AFTER_MS = 60_000;
 
 const LOST = { totalBytes: 0, content: EMPTY_BYTES };
 
+/** Stands for the number of a part in a request for the size. */
+const SIZE = -1;
+
 type Send = (bytes: Uint8Array) => void;
 
 interface LargeAnswer {
@@ -18,7 +21,7 @@ interface LargeAnswer {
   wanted: number;
   complete: boolean;
   neededFrom: number;
-  /** Requests for parts that are not encoded yet. */
+  /** Requests for parts that are not encoded yet, or for the size. */
   waiting: { readonly index: number; readonly send: Send }[];
   askedAt: number;
   forgetting: Timer | undefined;
@@ -40,7 +43,8 @@ export class LargeAnswers {
   }
 
   report({ id, parts, totalBytes, complete }: AnswerPartsReport): void {
-    const answer = this.#answers.get(id) ?? (parts.length === 0 && !complete ? this.#open(id) : undefined);
+    const isFirst = totalBytes === 0 && parts.length === 0 && !complete;
+    const answer = this.#answers.get(id) ?? (isFirst ? this.#open(id) : undefined);
     if (answer === undefined) return; // the gateway does not need it any more
     pushAll(answer.parts, parts);
     answer.totalBytes = totalBytes;
@@ -51,10 +55,11 @@ export class LargeAnswers {
   }
 
   /** @param send `undefined`: the gateway only tells which parts it still needs. */
-  ask({ answer: id, index, neededFrom }: AnswerPartRequest, send: Send | undefined): void {
+  ask({ answer: id, index, neededFrom, isSizeOnly }: AnswerPartRequest, send: Send | undefined): void {
     const answer = this.#answers.get(id);
     if (answer === undefined) return send?.(encodeAnswerPart(LOST));
     answer.askedAt = this.dependencies.clock.now();
+    if (isSizeOnly === true && send !== undefined) return this.#measure(id, answer, send);
     const arrived = Math.min(neededFrom, answer.parts.length);
     for (; answer.neededFrom < arrived; answer.neededFrom += 1) answer.parts[answer.neededFrom] = undefined;
     if (neededFrom > index) return this.#forget(id, answer);
@@ -69,6 +74,12 @@ export class LargeAnswers {
   close(): void {
     for (const { forgetting } of this.#answers.values()) forgetting?.cancel();
     this.#answers.clear();
+  }
+
+  #measure(id: bigint, answer: LargeAnswer, send: Send): void {
+    if (isReady(answer, SIZE)) return send(partOf(answer, SIZE));
+    answer.waiting.push({ index: SIZE, send });
+    this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: answer.wanted, wantsSize: true });
   }
 
   #open(id: bigint): LargeAnswer {
@@ -105,12 +116,12 @@ export class LargeAnswers {
   }
 }
 
-function isReady({ parts, complete }: LargeAnswer, index: number): boolean {
-  return complete || index < parts.length;
+function isReady({ parts, totalBytes, complete }: LargeAnswer, index: number): boolean {
+  return complete || (index === SIZE ? totalBytes > 0 : index < parts.length);
 }
 
 function partOf({ parts, totalBytes }: LargeAnswer, index: number): Uint8Array {
-  const content = parts[index];
+  const content = index === SIZE ? EMPTY_BYTES : parts[index];
   if (content !== undefined) return encodeAnswerPart({ totalBytes, content });
   // An answer that is too large for any client has no parts. Its size tells the gateway why.
   return encodeAnswerPart(totalBytes > ANSWER_BYTES_MAX && index === 0 ? { ...LOST, totalBytes } : LOST);

@@ -41,6 +41,7 @@ interface OpenAnswer {
   totalBytes: number;
   encoded: number;
   wanted: number;
+  wantsSize: boolean;
 }
 
 /** A client delays the physical compaction for this long after its last part, and in all. Then a compaction ends its answer. */
@@ -155,13 +156,14 @@ export class PartEncoder {
       totalBytes: 0,
       encoded: 0,
       wanted: 0,
+      wantsSize: false,
     });
     // Reported before the result, so that `LargeAnswers` knows the answer when the gateway asks for its first part.
     reports.tell({ kind: "answer-parts", id, parts: [], totalBytes: 0, complete: false });
     return id;
   }
 
-  ask({ id, wanted }: AnswerPartsMessage): void {
+  ask({ id, wanted, wantsSize }: AnswerPartsMessage): void {
     const answer = this.#open.get(id);
     if (answer === undefined) return;
     if (wanted === undefined) return this.#close(answer);
@@ -169,8 +171,9 @@ export class PartEncoder {
     const movedAt = wanted > answer.wanted ? this.dependencies.clock.now() : answer.begunAt;
     answer.heldUntil = Math.min(answer.begunAt + all, Math.max(answer.heldUntil, movedAt + idle));
     answer.wanted = wanted;
-    if (wanted > 0) this.#begun.add(answer);
-    if (wanted > answer.encoded) this.#due.add(answer);
+    answer.wantsSize ||= wantsSize === true;
+    if (wanted > 0 || answer.wantsSize) this.#begun.add(answer);
+    if (isDue(answer)) this.#due.add(answer);
     this.#schedule();
   }
 
@@ -210,8 +213,8 @@ export class PartEncoder {
     const complete = this.#encode(answer, parts);
     const { id, totalBytes } = answer;
     if (complete) this.#close(answer);
-    else if (answer.encoded < answer.wanted) this.#due.add(answer);
-    if (parts.length > 0 || complete)
+    else if (isDue(answer)) this.#due.add(answer);
+    if (parts.length > 0 || complete || (answer.wantsSize && !isDue(answer)))
       this.dependencies.reports.tell({ kind: "answer-parts", id, parts, totalBytes, complete });
   }
 
@@ -220,7 +223,7 @@ export class PartEncoder {
     const { state, reports } = this.dependencies;
     if (!state.stateMachine.hasRowsAt(answer.revision)) return true;
     try {
-      for (let left = STEP_RESUMES; left > 0 && answer.encoded < answer.wanted; left -= 1) {
+      for (let left = STEP_RESUMES; left > 0 && isDue(answer); left -= 1) {
         const { done, value } = answer.parts.next();
         if (done === true) return true;
         if (typeof value === "number") answer.totalBytes = value;
@@ -235,6 +238,10 @@ export class PartEncoder {
       return true;
     }
   }
+}
+
+function isDue({ encoded, wanted, wantsSize, totalBytes }: OpenAnswer): boolean {
+  return encoded < wanted || (wantsSize && totalBytes === 0);
 }
 
 function oldestRevisionOf(op: ResponseOp): Revision {

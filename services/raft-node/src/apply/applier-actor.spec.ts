@@ -179,6 +179,24 @@ describe("ApplierActor", () => {
     expect(write(reading("medium"))).toBeUndefined();
   });
 
+  it("reads no large value for a write whose gateway wants to fetch it later", () => {
+    const { actor, reports } = build(undefined, undefined, { applyAnswerBytes: 2_000_000 });
+    const bytes = etcdserverpb.PutRequest.encode({
+      key: utf8("k"),
+      ignoreValue: true,
+      prevKv: true,
+    }).finish();
+    apply(actor, [entry(1, [put("k", "x".repeat(100_000))])]);
+    const isUnread = [false, true].map((leavesUnread, at) => {
+      const entries = [entry(2 + at, [{ kind: "put", bytes }])];
+      const answered = [{ index: entries[0]!.index, answerAs: undefined, leavesUnread }];
+      actor.receive({ kind: "apply", raftTerm: entries[0]!.term, entries, answered });
+      actor.turnEnded();
+      return reports.findLast((report) => report.kind === "answers")!.answers[0]!.bytes.length < 1000;
+    });
+    expect(isUnread).toEqual([false, true]);
+  });
+
   describe("with entries that cost more than one batch", () => {
     const success = Array.from({ length: 4 }, () => ({ requestRange: { key: utf8("large") } }));
     const reading: RawCommand = { kind: "txn", bytes: etcdserverpb.TxnRequest.encode({ success }).finish() };

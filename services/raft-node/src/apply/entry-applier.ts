@@ -189,7 +189,12 @@ export class EntryApplier {
       first,
     });
     const answered = new Set<number>();
-    for (const message of all) for (const { index } of message.answered) answered.add(index);
+    let leavesUnread = false;
+    for (const message of all)
+      for (const pending of message.answered) {
+        answered.add(pending.index);
+        leavesUnread ||= pending.leavesUnread === true;
+      }
     let decoded: CommittedEntry[] | undefined;
     for (let rest = all; ;) {
       const { position: before } = state.stateMachine;
@@ -201,7 +206,7 @@ export class EntryApplier {
           costMax: BATCH_COST_MAX,
           answered,
           answerBytesMax: this.options.applyAnswerBytes,
-          unsentAnswerBytes: this.dependencies.unsentAnswerBytes(),
+          unsentAnswerBytes: leavesUnread ? Infinity : this.dependencies.unsentAnswerBytes(),
           steps: this.#steps,
         });
       } catch (error) {

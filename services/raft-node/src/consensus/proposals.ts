@@ -43,7 +43,13 @@ export class Proposals {
     if (opened === undefined) return;
     this.#opened.delete(id);
     const rivals = this.#pending.get(index);
-    const pending: Pending = { answer: opened.answer, span: opened.span, answerAs: opened.answerAs, term };
+    const pending: Pending = {
+      answer: opened.answer,
+      span: opened.span,
+      answerAs: opened.answerAs,
+      leavesUnread: opened.leavesUnread,
+      term,
+    };
     if (rivals === undefined) this.#pending.set(index, [pending]);
     else rivals.push(pending);
     if (opened.span === undefined) return;
@@ -89,8 +95,8 @@ export class Proposals {
       else {
         winner.span?.committed();
         if (rivals.length > 1) this.#pending.set(entry.index, [winner]);
-        const { answerAs } = winner;
-        pendingAnswers.push({ index: entry.index, answerAs });
+        const { answerAs, leavesUnread } = winner;
+        pendingAnswers.push({ index: entry.index, answerAs, leavesUnread });
       }
     }
     return pendingAnswers;

@@ -142,6 +142,8 @@ export type FeedReport =
 export interface PendingAnswer {
   readonly index: LogIndex;
   readonly answerAs: AnswerAs;
+  /** See `ProposeRequest`. */
+  readonly leavesUnread?: boolean | undefined;
 }
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
@@ -151,6 +153,8 @@ export interface AnswerPartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
   readonly wanted: number | undefined;
+  /** Asks for the size of the answer, even if no part is wanted. */
+  readonly wantsSize?: true;
 }
 
 /** More parts of a large answer, for `LargeAnswers` on the main thread. The first report of an answer has no parts. */

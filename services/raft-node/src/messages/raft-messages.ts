@@ -96,6 +96,8 @@ export interface Requester {
   readonly answer: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
   readonly answerAs?: AnswerAs;
+  /** See `ProposeRequest`. */
+  readonly leavesUnread?: boolean | undefined;
 }
 
 /** Returns the message that proposes commands of this member itself, not of a client. */

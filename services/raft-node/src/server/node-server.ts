@@ -157,7 +157,12 @@ export class NodeServer {
       data: isTraced
         ? withTraces(batch, traces)
         : lastingPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
-      requester: { answer: requester.answer, span: requester.span, answerAs: request.answerAs },
+      requester: {
+        answer: requester.answer,
+        span: requester.span,
+        answerAs: request.answerAs,
+        leavesUnread: request.leavesUnread,
+      },
     });
   }
 

@@ -107,9 +107,10 @@ function writeApply({ raftTerm, answered, entries }: ApplyMessage, record: Recor
   record.number(APPLY);
   record.number(raftTerm);
   record.number(answered.length);
-  for (const { index, answerAs } of answered) {
+  for (const { index, answerAs, leavesUnread } of answered) {
     record.number(index);
     record.id(answerAs);
+    record.number(leavesUnread === true ? 1 : 0);
   }
   writeEntries(entries, record);
 }
@@ -118,7 +119,11 @@ function readApply(record: RecordReader): ApplyMessage {
   const raftTerm = record.number() as Term;
   const answered: PendingAnswer[] = [];
   for (let left = record.number(); left > 0; left -= 1)
-    answered.push({ index: record.number() as LogIndex, answerAs: record.id() as MemberId | undefined });
+    answered.push({
+      index: record.number() as LogIndex,
+      answerAs: record.id() as MemberId | undefined,
+      leavesUnread: record.number() === 1 || undefined,
+    });
   return { kind: "apply", raftTerm, entries: readEntries(record), answered };
 }
 

@@ -48,7 +48,7 @@ const span = { prevRevision: 6, revision: 7, compactRevision: -1, term: 2, authV
 const lease = { id: -(2n ** 63n), ttlSeconds: 9e9, sequence: 2 ** 53 - 1, remainingSeconds: 5 };
 const answered = [
   { index: 4, answerAs: 2n ** 64n - 2n },
-  { index: 5, answerAs: undefined },
+  { index: 5, answerAs: undefined, leavesUnread: true },
 ];
 const answers = (size: number) => ({ kind: "answers", answers: [{ index: 5, term: 2, bytes: bytes(size) }] });
 const [toLog, fromLog] = [LOG_WRITER_CODECS.messages, LOG_WRITER_CODECS.reports];
