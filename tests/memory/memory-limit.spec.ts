@@ -130,6 +130,24 @@ describe(`a member in a control group of ${LIMIT_MIB} MiB, seed ${SEED}`, () => 
     });
   });
 
+  it("answers messages of the client library whose small calls return 120 MB each", async () => {
+    const { prefix, keys, valueBytes } = KINDS[0]!;
+    await fill(KINDS[0]!);
+    await besideBystander("batches with large answers", async () => {
+      await using client = await QuorateClient.connect({
+        servers: cluster.planOf("m1").natsUrl,
+        timeoutMs: WITHIN_MS,
+      });
+      for (let round = 0; round < 3; round += 1) {
+        const puts = Array.from({ length: keys }, (_, at) =>
+          client.put(keyOf(prefix, at), "", { ignoreValue: true, ignoreLease: true, previous: true }),
+        );
+        const sizes = (await Promise.all(puts)).map(({ previous }) => previous?.value.length);
+        expect(sizes).toEqual(Array(keys).fill(valueBytes));
+      }
+    });
+  });
+
   it("sends a revision of 120 MB to watchers, as one answer and in fragments", async () => {
     const { prefix, keys, lease } = await fill(KINDS[0]!);
     await besideBystander("a large revision", async () => {

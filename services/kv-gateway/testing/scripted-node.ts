@@ -34,6 +34,7 @@ export interface SeenProposal {
   readonly sequence: number;
   readonly gateway: bigint;
   readonly answerAs: AnswerAs;
+  readonly leavesUnread?: boolean | undefined;
   readonly commands: readonly RawCommand[];
   readonly traceparent: string | undefined;
 }
@@ -87,6 +88,10 @@ export class ScriptedNode {
   order: OrderScript = () => acceptAll(1);
   /** The parts of large answers after their headers, by the ids of the answers. */
   readonly largeAnswers = new Map<bigint, Uint8Array>();
+  /** The bytes of the parts that it has sent. */
+  sentPartBytes = 0;
+  /** False: like a member of an earlier release, it sends the first part when it is asked for the size. */
+  tellsSizeOnly = true;
   /** What each proposal has told of waiting calls, and the headers of the answers. */
   readonly backlogs: (string | undefined)[] = [];
   proposalHeaders: Headers | undefined;
@@ -125,7 +130,8 @@ export class ScriptedNode {
     });
     transport.subscribe(subjects.node(member, "read"), ({ payload, reply }) => {
       const read = decodeReadRequest(new Uint8Array(payload));
-      if (read.part !== undefined) return answer(reply, this.#partOf(read.part));
+      if (read.part !== undefined)
+        return reply === undefined ? undefined : answer(reply, this.#partOf(read.part));
       this.reads.push(read);
       const scripted = this.read(read);
       answer(reply, scripted && encodeNodeAnswer(scripted));
@@ -163,9 +169,13 @@ export class ScriptedNode {
     );
   }
 
-  #partOf({ answer, index }: AnswerPartRequest): Uint8Array {
+  #partOf({ answer, index, isSizeOnly }: AnswerPartRequest): Uint8Array {
     const whole = this.largeAnswers.get(answer) ?? new Uint8Array(0);
-    const content = whole.subarray(index * PART_BYTES, (index + 1) * PART_BYTES);
+    const content = whole.subarray(
+      index * PART_BYTES,
+      isSizeOnly === true && this.tellsSizeOnly ? 0 : (index + 1) * PART_BYTES,
+    );
+    this.sentPartBytes += content.length;
     return encodeAnswerPart({ totalBytes: whole.length, content });
   }
 

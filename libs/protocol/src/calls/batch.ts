@@ -65,6 +65,23 @@ export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array
   }).finish();
 }
 
+/**
+ * Returns what stands before a response of this size in an encoded batch response. Encoded answers can be put one after another, so a
+ * large response needs no copy.
+ */
+export function batchAnswerHead(responseBytes: number): Uint8Array {
+  const ok = firstFieldHead(responseBytes);
+  return Uint8Array.from([...firstFieldHead(ok.length + responseBytes), ...ok]);
+}
+
+/** The tag and the length of a field with the number 1, such as `answers` and `ok`. */
+function firstFieldHead(length: number): number[] {
+  const head = [0x0a];
+  let rest = length;
+  for (; rest > 0x7f; rest >>>= 7) head.push((rest & 0x7f) | 0x80);
+  return [...head, rest];
+}
+
 /** The responses are views into `bytes`. @throws {DecodeError} */
 export function decodeBatchResponse(bytes: Uint8Array): BatchAnswer[] {
   return decodeMessage("BatchResponse", wire.BatchResponse, bytes).answers.map((answer) => {

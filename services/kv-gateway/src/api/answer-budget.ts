@@ -14,7 +14,7 @@
  * freed. *Short* answers have a small allowance on top of the budget, so that they don't wait for *long* ones. Among the answers that wait,
  * clients take turns by bytes.
  */
-import { invariant } from "@quorate/base";
+import { invariant, type JoinedBytes } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { Share } from "@quorate/protocol";
 import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
@@ -293,10 +293,10 @@ export function answerHolding(
   bytes: Uint8Array,
   claim: Pick<AnswerClaim, "release">,
   done: AnswerCallback,
-  parts?: AnswerParts,
+  rest?: { readonly parts: AnswerParts } | { readonly pieces: JoinedBytes },
 ): void {
   let kept = false;
   const release = (): void => claim.release();
-  done({ kind: "ok", bytes, parts, hold: { keep: () => void (kept = true), release } });
+  done({ kind: "ok", bytes, ...rest, hold: { keep: () => void (kept = true), release } });
   if (!kept) release();
 }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@quorate/base";
+import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
 import { PartPace, type RequestResult, type Transport } from "@quorate/transport";
 import { ALL_PARTS, decodeAnswerPart, encodeAnswerPartRequest, type Subjects } from "@quorate/wire";
@@ -42,6 +42,9 @@ export class AnswerParts {
   /** Each is called with the size of each part that the caller gets. */
   readonly counters: ((bytes: number) => void)[] = [];
   #size: { readonly totalBytes: number; readonly parts: number } | undefined;
+  /** The size of all parts together. 0 unless `measure` has succeeded. */
+  totalBytes = 0;
+  #isMeasuring = false;
   readonly #pace: PartPace;
   readonly #arrived = new Map<number, Uint8Array>();
   /** The next part to request. */
@@ -72,11 +75,18 @@ export class AnswerParts {
     return this.options.lost.unknownOutcome;
   }
 
+  /** Finds out `totalBytes` before the first `next`, without reading a part. @param done Called once, but not after `close`. */
+  measure(done: (failure: RequestFailure | undefined) => void): void {
+    this.#isMeasuring = true;
+    this.#done = (part) => done(part.kind === "lost" ? part.failure : undefined);
+    this.#ask(0);
+  }
+
   /** Requests the next part. @param done Called once, possibly at once, but not after `close`. */
   next(done: (part: NextPart) => void): void {
     this.#done = done;
     // The wait for the first part counts from the header on. So hundreds of queued answers of a member that is gone fail quickly.
-    if (this.#size !== undefined) this.#waitingSince = this.clock.now();
+    if (this.#size !== undefined || this.totalBytes > 0) this.#waitingSince = this.clock.now();
     if (this.#isLost) return this.#lost();
     this.#askAhead();
     this.#handOut();
@@ -102,7 +112,12 @@ export class AnswerParts {
 
   #ask(index: number): void {
     const { member, id } = this.options;
-    const request = encodeAnswerPartRequest({ answer: id, index, neededFrom: this.#nextReturned });
+    const request = encodeAnswerPartRequest({
+      answer: id,
+      index,
+      neededFrom: this.#nextReturned,
+      isSizeOnly: this.#isMeasuring,
+    });
     this.transport.request(
       this.subjects.node(member, "read"),
       request,
@@ -125,10 +140,19 @@ export class AnswerParts {
     const part = tryDecode(decodeAnswerPart, result.payload);
     if (part === undefined || part.totalBytes === 0) return this.#lost();
     const { totalBytes, content } = part;
+    if (this.#isMeasuring) return this.#measured(totalBytes);
     this.#size ??= { totalBytes, parts: Math.ceil(totalBytes / content.length) };
     this.#waitingSince = this.clock.now();
     this.#arrived.set(index, new Uint8Array(content)); // copied, since the payload is borrowed
     this.#handOut();
+  }
+
+  #measured(totalBytes: number): void {
+    const done = this.#done;
+    this.#done = undefined;
+    this.#isMeasuring = false;
+    this.totalBytes = totalBytes;
+    done?.({ kind: "part", content: EMPTY_BYTES, totalBytes, isLast: false });
   }
 
   #handOut(): void {

@@ -10,6 +10,9 @@ import { type FailureCode, type RequestFailure, definite } from "./request-failu
 /** The largest answer that fits into one NATS answer or one JSON text. */
 export const ANSWER_BYTES_MAX = 48 * 1024 * 1024;
 
+/** Over NATS, a smaller answer is sent at once. Pacing it would cost more than its memory. */
+export const PACED_BYTES_MIN = 256 * 1024;
+
 /** The options of one call, from the headers of the request. */
 export interface CallContext {
   /** The longest time that the caller waits, in milliseconds; Infinity: no limit is given. */
@@ -22,6 +25,11 @@ export interface CallContext {
   readonly mayLag?: true;
   /** True: a large answer may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
   readonly takesParts?: boolean;
+  /**
+   * Set if the call shares its message with others. A large answer then comes with measured `parts`, see `BatchAnswers`. `isFull`: batches
+   * hold so much memory that also smaller answers should stay at their members.
+   */
+  readonly batch?: { readonly isFull: boolean };
   /** How a request in JSON is read, and its answer written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
   /** The W3C trace context of the caller, or that of `trace`. */

@@ -3,7 +3,8 @@ import type { KeptValue, KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc"
 import type { TraceContext } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
-import { EMPTY_BYTES, type Instant } from "@quorate/base";
+import { EMPTY_BYTES, type Instant, type JoinedBytes } from "@quorate/base";
+import type { AnswerStream } from "@quorate/transport";
 import type { AnswerParts } from "./answer-parts";
 import type { JsonText } from "./json-text";
 import type { RequestFailure } from "./request-failure";
@@ -35,6 +36,10 @@ export type CallOutcome =
        * close it.
        */
       readonly json?: JsonText;
+      /** Set for a large answer to a batch, together with `hold`. `bytes` is empty. */
+      readonly pieces?: JoinedBytes;
+      /** Set for an answer to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
+      readonly stream?: AnswerStream;
       /** Set for a large answer: the receiver must use it if it keeps `bytes` after the callback. */
       readonly hold?: AnswerHold | undefined;
     }
@@ -50,6 +55,11 @@ export interface AnswerHold {
 
 /** For an answer in memory of its own, which counts for no budget. */
 const LASTING: AnswerHold = { keep: () => {}, release: () => {} };
+
+/** True if the answer counts for a budget. Only then can it wait for its client without a limit of its own. */
+export function isBudgeted(hold: AnswerHold | undefined): hold is AnswerHold {
+  return hold !== undefined && hold !== LASTING;
+}
 
 export interface CallListener {
   /** Called once. @param outcome `undefined`: the caller has left. */
@@ -126,6 +136,8 @@ export class RoutedCall<K extends CallKind = CallKind> {
   takesLarge = false;
   /** True for a slice whose whole range is wanted in parts. */
   inParts = false;
+  /** Set for a write that shares its message with other calls: see `CallContext.batch`. */
+  clientBatch: { readonly isFull: boolean } | undefined;
   /** A cost that the request may have beyond its size. It counts until the answer tells the real one. */
   assumedCost = 0;
   /** The least cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */

@@ -194,6 +194,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       gateway: this.options.gateway,
       sequence: this.#sequence,
       answerAs: this.dependencies.answerAs(),
+      leavesUnread: batch.calls.some(isOfFullBatch),
       traces: tracesOf(batch.calls),
       commands: batch.calls, // their kinds, bytes and callers never change
     });
@@ -369,4 +370,8 @@ function tracesOf(calls: readonly WriteCall[]): CommandTrace[] | undefined {
     if (traceparent !== undefined) (traces ??= []).push({ position, traceparent });
   }
   return traces;
+}
+
+function isOfFullBatch({ clientBatch }: WriteCall): boolean {
+  return clientBatch?.isFull === true;
 }

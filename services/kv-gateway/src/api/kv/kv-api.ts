@@ -197,6 +197,7 @@ export class KvApi implements SliceReader {
     const call = calls.begin(kind, bytes, context, done);
     if (request !== undefined) call.key = "compare" in request ? firstKeyOf(request) : request.key;
     call.request = request;
+    call.clientBatch = context.batch;
     call.isIndependent = kind === "compact";
     const keptValues = request === undefined ? 0 : keptValuesOf(request);
     call.assumedCost = ASSUMED_COST * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));

@@ -34,6 +34,8 @@ const ATTEMPTS_MAX = 3;
 const NATS_MS_MAX = 60_000;
 /** An answer that can be passed on in parts waits no longer than this, if no other answer gets memory meanwhile. */
 const STANDSTILL_MS = 1000;
+/** A batch keeps a smaller answer in any case. */
+const KEPT_BYTES_MAX = 64 * 1024;
 const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
@@ -57,6 +59,7 @@ export class UnaryRange implements Abandonable {
   /** True while the answer may still be requested in parts. That is tried only once, because a member of an earlier build sends none. */
   #takesParts: boolean;
   #standstill: Timer | undefined;
+  #isAbandoned = false;
 
   constructor(
     call: UnaryRangeCall,
@@ -68,6 +71,7 @@ export class UnaryRange implements Abandonable {
   }
 
   abandon(): void {
+    this.#isAbandoned = true;
     this.#deadline?.cancel();
     this.#stopJoining();
     this.#inParts?.abandon();
@@ -108,6 +112,12 @@ export class UnaryRange implements Abandonable {
       takesLarge: this.#reserved !== undefined || !answers.hasWaiting,
     };
     return kv.slice(bytes, options, context, (outcome) => {
+      if (outcome.kind === "ok" && this.#isBetterUnread(outcome)) {
+        returnMemory(outcome.bytes);
+        this.#stopJoining();
+        this.#watchDeadline();
+        return this.#askInParts();
+      }
       if (
         outcome.kind === "failed" ||
         (outcome.next === undefined && !answers.noteArrival(outcome.bytes.length))
@@ -150,6 +160,16 @@ export class UnaryRange implements Abandonable {
     });
   }
 
+  /** True if the answer is large, and would wait in the memory of a batch while that is full. */
+  #isBetterUnread({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
+    if (next === undefined && bytes.length <= KEPT_BYTES_MAX) return false;
+    return (
+      this.#call.context.batch?.isFull === true &&
+      this.#inParts === undefined &&
+      !this.#call.request.countOnly
+    );
+  }
+
   /** Each slice has a deadline of its own, but a wait for memory has none. */
   #watchDeadline(): void {
     const { timeoutMs, client } = this.#call.context;
@@ -184,6 +204,8 @@ export class UnaryRange implements Abandonable {
       takesLarge: false,
     };
     this.#inParts = kv.slice(bytes, options, context, (outcome) => {
+      // An answer in parts may have waited for its turn beyond the deadline.
+      if (this.#isAbandoned) return outcome.kind === "ok" ? outcome.parts?.close() : undefined;
       if (outcome.kind === "failed" || outcome.parts !== undefined) return this.#done(outcome);
       // A member of an earlier build sends no parts, so the answer must be joined after all.
       this.#running = this.#ask();

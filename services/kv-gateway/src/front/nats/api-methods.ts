@@ -20,6 +20,7 @@ import { type ApiMethod, limited } from "../../call/api-method";
 import type { Gateway } from "../../gateway";
 import { HANDLERS } from "../../operations/handlers";
 import { checkedMethod } from "../../operations/methods";
+import { BatchMemory } from "./batch-answers";
 import { batchMethod } from "./batch-method";
 
 /** One method of the NATS API: `quorate.<cluster>.<service>.<method>`. */
@@ -77,7 +78,10 @@ export function natsMethods(
   const batch = checkedMethod(
     BATCH,
     "keys",
-    batchMethod((kind) => (batched[kind] ??= inBatch(kind)), gateway.answers.bytesMax / 4),
+    batchMethod(
+      (kind) => (batched[kind] ??= inBatch(kind)),
+      new BatchMemory(gateway.answers.bytesMax / 4, gateway.delivery),
+    ),
     login,
     audit,
   );

@@ -47,7 +47,10 @@ describe("NatsApi", () => {
     client.request(parts.subjects.api(service, method), payload, options, (given) => {
       result = given.kind === "answer" ? { ...given, payload: new Uint8Array(given.payload) } : given;
     });
-    for (let waited = 0; result === undefined && waited < 20_000; waited += 10) time.advance(10);
+    for (let waited = 0; result === undefined && waited < 20_000; waited += 10) {
+      time.advance(10);
+      await Promise.resolve(); // a large answer waits for the promise of a flush
+    }
     if (result?.kind !== "answer") throw new Error(`not answered: ${JSON.stringify(result)}`);
     return { payload: result.payload, headers: result.headers ?? {} };
   }

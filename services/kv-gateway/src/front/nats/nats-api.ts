@@ -1,10 +1,11 @@
-import { EMPTY_BYTES } from "@quorate/base";
+import { EMPTY_BYTES, piecesOf, returnMemory } from "@quorate/base";
 import {
   headerOf,
   NotConnectedError,
   type Headers,
   type InboundMessage,
   type InstanceOptions,
+  type PublishOptions,
   type ServiceEndpoint,
   type ServiceHandle,
   type Transport,
@@ -16,7 +17,7 @@ import { invalidTimeoutText, timeoutMsOf } from "@quorate/grpc";
 import { inboxOf, SERVICE_NAME, SERVICE_QUEUE, serviceOf, type ApiService } from "@quorate/protocol";
 import { QUORATE_VERSION } from "@quorate/service";
 import { tokenOf } from "@quorate/tokens";
-import type { ApiMethod, CallContext } from "../../call/api-method";
+import { PACED_BYTES_MIN, type ApiMethod, type CallContext } from "../../call/api-method";
 import {
   definite,
   type RequestFailure,
@@ -24,7 +25,7 @@ import {
   statusOf,
   type FailureListener,
 } from "../../call/request-failure";
-import type { CallOutcome } from "../../call/routed-call";
+import { isBudgeted, type CallOutcome } from "../../call/routed-call";
 import { retryAfter } from "../http/answer";
 import { jsonMethod } from "../../call/json-method";
 import { type NatsMethod, requestFieldsOf } from "./api-methods";
@@ -38,6 +39,8 @@ export interface NatsCaller {
   /** Counts the request as failed, for service discovery. Everybody can read `why`. */
   readonly countError: (why: string) => void;
 }
+
+type Answer = Extract<CallOutcome, { readonly kind: "ok" }>;
 
 /** The broker spreads calls over the gateways in this queue group. */
 const QUEUE = SERVICE_QUEUE.gateway;
@@ -199,12 +202,32 @@ export class NatsApi {
       const isPlain = !caller.takesParts && bytesMax !== undefined;
       return this.#fail(name, caller, isEndless && isPlain ? endlessAnswer(bytesMax) : outcome.failure);
     }
-    const isSent = this.transport.publish(caller.reply, outcome.bytes, {
-      whole: !caller.takesParts,
-      headers,
-    });
+    const isSent = this.#send(caller.reply, outcome, { whole: !caller.takesParts, headers });
     if (isSent || this.transport.status !== "connected") return;
-    this.#fail(name, caller, unsendableAnswer(name, outcome.bytes.length, bytesMax));
+    this.#fail(
+      name,
+      caller,
+      unsendableAnswer(name, (outcome.stream ?? outcome.pieces ?? outcome.bytes).length, bytesMax),
+    );
+  }
+
+  /** A large answer counts as memory in use until it has left this process. */
+  #send(reply: string, { bytes, pieces, stream, hold }: Answer, options: PublishOptions): boolean {
+    const { transport } = this;
+    if (stream !== undefined) {
+      if (options.whole !== true && transport.publishStream?.(reply, stream, options) === true) return true;
+      stream.close();
+      return false;
+    }
+    const payload = pieces ?? bytes;
+    if (!isBudgeted(hold) || payload.length < PACED_BYTES_MIN || transport.publishPaced === undefined)
+      return transport.publish(reply, pieces?.subarray(0, pieces.length) ?? bytes, options);
+    const isSent = transport.publishPaced(reply, payload, options, (isUnused) => {
+      if (isUnused) for (const piece of piecesOf(payload)) returnMemory(piece);
+      hold.release();
+    });
+    if (isSent) hold.keep();
+    return isSent;
   }
 
   #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
