@@ -25,7 +25,7 @@ import { healthCheckOf } from "./calls/health-check";
 import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
 import { deleteIf, putIf, type WriteConditions } from "./kv/conditional-write";
-import { absoluteGuard, type GuardOptions } from "./kv/guard";
+import { absoluteGuard, withAbsoluteGuards, type GuardOptions } from "./kv/guard";
 import {
   withName,
   type BrokerOptions,
@@ -836,7 +836,7 @@ export class QuorateClient implements AsyncDisposable {
     return { read, range };
   }
 
-  /** Ends watches and informers, gives up the jobs that it holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
+  /** Ends watches and informers, releases the jobs that it holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -938,7 +938,7 @@ export class QuorateClient implements AsyncDisposable {
     if (typeof options === "object" && options !== null) refuseGuard("commit", options);
     checkOptions("this call", options);
     checkPlan(plan);
-    const request = transactionRequest(this.#keys.plan(plan));
+    const request = transactionRequest(this.#keys.plan(withAbsoluteGuards(plan)));
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
     const decode = (payload: Uint8Array): TransactionResult =>
       transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));

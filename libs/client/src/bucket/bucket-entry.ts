@@ -34,6 +34,8 @@ export class InvalidValueError extends QuorateError {
     /** The revision of the stored value, or 0 if it was to be written. */
     readonly revision: number,
     cause: unknown,
+    /** What doesn't fit, for the message. Default: the value of the key. */
+    subject?: string,
   ) {
     const why = cause instanceof Error ? cause.message : String(cause);
     const what =
@@ -41,7 +43,7 @@ export class InvalidValueError extends QuorateError {
         ? `Cannot store the value of ${JSON.stringify(key)}: its JSON`
         : `Cannot read the value of ${JSON.stringify(key)} at revision ${revision}: it`;
     const code = revision === 0 ? "INVALID_ARGUMENT" : "FAILED_PRECONDITION";
-    super(code, `${what} doesn't fit the schema: ${why}`, "definite", { cause });
+    super(code, `${subject ?? what} doesn't fit the schema: ${why}`, "definite", { cause });
   }
 }
 

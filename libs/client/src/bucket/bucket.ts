@@ -8,7 +8,12 @@ import { KeySpace } from "../kv/key-space";
 import type { ListOptions } from "../kv/range-pages";
 import type { ReadOptions } from "../kv/requests";
 import type { DeleteResult, PutResult } from "../values/results";
-import { during, type Transaction, type TransactionPutOptions } from "../transact/transaction-scope";
+import {
+  during,
+  warnOfOtherNamespace,
+  type Transaction,
+  type TransactionPutOptions,
+} from "../transact/transaction-scope";
 import type { Watch, WatchOptions } from "../watch/watch";
 import { entryOf, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
 import { BucketWatch } from "./bucket-watch";
@@ -142,6 +147,7 @@ export class Bucket<S extends Schema> {
    * `client.transact(async (tx) => { const job = await jobs.in(tx).get("7"); … })`.
    */
   in(tx: Transaction): BucketTransaction<S> {
+    warnOfOtherNamespace(tx, this.#outer, `the bucket ${this.prefix}`);
     return {
       get: async (key) => {
         const keyValue = await tx.get(this.prefix + key);

@@ -5,7 +5,7 @@ import { KeyConflictError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
 import type { DeleteResult, OperationResult, PutResult, TransactionResult } from "../values/results";
 import type { ExpiringLeases, TimeToLiveOptions } from "./expiring-leases";
-import { GuardError } from "./guard";
+import { checkGuard, GuardError } from "./guard";
 import type { PutOptions } from "./requests";
 import { compare, operation, type Condition, type Operation, type TransactionBuilder } from "./transaction";
 
@@ -92,6 +92,8 @@ async function attempt(
     if (hasLease === (lease === 0n)) return undefined;
     if (guard !== undefined) throw new GuardError(guard);
   }
+  // A former holder must stop, and not read again.
+  if (guard !== undefined) await checkGuard(guard, options, client);
   const name = JSON.stringify(textOf(key).slice(0, SHOWN_CHARACTERS));
   if (verb === "create")
     throw new KeyConflictError("ALREADY_EXISTS", `Cannot create ${name}: the key exists`, key, found);

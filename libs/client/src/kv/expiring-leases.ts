@@ -6,7 +6,7 @@ import { untilAborted, withDeadline } from "../calls/abort";
 
 export interface TimeToLiveOptions {
   /**
-   * Deletes the key after this time, unless it is written again. It may live a tenth longer, but at most a minute. This needs no
+   * Deletes the key after this time, unless it is written again. It may live a tenth longer, rounded up to whole seconds, but at most a minute. This needs no
    * lease, so `lease` must not be given.
    */
   readonly ttlSeconds?: number | undefined;

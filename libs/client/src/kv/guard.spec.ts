@@ -65,6 +65,9 @@ describe("a guard", () => {
     const job = await done(client.queue("q").take());
     const lock = await done((await done(client.session())).mutex("l").lock());
     for (const guard of [job.guard, lock.guard]) await done(root.put("k", "", { guard }));
+    expect((await done(root.namespace("other/").txn().if(job.guard, lock.guard).commit())).succeeded).toBe(
+      true,
+    );
     await done(bucket(client).put("k", 1, { guard: compare.exists("open") }));
     await expect(done(job.finish(() => 0, { guard: compare.missing("open") }))).rejects.toThrow(GuardError);
     await done(job.finish());
@@ -87,9 +90,12 @@ describe("a guard", () => {
     }
   });
 
-  it("leaves a conflict of the key its own error", async () => {
-    const { guard } = await done(root.mutex("l").lock());
-    await expect(done(root.update("k", "", 7, { guard }))).rejects.toMatchObject({ code: "ABORTED" });
+  it("leaves a conflict of the key its own error, unless the lock is lost too", async () => {
+    const lock = await done(root.mutex("l").lock());
+    const update = () => done(root.update("k", "", 7, { guard: lock.guard }));
+    await expect(update()).rejects.toMatchObject({ code: "ABORTED" });
+    await done(lock.unlock());
+    await expect(update()).rejects.toThrow(GuardError);
   });
 
   it("is refused where it can't be checked, and so is a lock in its place", async () => {

@@ -4,7 +4,7 @@ import type { CallOptions } from "../calls/pending-call";
 import { QuorateError } from "../errors";
 import type { TransactionResult } from "../values/results";
 import type { KeySpace } from "./key-space";
-import { operation, type Condition, type TransactionBuilder } from "./transaction";
+import { operation, type Condition, type TransactionBuilder, type TransactionPlan } from "./transaction";
 
 export interface GuardOptions {
   /** The call writes only if this condition holds, such as `lock.guard` or `job.guard`. Otherwise it rejects with a {@link GuardError}. */
@@ -34,6 +34,15 @@ export function absoluteGuard(guard: Condition | undefined, keys: KeySpace): Con
   if (guard?.message?.key === undefined) return undefined; // `checkOptions` warns of it
   if (guard.isOutsideNamespace === true) return guard;
   return { message: (HOMES.get(guard) ?? keys).request(guard.message), isOutsideNamespace: true };
+}
+
+/** Lets the guards of locks and jobs keep their own namespaces among the conditions of a transaction. */
+export function withAbsoluteGuards(plan: TransactionPlan): TransactionPlan {
+  if (!plan.conditions.some((one) => HOMES.has(one))) return plan;
+  const conditions = plan.conditions.map((one) =>
+    HOMES.has(one) ? absoluteGuard(one, HOMES.get(one)!)! : one,
+  );
+  return { ...plan, conditions };
 }
 
 /** @param guard From {@link absoluteGuard}. @throws {GuardError} */

@@ -12,7 +12,7 @@ import { endTake } from "./end-take";
 import type { Take } from "./ending";
 import { readyBefore, traceIn } from "./job-trace";
 import type { QueueContext } from "./queue-context";
-import { countOf, keysRead } from "./queue-keys";
+import { AFTER_DIGITS, countOf, keysRead } from "./queue-keys";
 
 /** A range of so many jobs is read instead of halved. */
 const PAGE_JOBS = 256;
@@ -23,8 +23,12 @@ export function abandonedCount([jobs, ready, taken]: readonly OperationResult[])
   return countOf(jobs) - countOf(ready) - countOf(taken);
 }
 
-/** Makes the jobs of dead workers ready again, or gives them up if that was their last attempt. */
-export async function returnAbandoned(context: QueueContext, signal: AbortSignal): Promise<void> {
+/** Makes the jobs of dead workers ready again, or gives them up if that was their last attempt. @param hasNested See `QueueKeys.nested`. */
+export async function returnAbandoned(
+  hasNested: boolean,
+  context: QueueContext,
+  signal: AbortSignal,
+): Promise<void> {
   const { client, keys } = context;
   const run = (plan: TransactionPlan): Promise<TransactionResult> => commit(client, plan, { signal });
   const idAt = utf8(keys.of("jobs")).length;
@@ -62,7 +66,7 @@ export async function returnAbandoned(context: QueueContext, signal: AbortSignal
     await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit: run }, context);
   }
 
-  await search(EMPTY_BYTES);
+  await search(EMPTY_BYTES, hasNested ? utf8(AFTER_DIGITS) : undefined);
 }
 
 /** Returns an id that is above `first`, and not above `last`. */

@@ -440,7 +440,11 @@ export class Job extends StoredJob implements AsyncDisposable {
       );
   }
 
-  readonly #leaseEnded = (): void => void this.#lose("its lease has ended", this.#lease.over.reason);
+  readonly #leaseEnded = (): void =>
+    void this.#lose(
+      this.#lease.hasEndedWithClient ? "its client was closed" : "its lease has ended",
+      this.#lease.over.reason,
+    );
 
   #lose(why: string, cause?: unknown): ClaimLostError {
     const error = new ClaimLostError(this.#claimKey, why, cause === undefined ? {} : { cause });

@@ -20,7 +20,8 @@ export function encodePayload(payload: unknown, { schema, keys }: Context): Enco
     const isJson = Array.isArray(payload) || Object.prototype.toString.call(payload) === "[object Object]";
     return { value: bytesOf(isJson ? JSON.stringify(payload) : copyIfBytes(payload as Bytes)) };
   }
-  const refusal = (cause: unknown): Error => new InvalidValueError(keys.of("jobs"), 0, cause);
+  const refusal = (cause: unknown): Error =>
+    new InvalidValueError(keys.of("jobs"), 0, cause, `The payload for the queue ${keys.name}`);
   try {
     const json = JSON.stringify(payload) as string | undefined;
     if (json === undefined) throw new TypeError(`there is no JSON for ${typeof payload}`);
@@ -40,8 +41,8 @@ export function encodePayload(payload: unknown, { schema, keys }: Context): Enco
 /** Gives a job of a typed queue its `data`. @throws {InvalidValueError} */
 export async function decodePayload(job: Job, { schema, keys }: Context): Promise<void> {
   try {
-    Object.assign(job, { data: await parseWith(schema!, job.json()) });
+    Object.assign(job, { data: await parseWith(schema!, JSON.parse(job.text)) });
   } catch (cause) {
-    throw new InvalidValueError(keys.of("jobs", job.id), job.fencingToken, cause);
+    throw new InvalidValueError(keys.of("jobs", job.id), job.fencingToken, cause, "The payload");
   }
 }

@@ -24,8 +24,13 @@ import type { OperationResult } from "../values/results";
  */
 export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | "excused" | "names" | "ids";
 
-/** In the name of a queue, this would put its keys among those of the queue whose name stands before it. */
-const NESTED_PART = /\/(?:jobs|ready|taken|dead|causes|delayed|excused|names|ids)(?=\/|$)/;
+/**
+ * In the name of a queue, this would put its keys among those of the queue whose name stands before it. Names such as `app/jobs` are too common to
+ * refuse. Their keys sort behind all ids of `app`, which begin with digits, so that queue can leave them out.
+ */
+const NESTED_PART = /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
+/** Sorts behind all ids that begin with a digit. */
+export const AFTER_DIGITS = ":";
 /** The end of such a queue's key. A namespace or an earlier release may have written it. */
 const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
 
@@ -90,7 +95,7 @@ export class QueueKeys {
 
   /** The keys of `delayed`, without those of a queue that has this part in its name. */
   get delays(): KeyRange {
-    return between(this.of("delayed", "0"), this.of("delayed", ":"));
+    return between(this.of("delayed", "0"), this.of("delayed", AFTER_DIGITS));
   }
 
   /** The keys of `ready` and `taken`, which have no payloads. */
@@ -114,6 +119,19 @@ export class QueueKeys {
 
   readyJobOf(ready: KeyValue): ReadyJob {
     return { id: this.idOf("ready", ready)!, revision: ready.modRevision, mark: ready.text };
+  }
+
+  /** Finds the keys that a queue such as `NAME/jobs` has in `jobs`. {@link nestedCountOf} reads the result. */
+  get nested(): Operation {
+    return operation.range(between(this.of("jobs", AFTER_DIGITS), this.all("jobs").end!), {
+      limit: 1,
+      keysOnly: true,
+    });
+  }
+
+  nestedCountOf(result: OperationResult | undefined): number {
+    const id = keysRead(result)[0]?.keyText.slice(this.of("jobs").length) ?? "";
+    return NESTED_KEY.test(id) ? countOf(result) : 0;
   }
 
   count(part: Part): Operation {

@@ -8,7 +8,7 @@ import type { GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
 import { SharedCommits } from "../transact/shared-commits";
-import { during, type Transaction } from "../transact/transaction-scope";
+import { during, warnOfOtherNamespace, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
 import type { Bytes } from "../values/bytes";
 import { JobAdder, type AddResult, type JobOptions } from "./add-jobs";
@@ -80,7 +80,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     const keys = new QueueKeys(name);
     const warn = (id: string, attempts: number): void =>
       process.emitWarning(
-        `A job was given up after ${attempts} attempts. It is kept as ${keys.of("dead", id)}`,
+        `A job was given up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}. It is kept as ${keys.of("dead", id)}`,
       );
     const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead, skipAhead = false } = options;
     // What the callback throws is the application's, and must not stop a step of the queue halfway.
@@ -125,6 +125,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
 
   /** Adds jobs in a transaction of the client that made this queue: `job.finish((tx) => mails.in(tx).add(mail))`. */
   in(tx: Transaction): QueueTransaction<Added> {
+    warnOfOtherNamespace(tx, this.#context.keySpace, `the queue ${this.#context.keys.name}`);
     const add = async (
       payload: Added,
       options: AddOptions,
@@ -205,11 +206,16 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     const parts = ["jobs", "taken", "delayed", "dead"] as const;
     const { results } = await client
       .txn()
-      .then(...parts.map((part) => keys.count(part)))
+      .then(...parts.map((part) => keys.count(part)), keys.nested)
       .commit(options);
     const [jobs = 0, claims = 0, delayed = 0, dead = 0] = results.map(countOf);
     const taken = Math.max(0, claims - delayed);
-    return { waiting: jobs - taken, ...(delayed > 0 && { delayed }), taken, dead };
+    return {
+      waiting: jobs - keys.nestedCountOf(results[4]) - taken,
+      ...(delayed > 0 && { delayed }),
+      taken,
+      dead,
+    };
   }
 
   /** Reads the jobs that were given up after their last attempt, oldest first. They stay until `retry` or `deleteDead`. */

@@ -169,8 +169,9 @@ export class Takers {
       if (await wakeDueJobs(keysRead(answer.results[3]), this.context, signal))
         answer = await this.#read(limit, signal);
       // Another worker may die meanwhile, and the watch begins only after the last read.
-      while (this.#mustReturn(abandonedCount(answer.results))) {
-        await returnAbandoned(this.context, signal);
+      const nested = (): number => keys.nestedCountOf(answer.results[4]);
+      while (this.#mustReturn(abandonedCount(answer.results) - nested())) {
+        await returnAbandoned(nested() > 0, this.context, signal);
         answer = await this.#read(limit, signal);
       }
     } catch (error) {
@@ -223,7 +224,7 @@ export class Takers {
       const sentAt = clock.now();
       const answer = await client
         .txn()
-        .then(keys.count("jobs"), first, keys.count("taken"), delayed)
+        .then(keys.count("jobs"), first, keys.count("taken"), delayed, keys.nested)
         .commit({ signal });
       if (clock.now() - sentAt > (ttlSeconds * 1000) / 2) this.#noteOutage();
       this.#suspectsReady = keysRead(answer.results[1]).filter(({ text }) => text === CRASH_SUSPECT).length;

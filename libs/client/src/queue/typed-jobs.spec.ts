@@ -2,6 +2,7 @@ import { z } from "zod";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { collectWarnings } from "../../testing/warnings";
 import { InvalidValueError } from "../bucket/bucket-entry";
+import type { Transaction } from "../transact/transaction-scope";
 
 const MAIL = z.object({ to: z.string(), copies: z.number().default(1) });
 
@@ -24,6 +25,19 @@ describe("a queue with a schema", () => {
     void mails.work(({ data }) => seen.push(`${data.to} ${data.copies}`));
     await bench.pass(100);
     expect([copies, ...seen]).toEqual([1, "bob 2", "eve 1"]);
+  });
+
+  it("warns, as a bucket does, that a transaction of another namespace has other keys", async () => {
+    const { bench, client, mails } = setUp();
+    const add = (tx: Transaction) =>
+      Promise.all([mails.in(tx).add({ to: "" }), client.bucket("b/", MAIL).in(tx).get("k")]);
+    await bench.settled(client.transact(add));
+    expect(warnings()).toEqual([]);
+    await bench.settled(client.namespace("app/").transact(add));
+    expect(warnings()).toEqual([
+      expect.stringContaining("the queue mails"),
+      expect.stringContaining("the bucket b/"),
+    ]);
   });
 
   it("stores a text as JSON", async () => {

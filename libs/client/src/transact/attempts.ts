@@ -74,6 +74,8 @@ export class Attempts<T> {
   #reservation: Reservation | undefined = new Reservation();
   #count = 0;
   #losses = 0;
+  /** The TTLs whose shared leases it has used. */
+  #ttls: Set<number> | undefined;
   #hasNewLeases = false;
   #startedAt = 0;
   /** How long the function ran the last time, without the wait for its turn. */
@@ -111,6 +113,7 @@ export class Attempts<T> {
   async #attempt(isLast: boolean): Promise<AttemptResult<T> | undefined> {
     const scope: TransactionScope = new TransactionScope({
       read: (...what) => this.#readInTurn(scope, ...what),
+      keys: this.dependencies.keys,
     });
     let value: T;
     this.#compacted = undefined;
@@ -137,21 +140,15 @@ export class Attempts<T> {
       return (await this.#isForecastValid(scope))
         ? { kind: "done", value, header: scope.header, hasWritten: false }
         : undefined;
-    const { expiring } = this.dependencies;
-    const ttls: number[] = [];
     try {
-      if (scope.hasExpiries) {
-        const attached = scope.attachLeases((seconds) => (ttls.push(seconds), expiring.leaseFor(seconds)));
-        await untilAborted(attached, this.options.signal);
-      }
       return await this.#commitInTurn(scope, value, isLast);
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#failed(error);
-      if (error.code === "NOT_FOUND" && ttls.length > 0 && !this.#hasNewLeases) {
+      if (error.code === "NOT_FOUND" && this.#ttls !== undefined && !this.#hasNewLeases) {
         // Somebody has revoked a lease, or the store was restored. If new ones don't help, it was a lease of the caller.
         this.#hasNewLeases = true;
-        for (const seconds of ttls) expiring.forget(seconds);
+        for (const seconds of this.#ttls) this.dependencies.expiring.forget(seconds);
         return this.#failed(error);
       }
       // The refusal may be due to the forecast, or to its conditions.
@@ -253,6 +250,12 @@ export class Attempts<T> {
     const follows = forecast !== undefined && keys.changed.length === 1 && keys.changed[0] === forecast.line;
     if (forecast !== undefined && !follows && !(await this.#confirm(scope, forecast))) return undefined;
     const othersWentFirst = !follows && (await this.options.turn.waitToWrite(keys.changed));
+    // Only in its turn, or the other calls on the key would all read it while this one waits for a grant.
+    if (scope.hasExpiries)
+      await untilAborted(
+        scope.attachLeases((seconds) => this.#leaseFor(seconds)),
+        this.options.signal,
+      );
     if (isLast) this.#reservation = undefined;
     const sentAt = clock.now();
     const decision = (await this.#commitShared(scope)) ?? (await this.#commit(scope, keys, changed));
@@ -270,6 +273,11 @@ export class Attempts<T> {
     const isNext = othersWentFirst || read.length === 0 || this.#reservation?.isHeld === true;
     const pauseMs = Math.max(reservedMs, isNext ? 0 : this.#lost(clock.now() - sentAt));
     return { kind: "conflict", pauseMs, keys: scope.keysRead };
+  }
+
+  #leaseFor(ttlSeconds: number): Promise<bigint> {
+    (this.#ttls ??= new Set()).add(ttlSeconds);
+    return this.dependencies.expiring.leaseFor(ttlSeconds);
   }
 
   /** The function may have returned what it has read, which needs its revision. The call before may have left without learning that. */

@@ -57,14 +57,17 @@ describe("the TTL of a key", () => {
 
   it("ends the window of a counter that many calls raise at once", async () => {
     bench.network.faults.setEverywhere({ delayMs: { min: 5, max: 5 } });
+    let runs = 0;
     const hit = () =>
       client.transact(async (tx) => {
+        runs += 1;
         const count = ((await counters().in(tx).get("k")) ?? 0) + 1;
         await counters().in(tx).put("k", count, { ttlSeconds: 3, keepTtl: true });
         return count;
       });
     const counts = await done(Promise.all(Array.from({ length: 50 }, hit)));
-    expect([new Set(counts).size, await secondsLeft(), await done(hit())]).toEqual([50, 3, 1]);
+    expect(runs).toBe(50);
+    expect([new Set(counts).size, await secondsLeft(), await done(hit())]).toEqual([50, 4, 1]);
   });
 
   it.each<[string, TransactionPutOptions | "delete", number]>([

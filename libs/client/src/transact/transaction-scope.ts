@@ -7,6 +7,7 @@ import type { RangeResult, ResponseHeader } from "../values/results";
 import { wholeNumber } from "../values/whole-number";
 import { checkNoOptions, checkOptions } from "../calls/options";
 import type { TimeToLiveOptions } from "../kv/expiring-leases";
+import type { KeySpace } from "../kv/key-space";
 import { warnOnce } from "../warnings";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 
@@ -56,6 +57,8 @@ export class TransactionScope implements Transaction {
   header: ResponseHeader | undefined;
   /** True if a put has a TTL or keeps one. {@link keepLeases} and {@link attachLeases} must then precede the commit. */
   hasExpiries = false;
+  /** The namespace of the client that runs it. */
+  readonly keys: KeySpace | undefined;
   readonly #read: SnapshotRead;
   /** The first read, which finds the revision for the others. */
   #first: Promise<RangeResult> | undefined;
@@ -70,7 +73,8 @@ export class TransactionScope implements Transaction {
   #pending = 0;
   #isOver = false;
 
-  constructor(dependencies: { readonly read: SnapshotRead }) {
+  constructor(dependencies: { readonly read: SnapshotRead; readonly keys?: KeySpace }) {
+    this.keys = dependencies.keys;
     this.#read = dependencies.read;
   }
 
@@ -344,4 +348,14 @@ export function hasWritten(tx: Transaction, key: Bytes): boolean {
 /** Whether the function of a transaction waits for one of its reads. */
 export function isReading(tx: Transaction): boolean {
   return tx instanceof TransactionScope && tx.hasPendingSteps;
+}
+
+/** A bucket or a queue uses the namespace of the transaction. That is seldom meant if it isn't their own, but released programs may rely on it. */
+export function warnOfOtherNamespace(tx: Transaction, own: KeySpace | undefined, what: string): void {
+  const keys = tx instanceof TransactionScope ? tx.keys : undefined;
+  if (keys === undefined || own === undefined || compareBytes(keys.prefix, own.prefix) === 0) return;
+  warnOnce(
+    "QUORATE_OTHER_NAMESPACE",
+    `In a transaction of another namespace, ${what} means the keys of that namespace. Make both with the same client`,
+  );
 }
