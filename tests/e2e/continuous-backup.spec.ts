@@ -188,7 +188,7 @@ describe("a continuous backup", () => {
     agent = startAgent("newest", ...verify);
     await logged(
       "newest",
-      /The restored data differs[^]*can't be restored[^]*"kind":"full"[^]*"isCompared":true/,
+      /The restored data differs[^]*its verification failed[^]*"kind":"full"[^]*"isCompared":true/,
     );
     await agent.kill();
 
