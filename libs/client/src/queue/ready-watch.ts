@@ -2,7 +2,8 @@
  * Lets a worker wait until a job may be ready, and tells it which jobs are.
  *
  * It opens a watch when the worker finds nothing to take, and keeps the ready jobs up to date from its events. So a worker that keeps up takes
- * each new job without a read. With a backlog the events would be useless work, so the watch ends then.
+ * each new job without a read. With a backlog the events would be useless work, so the watch ends then. A worker without rivals reads
+ * the jobs of several rounds at once instead, and uses them for a moment.
  *
  * All idle workers see each new job. So that they don't all try to take it, each waits for a random time, and goes on waiting if
  * it sees another take the job. The time begins at 0, grows when the worker comes too late, and shrinks when it gets a job.
@@ -31,6 +32,8 @@ const ABANDONED_MS = 1000;
 /** The wall clock may jump, and timers don't. So a worker looks at a long delay again after this time. */
 const DELAYED_MS_MAX = 60_000;
 const BACKLOG_JOBS = 256;
+/** For so long a worker takes jobs from one read of a backlog. An older job that returns meanwhile waits so much longer. */
+const READ_AHEAD_MS = 100;
 /** For so long the watch stays open while nobody wants a job. */
 const UNUSED_MS = 10_000;
 
@@ -46,6 +49,8 @@ export class ReadyWatch {
   /** True while no fan-out serves the watch. */
   #isInterrupted = false;
   #due: { readonly at: number; readonly timer: Timer } | undefined;
+  /** Without a watch, `#ready` is the front of a backlog until this time. */
+  #backlogUntil = -Infinity;
   #unused: Timer | undefined;
   #waiter: Waiter | undefined;
   #spreadMs = 0;
@@ -56,14 +61,21 @@ export class ReadyWatch {
     private readonly onInterrupted: () => void,
   ) {}
 
-  /** `undefined` if the worker must read, and then call {@link follow}. */
-  known(): ReadyJobs | undefined {
+  /**
+   * @param needed The jobs that the front of a backlog must have. `Infinity` if a rival may have taken them.
+   * @returns `undefined` if the worker must read, and then call {@link follow}.
+   */
+  known(needed: number): ReadyJobs | undefined {
     this.#unused?.cancel();
-    const needsRead = this.#needsRead || this.#isInterrupted || this.#watch === undefined;
+    const isComplete = this.#watch !== undefined;
+    const isUsable = isComplete
+      ? !this.#isInterrupted
+      : this.#ready.size >= needed && this.context.clock.now() < this.#backlogUntil;
+    const needsRead = this.#needsRead || !isUsable;
     this.#needsRead = false;
     if (needsRead) return undefined;
     const ready = [...this.#ready.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
-    return { ready, isComplete: true, revision: this.#revision, dueInMs: Infinity };
+    return { ready, isComplete, revision: this.#revision, dueInMs: Infinity };
   }
 
   /** Makes the next round begin with a read. */
@@ -73,8 +85,12 @@ export class ReadyWatch {
 
   /** Takes the result of a read. */
   follow(read: ReadyJobs): void {
-    if (this.#watch === undefined) return;
-    if (!read.isComplete) return this.close();
+    if (!read.isComplete) this.close();
+    if (this.#watch === undefined) {
+      this.#ready = new Map(read.ready.map((job) => [job.id, job]));
+      this.#backlogUntil = this.context.clock.now() + Math.min(READ_AHEAD_MS, read.dueInMs);
+      return;
+    }
     this.#readIn(read.dueInMs);
     // Events may overtake an answer.
     if (read.revision < this.#revision) return;
@@ -101,6 +117,7 @@ export class ReadyWatch {
    * @returns Whether it has seen another ready job. It also returns when a read is due, the signal is aborted or the client is closed.
    */
   async wait(seen: ReadyJobs, signal: AbortSignal): Promise<boolean> {
+    if (!seen.isComplete) this.doubt();
     if (signal.aborted || this.#needsRead) return false;
     if (this.#watch === undefined) void this.#open(seen);
     this.#readIn(seen.dueInMs);
@@ -133,12 +150,12 @@ export class ReadyWatch {
   }
 
   close(): void {
+    this.#ready.clear();
     if (this.#watch === undefined) return;
     this.#watch.abort();
     this.#due?.timer.cancel();
     this.#unused?.cancel();
     this.#watch = this.#due = undefined;
-    this.#ready.clear();
     this.#wakeToRead();
   }
 

@@ -85,11 +85,11 @@ describe("jobs that share transactions", () => {
     };
     await bench.settled(bench.queue.work(handler, { concurrency: 100, signal: stop.signal }));
     expect(bench.keysIn("q/")).toEqual([]);
-    // Each 100 jobs wait for a read and a write to be added, and for a read, a take and a finish. Each job has two puts for its add, and two
+    // Each 100 jobs wait for a read and a write to be added, and for a take and a finish. One read serves four rounds of takes. Each job has two puts for its add, and two
     // for its take. The other puts are markers. Each take is a call, because it needs a revision of its own.
     expect([added, steps]).toEqual([
       { batches: 20, calls: 30, puts: 2020, bytes: expect.closeTo(290_000, -5) },
-      { batches: 30, calls: 1040, puts: 2030, bytes: expect.closeTo(510_000, -5) },
+      { batches: 23, calls: 1033, puts: 2030, bytes: expect.closeTo(510_000, -5) },
     ]);
   });
 

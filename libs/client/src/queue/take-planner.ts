@@ -53,6 +53,10 @@ export class TakePlanner {
     private readonly random: () => number,
   ) {}
 
+  get hasRivals(): boolean {
+    return this.#rivalRounds > 0;
+  }
+
   /** Begins a round. Returns how many of the oldest jobs it needs. */
   jobsToRead(takes: number): number {
     const candidates = this.#candidatesOf(takes);

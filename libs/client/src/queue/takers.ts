@@ -21,8 +21,10 @@ import { takeJob } from "./take-job";
 import { TakePlanner } from "./take-planner";
 import { WorkerLease } from "./worker-lease";
 
-/** The jobs that are taken after one read. */
+/** The jobs that are taken in one round. */
 const TAKES_MAX = 128;
+/** A busy worker without rivals reads the jobs of so many rounds at once. */
+const ROUNDS_AHEAD = 4;
 /**
  * A suspect is a job that may have crashed its worker. `work` begins no second suspect until the handler of the first has run so long. The
  * wait must end, because a handler may need the result of another job.
@@ -139,8 +141,12 @@ export class Takers {
   async #takeOrWait(signal: AbortSignal): Promise<void> {
     // A later call must not be told that the queue is empty by this read.
     const askers = [...this.#takers];
-    const limit = this.#planner.jobsToRead(Math.min(TAKES_MAX, askers.length));
-    const seen = this.#watch.known() ?? (await this.#readReady(limit, signal));
+    const takes = Math.min(TAKES_MAX, askers.length);
+    const limit = this.#planner.jobsToRead(takes);
+    const readsAhead = !this.#planner.hasRivals && askers.every(({ kind }) => kind === "work");
+    const seen =
+      this.#watch.known(readsAhead ? takes : Infinity) ??
+      (await this.#readReady(readsAhead ? Math.max(limit, ROUNDS_AHEAD * takes) : limit, signal));
     const { ready, dueInMs } = seen;
     const suspectInMs = this.#suspectInMs();
     const allowed = this.#allowed(await this.#inTurn(ready, limit, signal), suspectInMs > 0);
