@@ -20,7 +20,7 @@ const usage = `Measures jobs and transactions of the client library, beside Bull
   --rounds N   after one that only warms up (5)
   --calls N    jobs or calls of each measurement (6000)
   --only LIST  of ${Object.keys(SERVERS).join(",")}
-  --earlier C  also measures the library of this commit, with the first store
+  --earlier C  also measures the separate services and the library of this commit
   --idle N     seconds of idleness before the last lone jobs (61); 0 leaves them out`;
 
 /** The calls or handlers that run at once. */
@@ -71,9 +71,8 @@ async function measure({ address, pids }: Servers, all: readonly Remote[], calls
   };
   await row(ADDED, () => first.ask("call", "add", CALLERS, calls));
   await row(WORKED, () => drain([first], CALLERS, calls));
-  for (const skipsAhead of address.kind === "quorate" && address.library === undefined
-    ? [false, true]
-    : [false])
+  // A release without `skipAhead` gets these rows too, so that both stores have done the same work before each row.
+  for (const skipsAhead of address.kind === "quorate" ? [false, true] : [false])
     for (const concurrency of [CALLERS, CALLERS / PROCESSES]) {
       await first.ask("call", "add", CALLERS, calls);
       const name = `the same by ${PROCESSES} processes × ${concurrency}${skipsAhead ? " with skipAhead" : ""}`;
@@ -127,14 +126,16 @@ async function drain(
   return (1000 * (to - from)) / (times[to]! - times[from]!);
 }
 
-function tables(samples: ReadonlyMap<string, readonly Sample[]>): string {
+/** @param rival The store that the ratios refer to. */
+function tables(samples: ReadonlyMap<string, readonly Sample[]>, rival: string): string {
   const names = [...new Set([...samples.values()].flatMap(([sample]) => Object.keys(sample!)))];
   const rows = names.filter((name) => !name.includes(": "));
   const text = (figure: number): string => (Number.isNaN(figure) ? "" : figure.toFixed(figure < 20 ? 1 : 0));
   const cell = (row: string, own: readonly Sample[]): string => {
-    const rivals = row.startsWith("transact")
-      ? own.map(({ put }) => ({ [row]: put }))
-      : samples.get("BullMQ");
+    const rivals =
+      row.startsWith("transact") && rival === "BullMQ"
+        ? own.map(({ put }) => ({ [row]: put }))
+        : samples.get(rival);
     const { value, ratio } = pairedFigure(row, own, rivals === own ? [] : (rivals ?? []));
     return `${text(value)}${Number.isNaN(ratio) ? "" : ` (${ratio.toFixed(2)})`}`;
   };
@@ -149,7 +150,7 @@ function tables(samples: ReadonlyMap<string, readonly Sample[]>): string {
       rows.map((row) => [row, ...[...samples.values()].map((own) => of(row, own))]),
       [title],
     );
-  return `${table("a second (ratio to BullMQ, or to the puts)", cell)}\n\n${table("µs of CPU time for each", cpu)}`;
+  return `${table(`a second (ratio to ${rival}, or else to the puts)`, cell)}\n\n${table("µs of CPU time for each", cpu)}`;
 }
 
 async function main(): Promise<void> {
@@ -170,14 +171,9 @@ async function main(): Promise<void> {
   const running: [string, Servers][] = [];
   for (const name of names) running.push([name, await SERVERS[name as keyof typeof SERVERS](cleanUp)]);
   if (values.earlier !== undefined) {
-    const [[name, servers]] = running as [[string, Servers]];
-    if (servers.address.kind !== "quorate") throw new TypeError("--earlier needs Quorate as the first store");
-    const folder = cleanUp.use(await temporaryFolder("earlier-library"));
-    const library = join(
-      await buildEarlier(values.earlier, join(folder.path, "build")),
-      "libs/client/dist/package/index.js",
-    );
-    running.push([`${name}, ${values.earlier}`, { ...servers, address: { ...servers.address, library } }]);
+    const folder = cleanUp.use(await temporaryFolder("earlier-build"));
+    const build = await buildEarlier(values.earlier, join(folder.path, "build"));
+    running.splice(1, 0, [values.earlier, await SERVERS.services(cleanUp, build)]);
   }
   const remotes = Array.from({ length: PROCESSES }, () => cleanUp.use(new Remote()));
   const samples = new Map(running.map(([name]): [string, Sample[]] => [name, []]));
@@ -201,7 +197,7 @@ async function main(): Promise<void> {
       samples.get(name)!.map((sample) => ({ ...sample, ...late })),
     );
   }
-  console.log(tables(samples));
+  console.log(tables(samples, values.earlier ?? "BullMQ"));
 }
 
 main().catch((error: unknown) => {

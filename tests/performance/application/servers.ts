@@ -35,15 +35,19 @@ function start(cleanUp: AsyncDisposableStack, logPath: string, ...command: strin
   return started.pid!;
 }
 
-/** The processes of `quorate dev`: a broker, three raft-nodes, a gateway and a fan-out. */
-async function startServices(cleanUp: AsyncDisposableStack): Promise<Servers> {
+/**
+ * The processes of `quorate dev`: a broker, three raft-nodes, a gateway and a fan-out.
+ *
+ * @param build The workspace of another build, whose services and client library are used.
+ */
+async function startServices(cleanUp: AsyncDisposableStack, build?: string): Promise<Servers> {
   const certificates = cleanUp.use(await certificatesFolder()).path;
   const at = (...names: string[]): string => join(certificates, ...names);
   const [cluster, nodes] = ["bench", ["n1", "n2", "n3"]];
   const [port, clientPort, ...healthPorts] = await freePorts(7);
   const users = ["--clients=a", "--nodes=a=*", "--gateways=a", "--fanouts=a"];
   await succeed(nodeExecutable, [
-    serviceMain("quorate"),
+    serviceMain("quorate", build),
     "broker-config",
     `--cluster=${cluster}`,
     `--out=${at("broker")}`,
@@ -68,7 +72,7 @@ async function startServices(cleanUp: AsyncDisposableStack): Promise<Servers> {
     start(
       cleanUp,
       at(`${name}.log`),
-      ...[nodeExecutable, serviceMain("quorate"), program, `--name=${name}`, `--cluster=${cluster}`],
+      ...[nodeExecutable, serviceMain("quorate", build), program, `--name=${name}`, `--cluster=${cluster}`],
       ...[
         `--nats-url=${servers}`,
         `--broker-credentials=${secretOf(kind)}`,
@@ -94,7 +98,10 @@ async function startServices(cleanUp: AsyncDisposableStack): Promise<Servers> {
   );
   return {
     pids,
-    address: { kind: "quorate", servers, cluster, certificates, credentialsFile: secretOf("client") },
+    address: {
+      ...{ kind: "quorate", servers, cluster, certificates, credentialsFile: secretOf("client") },
+      ...(build !== undefined && { library: join(build, "libs/client/dist/package/index.js") }),
+    },
   };
 }
 
