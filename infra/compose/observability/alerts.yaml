@@ -18,7 +18,7 @@ groups:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratewithoutleader"
           summary: "Quorum loss: the cluster has no leader, so writes fail."
           description: >-
-            Start the members and brokers that are down, or repair the network: that loses nothing.
+            Start the brokers and the members that still have their data, or repair the network: that loses nothing.
             If a majority of the voters is lost for good,
             {{ if $labels.command }}run `{{ $labels.command }}` at a surviving member. It shows what is lost, and asks first.
             {{- else }}start any member that is left. Then `quorate doctor` gives the command that recovers the cluster.{{ end }}
@@ -30,6 +30,14 @@ groups:
           runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratesplitbrain"
           summary: "Split brain: after a recovery or a failover, the old and the new cluster each have writes that the other lacks."
           description: Run `quorate recover --keep` on a machine of the side that you want to keep. It shows what the other side loses, and asks first.
+      - alert: QuorateVotersMissing
+        expr: max by (job) (quorate_voters_missing) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          runbook_url: "{{ $externalLabels.quorate_repository }}docs/troubleshooting/alerts.md#quoratevotersmissing"
+          summary: "The cluster has fewer voters than before its recovery, so new writes may be on one disk only."
+          description: Start the other members, or add new ones. If the cluster is to stay this small, `quorate doctor` gives the command for that.
       - alert: QuorateMemberDown
         # The other members tell it, so it also fires when service discovery has dropped the member.
         expr: max by (To, member) (quorate_peer_up) == 0

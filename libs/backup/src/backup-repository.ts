@@ -42,6 +42,8 @@ export interface RepositoryProgress {
   readonly phase: "write" | "verify";
   /** Stored bytes. */
   readonly bytes: number;
+  /** The part of this phase that is done, from 0 to 1. Only whoever knows the source can add it. */
+  readonly share?: number;
 }
 
 /** A backup of which a part can't be used. */

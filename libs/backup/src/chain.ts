@@ -166,6 +166,12 @@ function chainToEnd<B extends BackupRecord>(
   };
 }
 
+/** Returns the id under which a list shows the end of this chain. A point inside a backup is in no list, and keeps its own id. */
+export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
+  const last = chain.at(-1)!;
+  return id === idOfEnd(endOf(last)) ? last.id : id;
+}
+
 /** The backups that have a complete chain, by id. The map has the order of `backups`. */
 export function linksOf<B extends BackupRecord>(backups: readonly B[]): ReadonlyMap<string, BackupLink<B>> {
   const byId = new Map(backups.map((backup) => [backup.id, backup]));

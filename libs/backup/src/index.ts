@@ -1,6 +1,7 @@
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
 export { clustersIn } from "./backup-listing";
+export { bumpAbove, highestRevisionIn, REVISION_JUMP } from "./revision-jump";
 export { clockJumps } from "./backup-order";
 export { BackupRepository, type RepositoryProblem, type RepositoryProgress } from "./backup-repository";
 export {
@@ -8,6 +9,7 @@ export {
   chainTo,
   findChain,
   linksOf,
+  listedIdOf,
   type BackupChain,
   type RestorePoint,
   type RestoreTarget,
@@ -62,4 +64,5 @@ export * from "./blobs/errors";
 export { loadS3Bucket, locateBlobStore, openBlobStore } from "./blobs/open-blob-store";
 export { s3AddressProblem } from "./blobs/s3-address";
 export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";
+export { S3_FILES, s3FilesIn, useS3Files, type S3Files } from "./blobs/s3-files";
 export { s3Expiries } from "./blobs/s3-expiries";

@@ -2,6 +2,7 @@
 import {
   keptRevisionsText,
   otherClusterText,
+  recoveryCommand,
   remedyFor,
   remedyText,
   type KeptWrites,
@@ -181,6 +182,23 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     state: "error",
     text: "this member has no leader, because a majority of its voters doesn't run (quorum loss), or because it is cut off from them (network partition)",
     ...advised(advice),
+  };
+}
+
+/** Returns a problem while a recovered cluster has fewer voters than before. */
+export function missingVotersProblem(members: readonly MemberOverview[]): Problem | undefined {
+  const recovered = members.find(({ state }) => state?.machine?.expectedVoters !== undefined);
+  if (recovered === undefined) return undefined;
+  const { expectedVoters, dataDir } = recovered.state!.machine!;
+  const voters = members.filter(isShownAsVoter).length;
+  const command = `${recoveryCommand({ at: { name: recovered.name, dataDir } })} --voters ${voters}`;
+  return {
+    subject: "voters",
+    state: "error",
+    text: `the cluster had ${expectedVoters} voters before its recovery, and has ${voters}`,
+    remedy:
+      "Start the other members, with or without their data, or add new ones. " +
+      `If the cluster is to stay this small, run \`${command}\` on the machine of ${recovered.name}.`,
   };
 }
 

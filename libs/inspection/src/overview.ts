@@ -176,6 +176,8 @@ export interface MachineFacts {
   readonly histories?: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[] | undefined;
   /** Data that this member has set aside, with writes that the cluster lacks. Missing from earlier builds. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
+  /** At a recovered member: the former number of voters, while the cluster has fewer. Missing from earlier builds. */
+  readonly expectedVoters?: number | undefined;
   /** Only at a voter of a cluster with a witness. */
   readonly witness?: WitnessFacts | undefined;
 }

@@ -71,7 +71,7 @@ describe("problemsOf", () => {
     ],
     ["ffuu", /can't be removed without a majority.* greatest raft index once with --force-new-cluster/],
     ["Lfu", /^Start m3, .* remove it: quorate member remove 2\.$/],
-    ["fd", /^Start m2, or repair the network.*`quorate recover` on the machine of m1\./],
+    ["fd", /^If m2 still has its data, start it.*empty disks.*`quorate recover` on the machine of m1\./],
   ])("first tells the way out of %s", (roles, remedy) => {
     expect(problemsOf(cluster(roles))[0]?.remedy).toMatch(remedy);
   });

@@ -7,6 +7,7 @@ import {
   healingProblem,
   keptWritesProblem,
   lagProblem,
+  missingVotersProblem,
   noLeaderProblem,
   silenceProblem,
   spaceProblem,
@@ -73,6 +74,8 @@ export function verdictOf(overview: Overview): Verdict {
   if (alarms.some(({ type }) => type === "NOSPACE"))
     return { state: "error", text: `${count} The quota is used up, so puts are refused.` };
   if (watchFault !== undefined) return { state: "error", text: `${count} Watches get no events.` };
+  if (missingVotersProblem(members) !== undefined)
+    return { state: "error", text: `${count} It had more before its recovery.` };
   const { state, text } = faultToleranceOf(overview);
   return { state, text: `${count} ${text.charAt(0).toUpperCase()}${text.slice(1)}.` };
 }
@@ -94,6 +97,7 @@ export function problemsOf(overview: Overview, situation = situationOf(overview)
     claim,
     blocked ??
       (isLeaderless && !isSplitBrain(twoClustersProblems(members)[0]) ? noLeaderProblem(members) : undefined),
+    situation.hasLeader ? missingVotersProblem(members) : undefined,
     healing === undefined ? undefined : healingProblem(healing),
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
     ...members

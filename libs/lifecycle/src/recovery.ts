@@ -68,6 +68,8 @@ export interface Gap {
   readonly why: string;
   /** Something runs at its addresses, and may have data. */
   readonly mayRun?: boolean;
+  /** Set if it is known to hold data, and can't be read. It says what the command needs, as a sentence. */
+  readonly need?: string;
 }
 
 export interface KnownMember extends StandbyFlag {

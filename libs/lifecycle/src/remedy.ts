@@ -115,7 +115,8 @@ export function remedyText(remedy: Remedy): string {
       const where =
         standbySite === undefined ? ` on the machine of ${at?.name ?? "a member that has its data"}` : "";
       return (
-        `Start ${silent.join(", ") || "the other members"}, or repair the network: that loses nothing. If the quorum is lost for good, ` +
+        `If ${silent.join(", ") || "the other members"} still ${silent.length === 1 ? "has its" : "have their"} data, start ${silent.length === 1 ? "it" : "them"}, or repair the network: that loses nothing. ` +
+        "Members with empty disks can't bring the quorum back, also if they run. If it is lost for good, " +
         `run \`${recoveryCommand(remedy)}\`${where}. It shows what is lost, and asks first.`
       );
     }

@@ -1,4 +1,4 @@
-import type { BackupKind, BackupRecord } from "@quorate/backup";
+import type { BackupKind, BackupRecord, S3Files } from "@quorate/backup";
 import type { BackupFacts } from "@quorate/inspection";
 
 /** A backup as messages and the command line show it. */
@@ -38,6 +38,9 @@ export interface AgentStatus extends Pick<
   readonly target: string;
   /** The same store as a value for `--from`. Missing from earlier builds. */
   readonly targetAddress?: string | undefined;
+  /** The files with which this agent opens the store, on its machine. Missing from earlier builds. */
+  readonly encryptionKeyFile?: string | undefined;
+  readonly s3Files?: S3Files | undefined;
   readonly running: string | undefined;
   readonly late: boolean;
   /** Missing from earlier builds, like `lagMs`. */
@@ -52,7 +55,13 @@ export interface AgentStatus extends Pick<
 
 /** The messages that answer `quorate.<cluster>.backup.now`: any number of `progress`, then one of the others. */
 export type BackupNotice =
-  | { readonly kind: "progress"; readonly phase: "wait" | "write" | "verify"; readonly bytes: number }
+  /** `share` is the part of this phase that is done, from 0 to 1, if that is known. */
+  | {
+      readonly kind: "progress";
+      readonly phase: "wait" | "write" | "verify";
+      readonly bytes: number;
+      readonly share?: number;
+    }
   /** `hasLeader` is false if the cluster may have writes that the members which answered lack. Earlier builds don't tell. */
   | { readonly kind: "made"; readonly backup: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "nothing-new"; readonly since: BackupSummary; readonly hasLeader?: false }

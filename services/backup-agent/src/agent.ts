@@ -39,6 +39,8 @@ export interface AgentOptions {
   readonly key: BackupKey | undefined;
   /** The address by which other programs find the store. */
   readonly targetAddress?: string;
+  /** The files that open the store. The members remember them for `quorate recover`. */
+  readonly files?: Pick<AgentStatus, "encryptionKeyFile" | "s3Files">;
   /** This process has backed up another cluster before, from which this one was not made. */
   readonly isUnrelated?: boolean;
   readonly isContinuous?: boolean;
@@ -342,6 +344,7 @@ export class BackupAgent {
       standby: this.#election.others,
       target: this.dependencies.store.place,
       targetAddress: this.options.targetAddress,
+      ...this.options.files,
       running,
       late: lateness !== undefined,
       continuous: this.#continuous !== undefined,

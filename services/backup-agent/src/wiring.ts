@@ -1,7 +1,8 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { tmpdir } from "node:os";
+import { resolve } from "node:path";
 import { messageOf, systemClock } from "@quorate/base";
-import { BackupKey, DeferredBlobStore, locateBlobStore, s3Expiries } from "@quorate/backup";
+import { BackupKey, DeferredBlobStore, locateBlobStore, s3Expiries, s3FilesIn } from "@quorate/backup";
 import { parseClusterName } from "@quorate/protocol";
 import { loadEngine } from "@quorate/restore";
 import {
@@ -124,6 +125,10 @@ async function startBound(
       name: options.name,
       key,
       targetAddress: location.address,
+      files: {
+        encryptionKeyFile: encryptionKeyFile && resolve(encryptionKeyFile),
+        s3Files: s3FilesIn(process.env),
+      },
       isUnrelated,
       isContinuous: options.continuous,
       schedules: {

@@ -45,6 +45,9 @@ describe("the formats of this build", () => {
       witness: 1,
       witnessNote: 1,
       succession: 1,
+      sources: 1,
+      expectedVoters: 1,
+      logTimes: 1,
       clusterVersion: 12,
     });
   });

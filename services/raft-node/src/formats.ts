@@ -9,6 +9,9 @@ import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/s
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
 import { NOTE_FORMAT, WITNESS_FORMAT } from "@quorate/witness";
+import { VOTERS_FORMAT } from "./disaster/expected-voters";
+import { SOURCES_FORMAT } from "./disaster/known-sources";
+import { LOG_TIMES_FORMAT } from "./lifecycle/log-times";
 import { TIMELINE_FORMAT } from "./timeline/timeline-file";
 
 /**
@@ -62,6 +65,12 @@ export const FORMATS = {
   recovery: RECOVERY_FORMAT,
   /** The file `succession.json`, an order of `quorate recover` that is not carried out yet. Earlier builds ignore it. */
   succession: SUCCESSION_FORMAT,
+  /** The file `sources.json`, which says where the backups are. Earlier builds ignore it, like the next two. */
+  sources: SOURCES_FORMAT,
+  /** The file `recovery.voters.json`, with the number of voters that a recovered cluster waits for. */
+  expectedVoters: VOTERS_FORMAT,
+  /** The file `log-times.json`, with the end of the log at the last starts. */
+  logTimes: LOG_TIMES_FORMAT,
   /** An object of the witness, outside the data directory. One of another format counts as missing. */
   witness: WITNESS_FORMAT,
   /** A voter's progress note beside that object. Earlier builds write and read none, and one of another format is ignored. */

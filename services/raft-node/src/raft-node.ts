@@ -96,7 +96,7 @@ export interface RaftNodeDependencies
     >,
     Pick<SiteOrdersDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
-    Pick<NodeServerDependencies, "machine" | "waits"> {
+    Pick<NodeServerDependencies, "machine" | "waits" | "backupsReported"> {
   /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
   /** This member was removed, and no election needs its vote: the process must end. May be called again before the end. */

@@ -30,12 +30,16 @@ import {
   watchCredentials,
 } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
+import { s3FilesIn } from "@quorate/backup";
 import { openWitnessStore, s3Expiries } from "@quorate/witness";
 import { listMembers } from "./answers/results";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
 import { endOf } from "./log/log-end";
 import { DiskProbe } from "./monitoring/disk-probe";
 import { DiskSpace } from "./monitoring/disk-space";
+import { ExpectedVoters } from "./disaster/expected-voters";
+import { SourcesFile } from "./disaster/known-sources";
+import { anchorChangedAt, noteLogTime } from "./lifecycle/log-times";
 import { machineFacts } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
 import type { FoundDamage } from "./disk/damage";
@@ -153,6 +157,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
   // The threads and connections exist before the node. They have nothing to report until it is created.
   const later: { node?: RaftNode; timeline?: Timeline } = {};
   const meters = new ThreadMeters();
+  const anchoredAt = await anchorChangedAt(options.dataDir);
 
   if (options.forceNewCluster) {
     await forceNewCluster(options, selfOf(options), { logger });
@@ -164,6 +169,8 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     report: (message) => later.node?.reports.tell(message),
     meters,
   });
+  if (anchoredAt !== undefined)
+    await noteLogTime(options.dataDir, data.start.identity.directoryId, endOf(data.start).at, anchoredAt);
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
   await disk.start();
   stack.use(await watchCredentials(options, s3Expiries));
@@ -215,6 +222,12 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
       { ...connections, clock: systemClock, members: () => node.members() },
     ),
   );
+  const sources = stack.use(new SourcesFile(options, s3FilesIn(process.env), systemClock));
+  const voters = (): number | undefined =>
+    precedesRecovery(lineage, node.membership) ? undefined : node.members().filter(hasVote).length;
+  const expectedVoters = stack.use(
+    new ExpectedVoters({ ...lineage, folder: environment.host.givenDir }, { clock: systemClock, voters }),
+  );
   const metrics = new MetricRegistry();
   const waits = waitHistograms();
   registerNodeMetrics(metrics, options, {
@@ -226,6 +239,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     recovery: () => ({
       command: life.quorumLoss && recoveryCommand(life.quorumLoss),
       split: life.otherCluster?.split,
+      missingVoters: expectedVoters.lacking === undefined ? 0 : expectedVoters.lacking - (voters() ?? 1),
     }),
     roundTrips,
     waits,
@@ -265,8 +279,10 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
       silentMs: timeline.silentMs,
       unreached: roundTrips.unreached,
       roundTripsMs: roundTrips.timesMs,
+      expectedVoters: expectedVoters.lacking,
       ...(kept.writes.length > 0 && { keptWrites: kept.writes }),
     }),
+    backupsReported: (json) => sources.heard(json),
     timeline,
     historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
@@ -453,6 +469,7 @@ function createNode(
       RaftNodeDependencies,
       | "metrics"
       | "machine"
+      | "backupsReported"
       | "surroundings"
       | "waits"
       | "liveBytes"

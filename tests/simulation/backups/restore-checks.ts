@@ -51,16 +51,9 @@ function violation(
   return new Violation(`${why}: a restore of ${history} to ${JSON.stringify(target)} ${describe(outcome)}`);
 }
 
-/** The limit that the manual states: see `checkBranch`. With the abandoned backups, a life also gets those that they inherit. */
+/** The limit that the manual states: see `checkBranch`. */
 function isAdopted({ world, life }: Subject, { plan }: Restored): boolean {
-  const { backups } = world.ledger;
-  const { state } = backups.get(plan.point.chain.at(-1)!.id)!;
-  return [...backups.values()].some(
-    (one) =>
-      isAdoptedBy(life, one) &&
-      one.state.life.inherits(state) &&
-      state.last.revision <= one.state.last.revision,
-  );
+  return isAdoptedBy(life, world.ledger.backups.get(plan.point.chain.at(-1)!.id)!);
 }
 
 async function checkNewest(subject: Subject): Promise<void> {

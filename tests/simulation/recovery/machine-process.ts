@@ -15,6 +15,7 @@ import type { EntryId, LogIndex } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
 import { listMembers } from "../../../services/raft-node/src/answers/results";
 import type { PeerAccess } from "../../../services/raft-node/src/healing/ask-leader";
+import { withLogTime } from "../../../services/raft-node/src/lifecycle/log-times";
 import { LOG_START, measuredOf } from "../../../services/raft-node/src/lifecycle/measure-copy";
 import { decidedOptions } from "../../../services/raft-node/src/lifecycle/node-flags";
 import { NodeHost } from "../../../services/raft-node/src/lifecycle/node-host";
@@ -73,6 +74,8 @@ export class MachineProcess extends NodeHost {
       volume.member = machine.createMember(options);
       volume.record = { ...volume.record, hasBegun: true };
     }
+    const anchoredAt = world.wallClockAt(volume.member!.anchoredAt);
+    if (!isNew) volume.logTimes = withLogTime(volume.logTimes, volume.copy().last, anchoredAt);
     this.lineage = lineage;
     this.#peers = this.#connect(lineage);
     const { position, membership } = volume.state();
@@ -185,7 +188,8 @@ export class MachineProcess extends NodeHost {
     const copy = volume.copy(question.fork ?? LOG_START);
     const timeline = volume.timelineFor(copy.identity.clusterId, copy.position.revision);
     const anchoredAt = world.wallClockAt(volume.member!.anchoredAt);
-    return Promise.resolve({ copy: measuredOf(copy, question.fork, timeline, anchoredAt, world.now) });
+    const times = { anchoredAt, logTimes: volume.logTimes };
+    return Promise.resolve({ copy: measuredOf(copy, question.fork, timeline, times, world.now) });
   }
 
   override setAside(): Promise<undefined> {

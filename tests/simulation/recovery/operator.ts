@@ -151,7 +151,8 @@ export class Operator {
     if (reason !== undefined) throw new CommandError(`The cluster lives (${reason}).`);
     const chosen = choose(found, { keep }, side !== undefined);
     const rival = keep ? (side?.rival ?? rivalAmong(found, chosen)) : undefined;
-    const choice = { place, chosen, found, rival, name: undefined, bump: 1e9, cluster: undefined };
+    const bump = Math.floor(world.now) % 2 === 0 ? 1e9 : undefined;
+    const choice = { place, chosen, found, rival, name: undefined, bump, cluster: undefined };
     if (!isInPlace(choice)) throw new HistoryViolation(`the whole data of ${at.name} can't go on in place`);
     const revision = revisionOf(choice, world.now);
     const reached = this.#copiesNear(at).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);

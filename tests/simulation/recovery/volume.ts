@@ -1,5 +1,6 @@
 import { NO_RECORD, type LogEnd, type MemberRecord, type Succession } from "@quorate/lifecycle";
 import { AppliedState } from "../../../services/raft-node/src/disk/applied-state";
+import type { LogTime } from "../../../services/raft-node/src/lifecycle/log-times";
 import { contentsOf, type CopyContents } from "../../../services/raft-node/src/startup/restore/member-copy";
 import { spansUpTo } from "../../../services/raft-node/src/timeline/revision-spans";
 import type { TimelineContents } from "../../../services/raft-node/src/timeline/timeline-store";
@@ -13,6 +14,7 @@ export class Volume {
   /** It has the log, the state and the anchor. */
   member: SimulatedMember | undefined;
   timeline: TimelineContents & { readonly clusterId?: bigint } = {};
+  logTimes: readonly LogTime[] = [];
 
   constructor(readonly hasSetAside = false) {}
 

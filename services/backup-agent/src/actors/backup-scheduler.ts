@@ -289,9 +289,9 @@ export class BackupScheduler {
     const span = this.#startTrace("backup", trace);
     span?.setAttribute("backup.kind", kind);
     try {
-      const progress = ({ phase, bytes }: RepositoryProgress): void => {
+      const progress = (step: RepositoryProgress): void => {
         this.#progressAt = clock.now();
-        notify({ kind: "progress", phase, bytes });
+        notify({ kind: "progress", ...step });
       };
       // Whoever asks relies on the answer at once, so the last listing is too old.
       if (isRequested) await watch.list();

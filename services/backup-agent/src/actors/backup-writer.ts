@@ -116,9 +116,16 @@ export class BackupWriter {
           : marks,
       };
     };
+    let writtenBytes = 0;
     const progressUnlessAborted = (step: RepositoryProgress): void => {
       if (signal.aborted) throw new BackupAbortedError();
-      progress(step);
+      if (step.phase === "write") writtenBytes = step.bytes;
+      // Nobody knows the size of an incremental backup before its end.
+      const [done, total] =
+        step.phase === "verify"
+          ? [step.bytes, writtenBytes]
+          : [reading.bytesRead, since ? 0 : reading.storedBytes];
+      progress(total === 0 ? step : { ...step, share: Math.min(1, done / total) });
     };
     try {
       const chunks = unlessAborted(reading.chunks(), signal);

@@ -21,6 +21,8 @@ export class MemberReading implements Disposable {
   readonly member: MemberId;
   /** The size of the member's store. */
   readonly storedBytes: number;
+  /** The size of the chunks so far. In a full backup it ends near `storedBytes`. */
+  bytesRead = 0;
   readonly #facts = new ChangeFacts();
   readonly #end: RevisionDigest;
   /** Set if the member sends the last revision of the continued backup again, for a comparison. */
@@ -81,7 +83,9 @@ export class MemberReading implements Disposable {
     ) {
       this.#count(chunk.value);
       if (this.#overlap?.isComplete === true) this.#compare();
-      yield this.#withoutOverlap(chunk.value);
+      const bytes = this.#withoutOverlap(chunk.value);
+      this.bytesRead += bytes.length;
+      yield bytes;
     }
     this.#compare();
   }

@@ -111,7 +111,7 @@ interface Source extends Partial<Pick<Lineage, "mark" | "ancestors">> {
 export async function stage(
   folder: string,
   order: RecoveryOrder,
-  state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected">,
+  state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
   source: Source,
 ): Promise<void> {
   const { name, peerUrls, cluster, formerIds, formerPeers } = order;

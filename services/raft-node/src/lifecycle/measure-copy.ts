@@ -1,8 +1,7 @@
-import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
 import type { MeasuredCopy, Voter, Answers, Question } from "@quorate/lifecycle";
-import { ANCHOR_FILE, SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
+import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
 import { changeMembership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
@@ -14,6 +13,7 @@ import { lookAtState, storedIdentityOf } from "../startup/stored-identity";
 import { newestWrite } from "../timeline/revision-spans";
 import { readTimeline } from "../timeline/timeline-file";
 import type { TimelineContents } from "../timeline/timeline-store";
+import { anchorChangedAt, readLogTimes, writtenBy, type LogTime } from "./log-times";
 
 export const LOG_START = { term: 0, index: 0 };
 
@@ -28,7 +28,8 @@ export async function measureCopy(
       fork: fork ?? LOG_START,
     });
     const timeline = readTimeline({ ...copy.identity, dataDir: path }, copy.position.revision);
-    return measuredOf(copy, fork, timeline, await anchoredAt(path));
+    const logTimes = readLogTimes(path, copy.identity.directoryId);
+    return measuredOf(copy, fork, timeline, { anchoredAt: (await anchorChangedAt(path)) ?? 0, logTimes });
   } catch {
     return "unreadable";
   }
@@ -39,16 +40,19 @@ export function measuredOf(
   copy: CopyContents,
   fork: MeasuredCopy["fork"],
   timeline: TimelineContents,
-  anchorChangedAt: number,
+  { anchoredAt, logTimes }: { readonly anchoredAt: number; readonly logTimes: readonly LogTime[] },
   now = Date.now(),
 ): MeasuredCopy {
   const committed = { term: copy.committed.term, index: copy.committed.index };
   const { last, position, fromRevision, identity, isLearner, membership } = copy;
-  const { lacksFork, writes } = copy.sinceFork!;
-  const { latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
-  // The timeline is saved only after some seconds. The anchor follows each write within a tenth of one, but also changes at each start.
+  const { lacksFork, writes, lastWrite } = copy.sinceFork!;
+  const { earliest, latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
+  // The timeline is saved only after some seconds. The anchor follows each write, but also changes at each start and election.
   const isTimed = isCovered && writes !== "without-revision";
-  const wroteAt = isTimed ? latest : Math.max(latest, anchorChangedAt);
+  const atLatest = isTimed ? latest : Math.max(latest, anchoredAt);
+  // This member's clock may be behind the leader's.
+  const beforeStart = Math.max(earliest, (lastWrite && writtenBy(logTimes, lastWrite)) ?? Infinity);
+  const wroteAt = Math.min(atLatest, beforeStart);
   return {
     ...{ last, committed, revision: position.revision, fromRevision, isLearner, fork, lacksFork },
     // A state that names another cluster has nothing of its own cluster yet.
@@ -62,11 +66,6 @@ export function measuredOf(
 export function writtenAtIn(path: string, { identity, position }: MemberCopy): number | undefined {
   const { spans = [] } = readTimeline({ ...identity, dataDir: path }, position.revision);
   return newestWrite(spans, position.revision).latest;
-}
-
-/** The earliest builds have no anchor. */
-async function anchoredAt(path: string): Promise<number> {
-  return (await stat(join(path, ANCHOR_FILE)).catch(() => undefined))?.mtimeMs ?? 0;
 }
 
 /** Opens only the log, because the state may be damaged and must stay as it is. */

@@ -8,10 +8,13 @@ import { access, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pause } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
+import { SINCE } from "@quorate/state-machine";
 import { decodeNodeStatus, encodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import * as z from "zod";
 
 const [QUESTION, ANSWER] = ["survey.ask", "survey.json"];
+/** From this cluster version on, all members can follow a recovery in place. */
+export const RECOVERY_SINCE = SINCE.recovery;
 const POLL_MS = 100;
 const SURVEY = z.object({
   statuses: z.array(z.base64()),

@@ -18,7 +18,10 @@ export interface NodeMetricsDependencies {
   readonly witness: () => WitnessFacts | undefined;
   readonly keptWrites: () => readonly KeptWrites[];
   /** `command` ends a quorum loss, if there is one. */
-  readonly recovery: () => { readonly command: string | undefined } & Pick<OtherCluster, "split">;
+  readonly recovery: () => { readonly command: string | undefined; readonly missingVoters: number } & Pick<
+    OtherCluster,
+    "split"
+  >;
   readonly roundTrips: RoundTrips;
   readonly waits: WaitHistograms;
 }
@@ -225,6 +228,12 @@ export function registerNodeMetrics(
     "quorate_split_brain",
     "1 during a split brain: a recovered cluster and the one that it has replaced each have writes that the other lacks.",
     () => Number(["held", "serving"].includes(recovery().split ?? "")),
+  );
+  registry.observe(
+    "gauge",
+    "quorate_voters_missing",
+    "At the member that `quorate recover` has recovered: how many of the former number of voters are not back yet.",
+    () => recovery().missingVoters,
   );
   roundTrips.showIn(registry);
 }

@@ -52,6 +52,8 @@ export interface NodeServerDependencies {
   readonly waits: WaitHistograms;
   readonly machine: () => NoteContents["machine"];
   readonly status: () => NodeStatus;
+  /** Gets each status of the active backup agent. */
+  readonly backupsReported?: ((json: string) => void) | undefined;
   /** Called before a `move-leader` is carried out. */
   readonly leaderChosen?: (member: MemberId) => void;
   /** Returns the answer to a switch or a failover. */
@@ -103,6 +105,7 @@ export class NodeServer {
   }
 
   keepNote(note: Note): void {
+    if (note.kind === "backups") this.dependencies.backupsReported?.(note.json);
     if (note.kind === "presence") this.#presenceNotes.put(note);
     else (note.kind === "fanout" ? this.#fanoutNotes : this.notes).put(note);
   }

@@ -1,13 +1,11 @@
 import { rm } from "node:fs/promises";
+import { bumpAbove, highestRevisionIn, REVISION_JUMP } from "@quorate/backup";
 import { lineageMarkOf, type Flags, type Identity, type MemberRecord } from "@quorate/lifecycle";
 import { foundedClusterId } from "@quorate/member-folder";
 import type { Logger } from "@quorate/service";
 import type { GivenNodeOptions } from "../../options";
 import { openBackup } from "./open-backup";
 import { restoreMembers } from "./restore-members";
-
-/** Clients may have seen revisions after the backup. The new cluster begins above those, so their watches end as compacted. */
-const REVISION_BUMP = 1_000_000_000;
 
 /**
  * Restores `--initial-backup` for a founder, into a directory that is emptied first.
@@ -33,8 +31,11 @@ export async function stageInitialBackup(
   logger.warn("the new cluster begins with a backup, which this member restores now", { backup: id });
   await using backup = await openBackup({ id, from, keyFile }, (text) => logger.warn(text));
   await rm(directory, { recursive: true, force: true });
+  // Clients may have seen revisions after the backup. The founders that were faster may have made backups already, which don't count.
+  const earlier = backup.manifests.filter((manifest) => manifest.clusterId !== clusterId);
+  const bumpRevision = bumpAbove(backup.revision, REVISION_JUMP, highestRevisionIn(earlier));
   const { hash } = await restoreMembers({
-    cluster: { cluster, clusterId, members, source, formerIds: [], bumpRevision: REVISION_BUMP },
+    cluster: { cluster, clusterId, members, source, formerIds: [], bumpRevision },
     places: [{ memberId, directory }],
     record: { directoryId, agreement, identity },
     ...backup,

@@ -63,6 +63,8 @@ interface SinceFork {
   readonly lacksFork: boolean;
   /** Set if clients have written after the fork, or if the log is too short to tell. The timeline has no time for a write without a revision. */
   readonly writes: "with-revisions" | "without-revision" | undefined;
+  /** No such write comes after this entry. */
+  readonly lastWrite: LogEnd | undefined;
 }
 
 const WITHOUT_REVISION: readonly Command["kind"][] = ["auth", "quota", "lease-grant"];
@@ -174,15 +176,18 @@ function sinceFork(fork: LogEnd, log: LogStorage): SinceFork {
   const lacksFork =
     fork.index < compacted.index ? fork.term > compacted.term : termAt(fork.index) !== fork.term;
   let writes: SinceFork["writes"];
+  let lastWrite: LogEnd | undefined;
   for (let to = end; to > compacted.index; to = (to - STEP_ENTRIES) as LogIndex)
     for (const entry of read(Math.max(compacted.index, to - STEP_ENTRIES) + 1, to).toReversed()) {
-      if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes };
+      if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes, lastWrite };
       for (const { kind } of committedEntry(entry).commands.filter(isClientWrite)) {
-        if (WITHOUT_REVISION.includes(kind)) return { lacksFork, writes: "without-revision" };
+        lastWrite ??= { term: entry.term, index: entry.index };
+        if (WITHOUT_REVISION.includes(kind)) return { lacksFork, writes: "without-revision", lastWrite };
         writes = "with-revisions";
       }
     }
-  return { lacksFork, writes: compareLogEnds(compacted, fork) > 0 ? "with-revisions" : writes };
+  if (compareLogEnds(compacted, fork) <= 0) return { lacksFork, writes, lastWrite };
+  return { lacksFork, writes: "with-revisions", lastWrite: lastWrite ?? compacted };
 }
 
 /** Counts back from the last revision. Not each request makes a revision, so the result may be too early, but never too late. */

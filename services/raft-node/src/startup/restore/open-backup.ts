@@ -10,6 +10,7 @@ import {
   planRestore,
   readChain,
   type BlobStore,
+  type Manifest,
   type RestorePlan,
 } from "@quorate/backup";
 import type { RestoreMembersRequest } from "./restore-members";
@@ -23,13 +24,18 @@ export interface BackupPlace {
 
 interface Found extends RestorePlan {
   readonly repository: BackupRepository;
+  readonly manifests: readonly Manifest[];
 }
 
 /** Opens a backup with all backups before it. Their chunks can be read once. @throws {NoSuchBackupError} */
 export async function openBackup(
   { id, from, keyFile }: BackupPlace,
   warn: (text: string) => void,
-): Promise<Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "origin"> & AsyncDisposable> {
+): Promise<
+  Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "origin"> &
+    Pick<Found, "manifests"> &
+    AsyncDisposable
+> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   await using stack = new AsyncDisposableStack();
   const found = await findBackup(id, stack.use(await openBlobStore(from, { warn })), key);
@@ -38,6 +44,7 @@ export async function openBackup(
   return {
     backups: readChain(repository, point),
     origin: originOf(found),
+    manifests: found.manifests,
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
@@ -54,7 +61,7 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
     const { manifests, problems } = contents;
     const isHere = [...manifests, ...problems].some((one) => one.id === id);
     try {
-      const found = { ...planRestore(contents, { target: { backup: id } }), repository };
+      const found = { ...planRestore(contents, { target: { backup: id } }), repository, manifests };
       if (isHere || found.point.id === id) return found;
       near.push(found);
     } catch (error) {

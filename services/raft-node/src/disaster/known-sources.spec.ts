@@ -1,0 +1,61 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { VirtualTime } from "@quorate/base";
+import { readSources, SourcesFile, withReport } from "./known-sources";
+
+const report = (name: string, revision: number | undefined, isConfirmed = true) => ({
+  ...{ active: { name }, targetAddress: `/backups/${name}` },
+  ...(revision !== undefined && { last: { revision } }),
+  ...(isConfirmed ? { lagMs: 0 } : { unconfirmed: "no leader" }),
+});
+const after = (...reports: ReturnType<typeof report>[]) =>
+  reports
+    .reduce<Parameters<typeof withReport>[0]>((known, one) => withReport(known, "prod", one), [])
+    .map(({ agent, revision }) => `${agent} ${revision}`);
+
+describe("the backups that a member remembers", () => {
+  it("are forgotten once another agent has evidence of as much", () => {
+    expect(after(report("a", 30), report("b", 30))).toEqual(["b 30"]);
+  });
+
+  it("stay while the other agent has less, or no evidence", () => {
+    expect(after(report("a", 30), report("b", 29))).toEqual(["b 29", "a 30"]);
+    expect(after(report("a", 30), report("b", 40, false))).toEqual(["b 40", "a 30"]);
+  });
+
+  it("keep their revision when their agent starts again, and can't read its target", () => {
+    expect(after(report("a", 30), report("a", undefined, false))).toEqual(["a 30"]);
+  });
+});
+
+describe("their file", () => {
+  let dataDir: string;
+  beforeEach(() => (dataDir = mkdtempSync(join(tmpdir(), "sources-"))));
+  afterEach(() => rmSync(dataDir, { recursive: true }));
+
+  const run = async (cluster: string, ...reports: object[]) => {
+    const file = new SourcesFile({ dataDir, cluster }, undefined, new VirtualTime());
+    for (const one of reports) file.heard(JSON.stringify(one));
+    await file[Symbol.asyncDispose]();
+    return readSources(dataDir).backups;
+  };
+
+  it("has the last report after a stop, and survives a run without an agent", async () => {
+    const files = { encryptionKeyFile: "/key", s3Files: { credentialsFile: "/s3" } };
+    const known = [{ agent: "a", target: "/backups/a", cluster: "prod", revision: 9, ...files }];
+    expect(await run("prod", report("a", 8), { ...report("a", 9), ...files }, { older: "agent" })).toEqual(
+      known,
+    );
+    expect(await run("prod")).toEqual(known);
+    expect(await run("copy")).toEqual([]);
+  });
+
+  it("is read as format 1 was written, and is not taken for empty if it is corrupt", () => {
+    const backups = [{ agent: "a", target: "s3://b/p", cluster: "prod", revision: 3 }];
+    writeFileSync(join(dataDir, "sources.json"), JSON.stringify({ format: 1, backups }));
+    expect(readSources(dataDir).backups).toEqual(backups);
+    writeFileSync(join(dataDir, "sources.json"), "{");
+    expect(() => readSources(dataDir)).toThrow("JSON");
+  });
+});

@@ -1,0 +1,145 @@
+/**
+ * What a member remembers for `quorate recover`: where its backups are, and which files open them and the witness.
+ *
+ * On the day of a disaster the backup agent may be down, on another machine, or unknown to the operator. But it reports to every member each
+ * second, so each member keeps those reports on its disk. They hold paths, and never a secret.
+ */
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { S3_FILES, type S3Files } from "@quorate/backup";
+import type { Clock } from "@quorate/base";
+import { replaceFileAsync } from "@quorate/files";
+import { parseStoredJson, readJsonFile, storedJson } from "@quorate/storage";
+import * as z from "zod";
+
+const FILE = "sources.json";
+export const SOURCES_FORMAT = 1;
+/** Agents that have no evidence of their backups replace no earlier report, so their number needs a limit. */
+const TARGETS_MAX = 8;
+/** A new place is saved at once. A new revision comes each second, so it waits this long. */
+const SAVE_REVISION_MS = 5000;
+const TEXT = z.string().max(4096);
+
+const KNOWN_BACKUPS = z.object({
+  /** The agent's name. Agents on different machines may each have a directory of the same path. */
+  agent: TEXT,
+  target: TEXT,
+  /** The name under which they are stored. */
+  cluster: TEXT,
+  encryptionKeyFile: TEXT.optional(),
+  s3Files: S3_FILES.optional(),
+  /** The last revision that is known to be backed up there. */
+  revision: z.int().optional(),
+});
+const SOURCES_JSON = {
+  format: SOURCES_FORMAT,
+  schema: z.object({ backups: z.array(KNOWN_BACKUPS).readonly(), witnessFiles: S3_FILES.optional() }),
+};
+
+/** The part of an agent's status that matters here. An agent of an earlier build names no files. */
+const AGENT_REPORT = {
+  format: 1,
+  schema: KNOWN_BACKUPS.pick({ encryptionKeyFile: true, s3Files: true }).extend({
+    active: z.object({ name: TEXT }),
+    targetAddress: TEXT,
+    lagMs: z.number().optional(),
+    unconfirmed: z.string().optional(),
+    last: z.object({ revision: z.int() }).optional(),
+  }),
+};
+
+export type KnownBackups = Readonly<z.infer<typeof KNOWN_BACKUPS>>;
+export type KnownSources = Readonly<z.infer<typeof SOURCES_JSON.schema>>;
+type AgentReport = z.infer<typeof AGENT_REPORT.schema>;
+
+/** @throws The file is unreadable, corrupt, or of a newer build. */
+export function readSources(nodeDir: string): KnownSources {
+  // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
+  return readJsonFile(join(nodeDir, FILE), SOURCES_JSON) ?? { backups: [] };
+}
+
+/**
+ * Returns the known backups after a report, the newest first. Others are forgotten only once this agent has evidence of a backup that reaches
+ * as far. An agent that starts beside a stale survivor has none, and must not hide the backups with the missing writes.
+ */
+export function withReport(
+  known: readonly KnownBackups[],
+  cluster: string,
+  report: AgentReport,
+): KnownBackups[] {
+  const { active, targetAddress: target, encryptionKeyFile, s3Files, last, lagMs, unconfirmed } = report;
+  const isConfirmed = last !== undefined && lagMs !== undefined && unconfirmed === undefined;
+  const own = known.find((one) => one.agent === active.name && one.target === target);
+  const revision = isConfirmed ? last.revision : Math.max(own?.revision ?? 0, last?.revision ?? 0);
+  const others = known.filter((one) => one !== own && !(isConfirmed && (one.revision ?? 0) <= revision));
+  const latest = {
+    ...{ agent: active.name, target, cluster, ...(revision > 0 && { revision }) },
+    ...{ ...(encryptionKeyFile && { encryptionKeyFile }), ...(s3Files && { s3Files }) },
+  };
+  return [latest, ...others].slice(0, TARGETS_MAX);
+}
+
+/** Keeps the file of a running member up to date. */
+export class SourcesFile implements AsyncDisposable {
+  #sources: KnownSources;
+  #saved: KnownSources;
+  #savedAt = -Infinity;
+  #saving: Promise<void> | undefined;
+
+  /** @param witnessFiles Those with which this process opens a witness. */
+  constructor(
+    private readonly options: { readonly dataDir: string; readonly cluster: string },
+    witnessFiles: S3Files | undefined,
+    private readonly clock: Clock,
+  ) {
+    try {
+      this.#saved = readSources(options.dataDir);
+    } catch {
+      this.#saved = { backups: [] }; // the next report replaces the file
+    }
+    // A copy that was made a cluster of another name has nothing to do with these backups.
+    const backups = this.#saved.backups.filter(({ cluster }) => cluster === options.cluster);
+    this.#sources = { backups, ...(witnessFiles && { witnessFiles }) };
+    this.#saveIfDue();
+  }
+
+  /** @param json The status of the active backup agent. */
+  heard(json: string): void {
+    try {
+      const backups = withReport(
+        this.#sources.backups,
+        this.options.cluster,
+        parseStoredJson(json, AGENT_REPORT, "the report"),
+      );
+      this.#sources = { ...this.#sources, backups };
+    } catch {
+      return; // the earliest agents tell no address
+    }
+    this.#saveIfDue();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#saving;
+    this.#savedAt = -Infinity;
+    this.#saveIfDue();
+    await this.#saving;
+  }
+
+  #saveIfDue(): void {
+    const [sources, now] = [this.#sources, this.clock.now()];
+    const partOf = now - this.#savedAt < SAVE_REVISION_MS ? placesIn : (all: KnownSources): unknown => all;
+    if (this.#saving !== undefined || isDeepStrictEqual(partOf(sources), partOf(this.#saved))) return;
+    this.#savedAt = now;
+    this.#saving = replaceFileAsync(join(this.options.dataDir, FILE), storedJson(SOURCES_JSON, sources))
+      .then(() => void (this.#saved = sources))
+      .catch(() => undefined) // the disk is full, and the next report tries again
+      .finally(() => (this.#saving = undefined));
+  }
+}
+
+function placesIn(sources: KnownSources): unknown {
+  return {
+    ...sources,
+    backups: sources.backups.map((one) => ({ ...one, revision: one.revision !== undefined })),
+  };
+}

@@ -1,0 +1,71 @@
+/**
+ * Bounds the time of a member's last writes from before a crash.
+ *
+ * A former member must know whether it has taken writes since a recovery was ordered. The timeline lacks the last seconds before a crash, and
+ * the time of the anchor file changes with each start and election. So each start notes where the log ends, and when the anchor had last
+ * changed. All entries up to there were written by then, however often the member runs afterwards.
+ */
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import { replaceFileAsync } from "@quorate/files";
+import type { LogEnd } from "@quorate/lifecycle";
+import { ANCHOR_FILE } from "@quorate/member-folder";
+import { readJsonFileIfWhole, storedJson } from "@quorate/storage";
+import * as z from "zod";
+
+const FILE = "log-times.json";
+export const LOG_TIMES_FORMAT = 1;
+/** An entry that is older than all of them gets a later time than its true one, which gives up no write. */
+const TIMES_MAX = 32;
+const LOG_TIME = z.object({ term: z.int(), index: z.int(), by: z.number() });
+const LOG_TIMES_JSON = {
+  format: LOG_TIMES_FORMAT,
+  schema: z.object({ directoryId: z.string(), times: z.array(LOG_TIME) }),
+};
+
+/** The log ended with this entry at the time `by`, in milliseconds since 1970. */
+export type LogTime = Readonly<z.infer<typeof LOG_TIME>>;
+
+/** Adds the end of the log at a start, unless it is known. */
+export function withLogTime(
+  times: readonly LogTime[],
+  { term, index }: LogEnd,
+  by: number,
+): readonly LogTime[] {
+  const last = times.at(-1);
+  if (last?.term === term && last.index === index) return times;
+  // If the log is shorter now, other entries will take the places of the missing ones.
+  return [...times.filter((one) => one.index < index), { term, index, by }].slice(-TIMES_MAX);
+}
+
+/** Returns the earliest time at which the log is known to have had this entry. */
+export function writtenBy(times: readonly LogTime[], { term, index }: LogEnd): number | undefined {
+  return times.find((one) => term <= one.term && index <= one.index)?.by;
+}
+
+export function readLogTimes(nodeDir: string, directoryId: string): readonly LogTime[] {
+  // eslint-disable-next-line quorate/no-blocking-calls -- at the start
+  const stored = readJsonFileIfWhole(join(nodeDir, FILE), LOG_TIMES_JSON);
+  return stored?.directoryId === directoryId ? stored.times : [];
+}
+
+/** @param by When the anchor had last changed before this start. */
+export async function noteLogTime(
+  nodeDir: string,
+  directoryId: string,
+  end: LogEnd,
+  by: number,
+): Promise<void> {
+  const before = readLogTimes(nodeDir, directoryId);
+  const times = withLogTime(before, end, by);
+  if (times === before) return;
+  // A member with a full disk must still start. Its writes then count as later than they were.
+  await replaceFileAsync(join(nodeDir, FILE), storedJson(LOG_TIMES_JSON, { directoryId, times })).catch(
+    () => undefined,
+  );
+}
+
+/** The anchor follows each write within a tenth of a second. @returns `undefined` for the earliest builds, which have none. */
+export async function anchorChangedAt(nodeDir: string): Promise<number | undefined> {
+  return (await stat(join(nodeDir, ANCHOR_FILE)).catch(() => undefined))?.mtimeMs;
+}
