@@ -22,7 +22,14 @@ export function checkBranch(world: World, backup: TrueBackup): void {
   );
   if (provable !== undefined)
     return world.report(`${backup.id} is in one history with ${provable.id}, which a rollback has abandoned`);
-  for (const other of abandoned) other.adoptedBy.add(life);
+  // With the abandoned backups, the life also gets those that they inherit.
+  for (const other of world.ledger.stored)
+    if (
+      abandoned.some(
+        ({ state }) => state.life.inherits(other.state) && other.state.last.revision <= state.last.revision,
+      )
+    )
+      other.adoptedBy.add(life);
   if (abandoned.length > 0) world.count("a rollback can't be proven");
 }
 
