@@ -14,7 +14,10 @@ describe("a command in a hint keeps the user's values when it is pasted", () => 
   it("for the other members of a restore", () => {
     const members = ["m1", "m 2"].map((name, at) => ({ name, id: BigInt(at + 1), peerUrls: [] }));
     const [from, dataDir] = ["s3://bucket/prefix?endpoint=e&region=r", "/my data"];
-    const [command] = commandsForOthers({ from, layout: "member", name: "m1", dataDir }, { members }, "id");
+    const [command] = commandsForOthers(
+      { from, layout: "member", name: "m1", dataDir, backup: "id" },
+      { members },
+    );
     expect(pasted(command!, "--from")).toEqual([
       "--from",
       from,

@@ -4,6 +4,9 @@
  * Deleting the secret of a removed application would not be enough: operators copy the directory over its older copy at each member, and
  * the file would stay there. So `quorate broker-config` keeps a list beside the secrets, which says of each file whether it is admitted or
  * removed. A file that the list doesn't name is admitted, because operators may add secrets by hand, and earlier releases wrote no list.
+ *
+ * An administrator's secret counts only if the list admits it, which only `quorate init` asks for. Operators have copied such files to
+ * members before, without meaning to give them access there.
  */
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or after the operator has changed the files */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -19,8 +22,9 @@ export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
 
 /** The names that `quorate broker-config --clients` gives to secrets. */
 const SECRET = /^(client-.+)\.(?:nkey|password)$/;
+const ADMIN_SECRET = /^(admin-.+)\.nkey$/;
 const LIST = "applications.txt";
-const LIST_LINE = /^(admitted|removed) (client-.+)$/;
+const LIST_LINE = /^(admitted|removed) ((?:client|admin)-.+)$/;
 /** It stands last, so that a list which was copied only in part is noticed. */
 const LIST_END = "# Written by `quorate broker-config` for members with --nats-clients.";
 
@@ -35,12 +39,15 @@ export function listApplications(
   folder: string,
   users: readonly string[],
   earlierUsers: readonly string[],
+  admitsAdmins = false,
 ): string[] {
   const before = listIn(textOfList(folder) ?? "");
   const present = filesIn(folder);
   const admitted = users.map((name) => basename(secretPathOf(folder, name)));
   const left = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFilesOf);
-  const files = [...new Set([...before.keys(), ...present, ...left])].filter((file) => SECRET.test(file));
+  const files = [...new Set([...before.keys(), ...present, ...left])].filter(
+    (file) => SECRET.test(file) || (admitsAdmins && ADMIN_SECRET.test(file)),
+  );
   if (files.length === 0) return [];
   const lines = files.map((file) => `${admitted.includes(file) ? "admitted" : "removed"} ${file}`);
   writeFileSync(join(folder, LIST), [...lines.sort(), LIST_END, ""].join("\n"));
@@ -71,7 +78,11 @@ export function applicationLogins(
       `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
     );
   const permissions = known === undefined ? permissionsBeside(folder) : undefined;
-  return [...names].map((name): BrokerLogin => {
+  const admins = files.flatMap((file): BrokerLogin[] => {
+    const name = list.get(file) === "admitted" ? ADMIN_SECRET.exec(file)?.[1] : undefined;
+    return name === undefined ? [] : [{ name, roles: ["admin"], ...identityIn(join(folder, file)) }];
+  });
+  const applications = [...names].map((name): BrokerLogin => {
     const file = secretFilesOf(name).find((candidate) => files.includes(candidate))!;
     const isUnlisted = known === undefined ? permissions?.includes(`# ${name}: `) === false : !list.has(file);
     if (isUnlisted) unlisted?.(join(folder, file));
@@ -82,6 +93,7 @@ export function applicationLogins(
       ...identityIn(join(folder, file)),
     };
   });
+  return [...applications, ...admins];
 }
 
 /** Returns the list in `folder`, if there is one. @throws {BrokerAccessError} It is incomplete or unreadable. */

@@ -1,5 +1,5 @@
 import type { ConnectionFlags } from "./cluster-address";
-import { endpointFlagsOf } from "./connection";
+import { endpointFlagsOf } from "./cluster-resolver";
 
 const ETCDCTL = { ETCDCTL_ENDPOINTS: "env:1", ETCDCTL_CACERT: "ca" };
 

@@ -1,10 +1,12 @@
+import { messageOf } from "@quorate/base";
 import { askBroker, type BrokerTlsSettings } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../terminal/command-error";
 import { commandName } from "../terminal/command-name";
-import { localNatsUrl, NATS_PORTS } from "@quorate/member";
+import { brokerNameOf, localNatsUrl, NATS_PORTS } from "@quorate/member";
 import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { CLUSTER_DEFAULT } from "./cluster-file";
+import { installedMember } from "./installation";
 
 const ANSWER_MS = 500;
 
@@ -37,11 +39,32 @@ export async function localCluster(
   if (answers.length === 0)
     throw new CommandError(
       `No cluster runs on this machine: no broker listens on 127.0.0.1, ports ${NATS_PORTS[0]} to ${NATS_PORTS.at(-1)}. ` +
+        `${triedText()} ` +
         `Start one with \`${commandName()} dev\`, or name another: --endpoints HOST:2379, or --nats-url.`,
     );
   const cluster = wanted ?? (await clusterOf(answers, flags));
   const own = answers.find(({ name }) => name === cluster);
   return { cluster, servers: own?.url ?? urls[0]! };
+}
+
+/** Names the places that come before this machine's ports in `cluster-resolver.ts`. */
+function triedText(): string {
+  const passed = process.env["ETCDCTL_ENDPOINTS"]
+    ? " ETCDCTL_ENDPOINTS is set, but this command needs a broker."
+    : "";
+  const tried = `No flag, QUORATE_NATS_URL, development cluster or admin/env.sh names one.${passed}`;
+  try {
+    const member = installedMember();
+    return member === undefined
+      ? `${tried} quorate init has set up no member here.`
+      : `${tried} The member ${member.name} in ${member.dataDir} is stopped, or still starts.`;
+  } catch (error) {
+    return `${tried} ${messageOf(error)}`;
+  }
+}
+
+export async function isListening(url: string): Promise<boolean> {
+  return (await answersOf([url])).length > 0;
 }
 
 /** Returns the cluster of the brokers at `servers`. */
@@ -76,7 +99,7 @@ async function answersOf(urls: readonly string[], tls?: BrokerTlsSettings): Prom
   const answers = await Promise.all(
     urls.map((url) =>
       askBroker(url, ANSWER_MS, tls).then(
-        ({ cluster }) => [{ url, name: cluster }],
+        ({ cluster }) => [{ url, name: cluster && (brokerNameOf(cluster)?.cluster ?? cluster) }],
         (error: unknown) => (isRefused((error as Error).cause) ? [] : [{ url, name: undefined }]),
       ),
     ),

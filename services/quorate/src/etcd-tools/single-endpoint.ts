@@ -3,7 +3,7 @@ import type { Credentials } from "@quorate/client";
 import { GrpcCode, GrpcConnection, type GrpcAddress, type GrpcStatus } from "@quorate/grpc";
 import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import type { ConnectionFlags } from "../connection/cluster-address";
-import { timeoutOf } from "../connection/connection";
+import { timeoutOf } from "../connection/cluster-resolver";
 import { credentialsOf } from "../connection/credentials";
 import {
   endpointSettings,

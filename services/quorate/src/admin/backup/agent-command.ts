@@ -1,7 +1,7 @@
 import { parseAgentOptions, startAgent } from "@quorate/backup-agent";
 import { runStateless } from "@quorate/service";
 import { Command } from "commander";
-import { clusterAddressOf } from "../../connection/connection";
+import { clusterAddressOf } from "../../connection/cluster-resolver";
 
 /** `quorate backup agent`: runs a backup agent in this process, which parses its own options. */
 export function agentCommand(): Command {

@@ -16,6 +16,7 @@ import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { verify } from "./verify-backups";
+import { ProgressBar } from "../../terminal/progress-line";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
 const STOP_MS = 3000;
@@ -57,10 +58,13 @@ function nowCommand(): Command {
           flags,
           target === undefined ? "admin" : "backup",
         );
-        const notice =
+        const bar = new ProgressBar(process.stderr);
+        const progress = (step: BackupNotice): void => showProgress(bar, step);
+        const making =
           target === undefined
-            ? await connection.backUp(full, showProgress)
-            : await backUpHere(connection, target, full, flags.encryptionKeyFile);
+            ? connection.backUp(full, progress)
+            : backUpHere(connection, { target, full, keyFile: flags.encryptionKeyFile }, progress);
+        const notice = await making.finally(() => bar.end());
         if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
         if ("hasLeader" in notice)
           printWarning(
@@ -78,9 +82,12 @@ function nowCommand(): Command {
 
 async function backUpHere(
   { transport, cluster, denied }: BrokerConnection,
-  target: string,
-  full: boolean,
-  keyFile: string | undefined,
+  {
+    target,
+    full,
+    keyFile,
+  }: { readonly target: string; readonly full: boolean; readonly keyFile: string | undefined },
+  progress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   await using store = await openBlobStore(target, { create: true, warn: printWarning });
@@ -96,7 +103,7 @@ async function backUpHere(
     { cluster, key, kind: full ? "full" : "incremental", bytesPerSecondMax: BYTES_PER_SECOND_DEFAULT },
     { transport, store, logger: SILENT_LOGGER },
     abort.signal,
-    ({ phase, bytes }) => showProgress({ kind: "progress", phase, bytes }),
+    (step) => progress({ kind: "progress", ...step }),
   );
   const outcome = await denied.orResultOf(making).catch(async (error: unknown) => {
     abort.abort();
@@ -155,9 +162,8 @@ function statusCommand(): Command {
     );
 }
 
-function showProgress(notice: BackupNotice): void {
-  if (!process.stderr.isTTY || notice.kind !== "progress") return;
+function showProgress(bar: ProgressBar, notice: BackupNotice): void {
+  if (notice.kind !== "progress") return;
   const done = notice.phase === "wait" ? "waiting" : notice.phase === "write" ? "written" : "read back";
-  process.stderr.write(`\r${sizeText(notice.bytes)} ${done}\x1b[K`);
-  if (notice.phase === "verify") process.stderr.write("\r");
+  bar.show(`${sizeText(notice.bytes)} ${done}`, notice.share ?? 0);
 }

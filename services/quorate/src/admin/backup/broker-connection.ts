@@ -8,12 +8,16 @@ import { brokerUserOptions, Subjects, type BrokerRole } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import type { ConnectionFlags } from "../../connection/cluster-address";
-import { clusterAddressOf, withFoundLogin } from "../../connection/connection";
+import { clusterAddressOf } from "../../connection/cluster-resolver";
+import { withFoundLogin } from "../../connection/connection";
 import { DeniedRequest } from "../../connection/denied-request";
 import { brokerError } from "../../connection/unreachable-broker";
 
 /** Longest wait for the next notice of a running backup, in milliseconds. The hash of a large state takes minutes. */
 const SILENCE_MS = 330_000;
+
+/** The brokers answer, but no backup agent does. */
+export class NoAgentError extends CommandError {}
 
 /** A connection to the broker of a cluster with permissions for backups, or those of an administrator. */
 export class BrokerConnection implements AsyncDisposable {
@@ -66,7 +70,7 @@ export class BrokerConnection implements AsyncDisposable {
           result.kind === "no-responders" ? "no backup agent is active" : "the agent does not answer";
         const alternative = storeFlag === undefined ? "" : `, or name the store with ${storeFlag}`;
         reject(
-          new CommandError(
+          new NoAgentError(
             `Cannot ask about the backups of "${this.cluster}": ${why}. Start one with \`${commandName()} backup agent --target DIRECTORY\`${alternative}.`,
           ),
         );

@@ -21,6 +21,7 @@ import { confirm } from "../../terminal/confirm";
 import { secondText } from "../restore/point-notes";
 import { historyTable } from "../restore/history-table";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
+import { ProgressLine } from "../../terminal/progress-line";
 
 type Contents = Awaited<ReturnType<BackupRepository["list"]>>;
 
@@ -86,7 +87,12 @@ async function prune(
   if (flags.yes !== true) await confirm("Remove these backups for good? [y/N] ");
   // While the question was open, an agent may have built on one of them, or one that stays may have got lost.
   const stillPlanned = planOf(await repository.list(), policy, flags).filter(({ id }) => ids.includes(id));
-  for (const backup of stillPlanned.toReversed()) await repository.remove(backup);
+  const progress = new ProgressLine(process.stderr, "backups");
+  for (const backup of stillPlanned.toReversed()) {
+    await repository.remove(backup);
+    progress.add("removed", 1, stillPlanned.length);
+  }
+  progress.end();
   // An earlier call may have been interrupted between the blobs of a backup.
   await repository.sweep(Date.now()).catch((error: unknown) => printWarning(messageOf(error)));
   process.stderr.write(textLine(`Removed ${amountText(stillPlanned)}.`));

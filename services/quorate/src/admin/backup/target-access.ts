@@ -1,13 +1,22 @@
 /** How the commands that read a target find it, and how they show its errors. */
-import { BackupKey, BackupRepository, clustersIn, openBlobStore, type BlobStore } from "@quorate/backup";
-import { targetAddressOf } from "@quorate/backup-agent";
+import { existsSync } from "node:fs";
+import { isAbsolute } from "node:path";
+import {
+  BackupKey,
+  BackupRepository,
+  clustersIn,
+  openBlobStore,
+  useS3Files,
+  type BlobStore,
+} from "@quorate/backup";
 import { asError } from "@quorate/base";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { clusterAddressOf } from "../../connection/connection";
+import { clusterAddressOf } from "../../connection/cluster-resolver";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { BrokerConnection } from "./broker-connection";
+import { NoAgentError } from "./broker-connection";
+import { findTarget } from "./find-target";
 
 export interface StoreFlags extends OutputFlags {
   readonly from?: string;
@@ -17,17 +26,26 @@ export interface StoreFlags extends OutputFlags {
 export function storeCommand(name: string): Command {
   return clusterCommand(name)
     .option("--from <url>", "store of the backups; default: the store of the active agent")
-    .option("--encryption-key-file <file>", "file with the key of the backups");
+    .option(
+      "--encryption-key-file <file>",
+      "file with the key of the backups; default: that of the active agent",
+    );
 }
 
 export async function withRepository<T>(
   flags: StoreFlags,
   work: (repository: BackupRepository) => Promise<T>,
 ): Promise<T> {
-  const { from, encryptionKeyFile } = flags;
+  const found = flags.from === undefined ? await targetOf(flags) : undefined;
+  const { from = found!.target, encryptionKeyFile = found?.encryptionKeyFile } = flags;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  await using store = await openBlobStore(from ?? (await targetOfAgent(flags)), { warn: printWarning });
-  const cluster = await clusterOf(store, flags);
+  using _files = await useS3Files(found?.s3Files);
+  if (found !== undefined && isAbsolute(from) && !existsSync(from))
+    throw new CommandError(
+      `The backups are in ${from} on the agent's machine, and this machine has no such directory. Run the command there, or give --from.`,
+    );
+  await using store = await openBlobStore(from, { warn: printWarning });
+  const cluster = found?.cluster ?? (await clusterOf(store, flags));
   return await work(new BackupRepository({ cluster, key }, { store }));
 }
 
@@ -37,7 +55,7 @@ export async function withRepository<T>(
  * @throws {CommandError} There are only backups of others, or of several.
  */
 async function clusterOf(store: BlobStore, flags: StoreFlags): Promise<string> {
-  if (flags.from === undefined || flags.dataDir !== undefined) return (await clusterAddressOf(flags)).cluster;
+  if (flags.dataDir !== undefined) return (await clusterAddressOf(flags)).cluster;
   const wanted = flags.cluster ?? process.env["QUORATE_CLUSTER"];
   const found = await clustersIn(store, printWarning);
   const [only = "none"] = found;
@@ -52,13 +70,13 @@ async function clusterOf(store: BlobStore, flags: StoreFlags): Promise<string> {
       );
 }
 
-async function targetOfAgent(flags: OutputFlags): Promise<string> {
-  await using connection = await BrokerConnection.open(flags).catch((cause: unknown) => {
-    if (!(cause instanceof CommandError) || cause.exitCode === 2) throw cause;
+function targetOf(flags: OutputFlags): ReturnType<typeof findTarget> {
+  return findTarget(flags).catch((cause: unknown) => {
+    if (!(cause instanceof CommandError) || cause.exitCode === 2 || cause instanceof NoAgentError)
+      throw cause;
     const message = `${cause.message} Without a cluster, name the store of the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`;
     throw new CommandError(message, cause.exitCode, { cause });
   });
-  return targetAddressOf(await connection.status("--from"));
 }
 
 /** Codes of errors that are shown without a stack. */

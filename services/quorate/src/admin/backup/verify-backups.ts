@@ -11,6 +11,7 @@ import { textLine } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { isExpected } from "./target-access";
+import { ProgressBar } from "../../terminal/progress-line";
 
 /** `quorate backup verify`: reads one chain, the newest chains, or all backups. @throws {CommandError} One can't be used. */
 export async function verify(
@@ -40,11 +41,22 @@ export async function verify(
   const lasts = id === undefined ? newest : faults.length > 0 ? [] : [id];
   const wanted = all ? manifests : [...new Set(lasts.flatMap((last) => chainOf(manifests, last).chain))];
   const [links, bad] = [linksOf(manifests), new Set<Manifest>()];
+  const [bar, totalBytes] = [
+    new ProgressBar(process.stderr),
+    wanted.reduce((sum, { data }) => sum + data.bytes, 0),
+  ];
+  let earlierBytes = 0;
+  const progress = (bytes: number): void =>
+    bar.show(
+      `${sizeText(earlierBytes + bytes)} of ${sizeText(totalBytes)} read`,
+      (earlierBytes + bytes) / totalBytes,
+    );
   for (const manifest of wanted) {
     try {
       const link = links.get(manifest.id);
       if (link === undefined) chainOf(manifests, manifest.id); // throws an error that names the missing backup
-      await repository.verify(manifest);
+      await repository.verify(manifest, progress).finally(() => bar.clear());
+      earlierBytes += manifest.data.bytes;
       const before = link?.before?.backup;
       if (before !== undefined && bad.has(before)) {
         bad.add(manifest);

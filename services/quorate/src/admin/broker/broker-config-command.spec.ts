@@ -185,8 +185,26 @@ describe("quorate broker-config", () => {
   ])("says that the secret of %s is new, and not that rights are wider (%j)", (who, flags) => {
     write(flags);
     rmSync(join(out, `credentials/${who}.nkey`));
-    expect(write(flags)).toEqual([expect.stringContaining(`New secret for ${who}. The old one works until`)]);
+    expect(write(flags)).toEqual([
+      expect.stringContaining(`New secret for ${who}. Copy ${out}/credentials/${who}.nkey`),
+    ]);
   });
+
+  it.each([
+    ["nkey", {}, "permissions.conf"],
+    ["creds", { account: "Q", ownOperator: true }, "operator.conf"],
+  ])(
+    "names a %s file that was moved away, also if the last configuration is gone too",
+    (kind, flags, configuration) => {
+      write(flags);
+      for (const gone of [[], [configuration]]) {
+        for (const name of [`credentials/member-all.${kind}`, ...gone]) rmSync(join(out, name));
+        expect(write(flags).filter((line) => line.includes("member-all"))).toEqual([
+          expect.stringMatching(/^New secret for member-all\. Copy .* before you reload/),
+        ]);
+      }
+    },
+  );
 
   it("names each user and account that loses its access, and empties the imports of the account", () => {
     write({ ...importers, admins: "ops" });

@@ -53,6 +53,8 @@ interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags 
   readonly events?: string;
   readonly operatorMode?: boolean;
   readonly ownOperator?: boolean;
+  /** Only for `quorate init`: members with `--nats-clients` admit the administrators too. */
+  readonly admitsAdmins?: boolean;
 }
 
 interface User extends PlannedLogin {
@@ -163,6 +165,14 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
   const heardBy = kept ?? heardPrefixes(flags.events === "all" ? undefined : flags.events, names);
   const hears = (name: string): Uint8Array[] | undefined => heardBy(name)?.map(eventPrefixBytes);
+  // Without the last run's files, only the directory shows that users may have secrets elsewhere. `nsc` keeps its users' keys.
+  const mayHaveSecret = (name: string): boolean =>
+    operator?.kind !== "nsc" && (before?.has(name) ?? existsSync(folder));
+  const secretOf = (name: string): string =>
+    operator === undefined ? secretPathOf(folder, name) : join(folder, `${name}.creds`);
+  const moved = planned
+    .map(({ name }) => name)
+    .filter((name) => mayHaveSecret(name) && !existsSync(secretOf(name)));
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const users = planned.map((login): User => ({
     ...login,
@@ -189,12 +199,13 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   }
   if (kept !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
+  const after = writtenRights(out, flags.account)!;
+  const changed = before === undefined ? [] : replacedSecrets(before, after).map(({ who }) => who);
+  for (const who of new Set([...moved, ...changed]))
+    warn(
+      `New secret for ${who}. Copy ${secretOf(who)} to its process before you reload the brokers, because the old one stops working then.`,
+    );
   if (before !== undefined) {
-    const after = writtenRights(out, flags.account)!;
-    for (const { who } of replacedSecrets(before, after))
-      warn(
-        `New secret for ${who}. The old one works until the files are copied and the brokers are reloaded.`,
-      );
     for (const line of widenings(before, after)) warn(line);
     for (const who of operator?.kind === "nsc" ? narrowedUsers(before, after) : [])
       warn(
@@ -208,7 +219,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     }
   }
   const userNames = planned.map(({ name }) => name);
-  for (const path of listApplications(folder, userNames, [...(before?.keys() ?? [])]))
+  for (const path of listApplications(folder, userNames, [...(before?.keys() ?? [])], flags.admitsAdmins))
     warn(
       `${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients. At a member of an earlier release, delete this secret and restart the member.`,
     );

@@ -1,7 +1,8 @@
 import { systemClock } from "@quorate/base";
 import { brokerAccess, measurePingInterval, type PingInterval } from "@quorate/transport-nats";
 import type { ConnectionFlags } from "../../connection/cluster-address";
-import { clusterAddressOf, withFoundLogin } from "../../connection/connection";
+import { clusterAddressOf } from "../../connection/cluster-resolver";
+import { withFoundLogin } from "../../connection/connection";
 import { PING_INTERVAL_MS_MAX } from "./broker-pings";
 
 /** Measures the ping interval at each broker that the flags name. A broker that can't be measured is left out. */

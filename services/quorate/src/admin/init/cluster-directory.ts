@@ -1,21 +1,27 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { messageOf } from "@quorate/base";
 import { secretPathOf } from "@quorate/broker";
 import { replaceFile } from "@quorate/files";
+import { AdminFiles, ADMINISTRATOR, PLAN_FILE, type ClusterPlan } from "../../installation/admin-files";
+import { PORTS, SECRETS, urlOf } from "../../installation/layout";
 import { CommandError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
 import { writeBrokerConfig } from "../broker/broker-config-command";
 import { CertificateFolder, type Owner } from "../certs/certificate-folder";
 import { AUTHORITY_DAYS, checkHosts, DAYS } from "../certs/certs-command";
-import { CLUSTER_PLAN, type ClusterPlan } from "./cluster-plan";
-import { machineFiles, PORTS, SECRETS, urlOf } from "./machine-files";
+import { machineFiles } from "./machine-files";
 
-/** A certificate's name is that of its user. So this one also works once RBAC is turned on. */
-export const ADMINISTRATOR = "root";
-const PLAN_FILE = "cluster.json";
 const ENVIRONMENT_FILE = "env.sh";
+
+/** What a run changes beside the plan. */
+interface Changes {
+  readonly applications: readonly string[];
+  /** The names of machines that are gone. */
+  readonly forget: readonly string[];
+  /** The text of a credentials file of the AWS tools. */
+  readonly s3Credentials: string | undefined;
+}
 
 /**
  * The files of `quorate init`. `admin/` has the original of every secret, in the formats of `quorate certs` and `quorate broker-config`, so
@@ -34,18 +40,12 @@ export class ClusterDirectory {
 
   /** @returns `undefined` before the first run. @throws {CommandError} The directory has other files, or a damaged plan. */
   readPlan(): ClusterPlan | undefined {
-    const file = join(this.#admin, PLAN_FILE);
-    if (!existsSync(file)) {
-      // An interrupted first run may have left `admin/`, with half a plan.
-      const others = [...namesIn(this.path), ...namesIn(this.#admin)];
-      if (others.every((name) => name === "admin" || name === `${PLAN_FILE}.new`)) return undefined;
-      throw new CommandError(`${this.path} is not empty, and has no admin/${PLAN_FILE}. Give another --out.`);
-    }
-    try {
-      return CLUSTER_PLAN.parse(JSON.parse(readFileSync(file, "utf8")));
-    } catch (cause) {
-      throw new CommandError(`Can't read ${file}: ${messageOf(cause)}`, 1, { cause });
-    }
+    const plan = new AdminFiles(this.#admin).readPlan();
+    // An interrupted first run may have left `admin/`, with half a plan.
+    const others = [...namesIn(this.path), ...namesIn(this.#admin)];
+    if (plan !== undefined || others.every((name) => name === "admin" || name === `${PLAN_FILE}.new`))
+      return plan;
+    throw new CommandError(`${this.path} is not empty, and has no admin/${PLAN_FILE}. Give another --out.`);
   }
 
   /** The applications that have a certificate. `quorate certs revoke` takes one out. */
@@ -67,10 +67,20 @@ export class ClusterDirectory {
   /**
    * Makes the secrets that are missing, and writes all copies and settings. A run that was interrupted can be repeated.
    *
-   * @param s3Credentials The text of a credentials file of the AWS tools.
+   * @returns The applications whose NATS secret was missing, and is new.
    */
-  write(plan: ClusterPlan, newApplications: readonly string[], s3Credentials: string | undefined): void {
+  write(plan: ClusterPlan, { applications: newApplications, forget, s3Credentials }: Changes): string[] {
     this.#expectOriginals(s3Credentials);
+    // Only copies go, and certificates that can be made again.
+    for (const name of forget)
+      for (const path of [
+        join(this.path, "machines", name),
+        this.#certificates.folderOf({ kind: "members", name }),
+      ])
+        rmSync(path, { recursive: true, force: true });
+    const replaced = this.applications.filter(
+      (name) => this.hasHandedOutSecrets && !existsSync(secretPathOf(this.#natsSecrets, `client-${name}`)),
+    );
     for (const member of plan.members) checkHosts({ kind: "members", ...member }, this.#certificates);
     // An application that was revoked must not get its former secret back.
     for (const name of newApplications)
@@ -98,6 +108,7 @@ export class ClusterDirectory {
         "nats.nkey": readFileSync(secretPathOf(credentials, `client-${name}`), "utf8"),
       });
     writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environment(plan) });
+    return replaced;
   }
 
   /** A new CA would lock the cluster out, and new NATS secrets its applications. A new key couldn't read its backups. */
@@ -132,7 +143,13 @@ export class ClusterDirectory {
       if (!this.#certificates.has(owner)) this.#certificates.issue(owner, Number(DAYS));
     // Its remarks are about brokers that the user configures, but a member configures its own.
     writeBrokerConfig(
-      { cluster, out: join(this.#admin, "broker"), clients: clients.join() },
+      {
+        cluster,
+        out: join(this.#admin, "broker"),
+        clients: clients.join(),
+        admins: ADMINISTRATOR,
+        admitsAdmins: true,
+      },
       () => undefined,
     );
     if (!existsSync(join(this.#admin, SECRETS.backupKey)))
@@ -140,16 +157,13 @@ export class ClusterDirectory {
   }
 
   #environment({ members }: ClusterPlan): string {
-    const own = resolve(this.#certificates.folderOf({ kind: "clients", name: ADMINISTRATOR }));
+    const { cacert, cert, key } = new AdminFiles(this.#admin).certificate;
     const variables = {
-      ENDPOINTS: members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients)).join(),
-      CACERT: join(own, "ca.crt"),
-      CERT: join(own, "client.crt"),
-      KEY: join(own, "client.key"),
+      ETCDCTL_ENDPOINTS: members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients)).join(),
+      ...{ ETCDCTL_CACERT: cacert, ETCDCTL_CERT: cert, ETCDCTL_KEY: key },
+      QUORATE_ADMIN_DIR: resolve(this.#admin),
     };
-    const lines = Object.entries(variables).map(
-      ([name, value]) => `export ETCDCTL_${name}=${shellWord(value)}\n`,
-    );
+    const lines = Object.entries(variables).map(([name, value]) => `export ${name}=${shellWord(value)}\n`);
     return `# For quorate and etcdctl. After you move this directory, run quorate init again.\n${lines.join("")}`;
   }
 }

@@ -4,35 +4,16 @@ import { fileURLToPath } from "node:url";
 import { s3AddressProblem } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
 import { addressProblem } from "@quorate/witness";
-import * as z from "zod";
+import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
 import { usageError } from "../../terminal/command-error";
 import { clusterNameOf } from "../broker/broker-config-command";
-
-const MEMBER = z.object({
-  name: z.string(),
-  /** Others reach the member at the first one. The rest are only in its certificates. */
-  hosts: z.array(z.string()).min(1).readonly(),
-  /** False if a later run has added it. It then joins the running cluster. */
-  isInitial: z.boolean(),
-});
-
-/** What all runs of `quorate init` in one directory have asked for. */
-export const CLUSTER_PLAN = z.object({
-  cluster: z.string(),
-  members: z.array(MEMBER).readonly(),
-  witness: z.string().optional(),
-  /** The cluster uses one of these until `quorate witness set` moves it, so the members must still be able to write there. */
-  formerWitnesses: z.array(z.string()).readonly().default([]),
-  backupTarget: z.string().optional(),
-});
-
-export type ClusterPlan = z.infer<typeof CLUSTER_PLAN>;
-export type PlannedMember = z.infer<typeof MEMBER>;
 
 /** What one run asks for. */
 export interface PlanRequest {
   readonly cluster?: string | undefined;
   readonly members: readonly Omit<PlannedMember, "isInitial">[];
+  /** The names of machines that are gone. */
+  readonly forget?: readonly string[] | undefined;
   readonly witness?: string | undefined;
   readonly backupTarget?: string | undefined;
 }
@@ -51,16 +32,25 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
   if (earlier !== undefined && cluster !== earlier.cluster)
     throw usageError(`This directory belongs to the cluster ${earlier.cluster}. Give another --out.`);
   clusterNameOf(cluster);
-  const members = [...(earlier?.members ?? [])];
+  const { forget = [] } = request;
+  const gone = earlier?.members.filter(({ name }) => forget.includes(name)) ?? [];
+  const members = earlier?.members.filter((member) => !gone.includes(member)) ?? [];
+  const forgotten = [...(earlier?.forgotten ?? []), ...gone.filter(({ isInitial }) => isInitial)];
+  const unknown = forget.find((name) => ![...gone, ...forgotten].some((member) => member.name === name));
+  if (unknown !== undefined) throw usageError(`There is no machine ${unknown} to forget.`);
   for (const member of request.members)
     if (isNew(member, members)) members.push({ ...member, isInitial: earlier === undefined });
   if (members.length === 0) throw usageError("Name each machine with --member NAME=ADDRESS.");
+  if (members.length === 1 && !members[0]!.isInitial)
+    throw usageError(
+      `${members[0]!.name} would have no other machine to join. Add one with --member in the same run.`,
+    );
   const { witness = earlier?.witness, backupTarget = earlier?.backupTarget } = request;
   checkStores(witness, backupTarget);
   const formerWitnesses = [...new Set([...(earlier?.formerWitnesses ?? []), earlier?.witness])].filter(
     (former): former is string => former !== undefined && former !== witness,
   );
-  return { cluster, members, witness, formerWitnesses, backupTarget };
+  return { cluster, members, forgotten, witness, formerWitnesses, backupTarget };
 }
 
 /** Returns the directory of a witness or a backup target, unless that is a bucket. @throws {CommandError} It is no valid URL of a file. */
@@ -79,7 +69,7 @@ function isNew({ name, hosts }: PlanRequest["members"][number], members: readonl
   if (known?.hosts.join() === hosts.join()) return false;
   if (known !== undefined)
     throw usageError(
-      `${name} is at ${known.hosts.join()} already. Add the new machine under another name. If the cluster has never run, delete the directory and begin again.`,
+      `${name} is at ${known.hosts.join()} already. If that machine is gone, give --forget ${name} too. If the cluster has never run, delete the directory and begin again.`,
     );
   if (!MEMBER_NAME.test(name))
     throw usageError(`The name ${name} must begin with a letter or digit, and have only those, _ . and -.`);

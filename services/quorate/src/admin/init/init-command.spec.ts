@@ -57,7 +57,9 @@ describe("quorate init", () => {
     const after = files();
     const changed = Object.keys(before).filter((name) => before[name] !== after[name]);
     expect(
-      changed.filter((name) => !/(?:applications\.txt|issued|permissions\.conf)$/.test(name)).sort(),
+      changed
+        .filter((name) => !/(?:applications\.txt|issued|permissions\.conf|restore\.env)$/.test(name))
+        .sort(),
     ).toEqual(["admin/cluster.json", "admin/env.sh"]);
     expect(setting("m4/member.env", "ETCD_JOIN")).toBe(
       "https://10.0.0.1:2380,https://10.0.0.2:2380,https://[fd00::3]:2380",
@@ -68,6 +70,47 @@ describe("quorate init", () => {
     expect(after["machines/m1/credentials/client-billing.nkey"]).toBe(
       after["applications/billing/nats.nkey"],
     );
+  });
+
+  it("forgets a machine, but bootstraps with no fewer members than before", () => {
+    init({ member: THREE });
+    const initialMembers = () => setting("m1/member.env", "ETCD_INITIAL_CLUSTER").split(",").sort();
+    const initial = initialMembers();
+    for (const _run of ["first", "repeated"]) init({ forget: "m2", member: ["m4=10.0.0.4"] });
+    expect(Object.keys(files()).filter((name) => name.includes("/m2/"))).toEqual([]);
+    expect(files()["admin/env.sh"]).not.toContain("10.0.0.2");
+    expect(initialMembers()).toEqual(initial);
+    expect(setting("m1/restore.env", "MEMBERS").match(/m\d/g)).toEqual(["m1", "m3", "m4"]);
+    expect(() => init({ forget: "m9" })).toThrow("no machine m9");
+  });
+
+  it("keeps the files of a machine that has taken a forgotten one's name, if the call is repeated", () => {
+    init({ member: THREE });
+    const flags = { forget: "m2", member: ["m2=10.0.0.9"] };
+    init(flags);
+    const before = files();
+    init(flags);
+    expect([files(), warnings]).toEqual([before, [expect.stringContaining("backups stay")]]);
+    expect(setting("m2/member.env", "ETCD_JOIN")).not.toContain("10.0.0.9");
+  });
+
+  it.each([
+    [{ backupTarget: "/home/ann/backups" }, /hide \/home/],
+    [{ backupTarget: "file:///mnt/../var/tmp/b" }, /\/var\/tmp of its own/],
+    [{ witness: "file:///root/witness" }, /hide \/root/],
+    [{ backupTarget: "/homes/backups" }, undefined],
+  ])("warns if its units can't keep %j", (flags, line) => {
+    init({ member: THREE, ...flags });
+    expect(warnings.filter((text) => text.includes("Choose a directory"))).toEqual(
+      line ? [expect.stringMatching(line)] : [],
+    );
+  });
+
+  it("names an application whose NATS secret it has made anew", () => {
+    init({ member: THREE, backupTarget: "/mnt/backups" });
+    rmSync(join(out, "admin/broker/credentials/client-app.nkey"));
+    init();
+    expect(warnings).toEqual([expect.stringContaining("app has a new NATS secret")]);
   });
 
   it("gives a revoked application no new certificate", () => {

@@ -1,18 +1,20 @@
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, normalize } from "node:path";
 import { messageOf } from "@quorate/base";
 import { Command } from "commander";
+import { ADMINISTRATOR, type ClusterPlan } from "../../installation/admin-files";
+import { LOCAL_BACKUPS } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
 import { repeatedList } from "../../terminal/repeated-list";
 import { plannedLogins } from "../broker/broker-config-command";
 import { plannedOwners } from "../certs/certs-command";
-import { ADMINISTRATOR, ClusterDirectory } from "./cluster-directory";
-import { CLUSTER_DEFAULT, extendPlan, type ClusterPlan } from "./cluster-plan";
-import { LOCAL_BACKUPS } from "./machine-files";
+import { ClusterDirectory } from "./cluster-directory";
+import { CLUSTER_DEFAULT, directoryOf, extendPlan } from "./cluster-plan";
 
 export interface InitFlags {
   readonly member: readonly string[];
+  readonly forget?: string;
   readonly out: string;
   readonly cluster?: string;
   readonly clients?: string;
@@ -28,13 +30,18 @@ const S3_KEYS = [/^\s*aws_access_key_id[ \t]*=[ \t]*\S/m, /^\s*aws_secret_access
 export function initCommand(): Command {
   return new Command("init")
     .description(
-      "write the certificates, secrets and settings of a production cluster, with mTLS, compaction, healing and backups. Run it again to add a machine or an application",
+      "write the certificates, secrets and settings of a production cluster, with mTLS, compaction, healing and backups. Run it again to add or forget a machine, or to add an application",
     )
     .option(
       "--member <name=hosts>",
       "a machine: NAME=ADDRESS, optionally followed by ,OTHER-ADDRESS for its certificate; repeat it for each machine",
       (given: string, others: readonly string[]) => [...others, given],
       [],
+    )
+    .option(
+      "--forget <names>",
+      "machines that are gone for good: NAME,NAME. Their files are deleted",
+      repeatedList,
     )
     .option(
       "--witness <address>",
@@ -70,12 +77,25 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void): st
   const members = owners.flatMap((owner) =>
     owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
   );
-  const plan = extendPlan(earlier, { ...flags, members });
-  directory.write(
-    plan,
-    applications,
-    flags.s3Credentials === undefined ? undefined : readCredentials(flags.s3Credentials),
-  );
+  // In a repeated call, the machine that has taken a forgotten one's name is known already, and must stay.
+  const isKept = (name: string): boolean =>
+    members.some(
+      (one) =>
+        one.name === name &&
+        earlier?.members.some((known) => known.name === name && known.hosts.join() === one.hosts.join()),
+    );
+  const forget = (flags.forget?.split(",") ?? []).filter((name) => !isKept(name));
+  const plan = extendPlan(earlier, { ...flags, members, forget });
+  const s3Credentials = flags.s3Credentials === undefined ? undefined : readCredentials(flags.s3Credentials);
+  const gone = forget.filter((name) => earlier?.members.some((member) => member.name === name));
+  for (const name of directory.write(plan, { applications, forget: gone, s3Credentials }))
+    warn(
+      `${name} has a new NATS secret. Give it ${join(flags.out, "applications", name)} first: install.sh ends the access of the old one.`,
+    );
+  for (const name of gone)
+    warn(
+      `if the cluster still lists ${name}, remove it with quorate member remove. Its certificates stay valid, so wipe its disk, or replace the CAs with quorate certs renew-ca.`,
+    );
   for (const line of warningsOf(plan, earlier, directory.hasS3Credentials)) warn(line);
 
   const pathOf = (...parts: string[]): string => shellWord(join(flags.out, ...parts));
@@ -125,6 +145,7 @@ function warningsOf(
     count === 1 &&
       "one member tolerates no failure. If you meant to add it to a cluster, delete these files, and give that cluster's --out.",
     count > 1 &&
+      plan.forgotten.length === 0 &&
       members[1]?.isInitial === false &&
       `once the others have joined, list all members in ETCD_INITIAL_CLUSTER in the own settings of ${members[0]?.name}. Otherwise it may begin an empty cluster after losing its disk.`,
     count % 2 === 0 &&
@@ -132,6 +153,7 @@ function warningsOf(
       `${count} members tolerate no more failures than ${count - 1}. Add a --member, or give --witness.`,
     backupTarget === undefined &&
       `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
+    ...[witness, backupTarget].map((address) => hiddenText(directoryOf(address))),
     usesS3 &&
       !hasS3Credentials &&
       "the machines have no credentials for S3. Give --s3-credentials, or set them up on each machine.",
@@ -139,4 +161,16 @@ function warningsOf(
       earlier.witness !== witness &&
       "a cluster that has run keeps its witness. Install the new files, restart the members one at a time, and then run quorate witness set.",
   ].filter((line) => typeof line === "string");
+}
+
+/** The units run with `ProtectHome` and `PrivateTmp`. */
+function hiddenText(directory: string | undefined): string | false {
+  const [, home, temporary] =
+    /^(?:(\/home|\/root|\/run\/user)|(\/tmp|\/var\/tmp))(?:\/|$)/.exec(normalize(directory ?? "")) ?? [];
+  if (home !== undefined)
+    return `the units can't see ${directory}, because they hide ${home}. Choose a directory elsewhere, such as below /mnt or /srv.`;
+  return (
+    temporary !== undefined &&
+    `each unit has a ${temporary} of its own, which is emptied when it stops. All in ${directory} would be lost then. Choose a directory elsewhere, such as below /mnt or /srv.`
+  );
 }

@@ -1,27 +1,20 @@
 import { isIPv6 } from "node:net";
+import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
+import {
+  DATA_DIRECTORY,
+  dropInOf,
+  LOCAL_BACKUPS,
+  MEMBER_UNITS,
+  PORTS,
+  RESTORE_SETTINGS,
+  SECRETS,
+  urlOf,
+} from "../../installation/layout";
 import { shellWord } from "../../terminal/command-name";
 import { MEMBER_FILES } from "../certs/certs-command";
-import { directoryOf, type ClusterPlan, type PlannedMember } from "./cluster-plan";
-
-/** The names of the secrets in the directory of a machine. */
-export const SECRETS = {
-  tls: "tls",
-  applications: "credentials",
-  backupKey: "backup.key",
-  s3: "s3-credentials",
-} as const;
-
-/** The units in infra/systemd have these paths. */
-export const LOCAL_BACKUPS = "/var/lib/quorate-backups";
-const DATA_DIRECTORY = "/var/lib/quorate/member";
-
-export const PORTS = { clients: 2379, peers: 2380, metrics: 2381, nats: 4222 } as const;
+import { directoryOf } from "./cluster-plan";
 
 type Settings = Readonly<Record<string, string | undefined>>;
-
-export function urlOf(scheme: "https" | "tls", [host = ""]: readonly string[], port: number): string {
-  return `${scheme}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
-}
 
 /** Returns the text of each file of a machine that is no secret, by its name. */
 export function machineFiles(
@@ -43,6 +36,7 @@ export function machineFiles(
     ),
     "backup-agent.env": settingsText({ ...agentSettings(plan, home), ...s3 }, ownOfAgent),
     "backup-agent.conf": dropIn(`${home}/backup-agent.env`, ownOfAgent, directoriesOf(plan.backupTarget)),
+    [RESTORE_SETTINGS]: `# The members that quorate restore gives to the cluster.\nMEMBERS="${peerList(plan.members)}"\n`,
     "install.sh": installScript(member.name, home, directoriesOf(plan.witness, plan.backupTarget)),
   };
 }
@@ -51,11 +45,18 @@ function directoriesOf(...addresses: (string | undefined)[]): string[] {
   return addresses.flatMap((address) => directoryOf(address) ?? []);
 }
 
+function peerUrlOf({ hosts }: PlannedMember): string {
+  return urlOf("https", hosts, PORTS.peers);
+}
+
+function peerList(members: readonly PlannedMember[]): string {
+  return members.map((one) => `${one.name}=${peerUrlOf(one)}`).join();
+}
+
 function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string): Settings {
   // The address may be a DNS name, or belong to a NAT gateway.
   const everywhere = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
-  const peerUrlOf = ({ hosts }: PlannedMember): string => urlOf("https", hosts, PORTS.peers);
-  const initial = plan.members.filter(({ isInitial }) => isInitial);
+  const initial = [...plan.members, ...plan.forgotten].filter(({ isInitial }) => isInitial);
   const others = plan.members.filter(({ name }) => name !== member.name);
   const tlsFiles = MEMBER_FILES.map(([flag, file]): [string, string] => [
     `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
@@ -65,7 +66,7 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string):
     ETCD_NAME: member.name,
     ETCD_INITIAL_CLUSTER_TOKEN: plan.cluster,
     ...(member.isInitial
-      ? { ETCD_INITIAL_CLUSTER: initial.map((one) => `${one.name}=${peerUrlOf(one)}`).join() }
+      ? { ETCD_INITIAL_CLUSTER: peerList(initial) }
       : { ETCD_JOIN: others.map(peerUrlOf).join() }),
     ETCD_LISTEN_CLIENT_URLS: urlOf("https", everywhere, PORTS.clients),
     ETCD_ADVERTISE_CLIENT_URLS: urlOf("https", member.hosts, PORTS.clients),
@@ -120,7 +121,7 @@ cd "$(dirname "$0")"
 # "systemctl cat" fails if a drop-in was removed since the last reload.
 systemctl daemon-reload
 unit=
-for candidate in quorate-member quorate; do
+for candidate in ${MEMBER_UNITS.join(" ")}; do
   if systemctl cat "$candidate.service" >/dev/null 2>&1; then unit=$candidate; fi
 done
 [ -n "$unit" ] || { echo "Install Quorate and its systemd units first." >&2; exit 1; }
@@ -128,7 +129,7 @@ if grep -qs '^ETCD_NAME=' ${home}/member.env && ! grep -qxF 'ETCD_NAME="${name}"
   echo "This machine has the files of another member in ${home}. If that was a mistake, delete them first." >&2
   exit 1
 fi
-drop_in=/etc/systemd/system/$unit.service.d/10-quorate-init.conf
+drop_in=${dropInOf("$unit")}
 # Each cluster has a key of its own, and the installed one may be its last copy.
 if { [ -e "$drop_in" ] || [ -e ${home}/${SECRETS.backupKey} ]; } && ! cmp -s ${SECRETS.backupKey} ${home}/${SECRETS.backupKey}; then
   echo "This machine belongs to a cluster with other secrets. Use the directory that quorate init wrote for that cluster." >&2
@@ -147,7 +148,7 @@ for directory in . ${SECRETS.tls} ${SECRETS.applications}; do
   done
 done
 install -D -m 644 member.conf "$drop_in"
-install -D -m 644 backup-agent.conf /etc/systemd/system/backup-agent@${name}.service.d/10-quorate-init.conf
+install -D -m 644 backup-agent.conf ${dropInOf(`backup-agent@${name}`)}
 systemctl daemon-reload
 
 # The units can't create these, because the rest of the file system is read-only for them.
@@ -159,5 +160,6 @@ if grep -s '^[A-Z].*=' /etc/default/quorate /etc/quorate/member.env -l; then
   echo "The settings in the file above override the generated ones."
 fi
 echo "Installed in ${home}. To start: systemctl enable --now $unit backup-agent@${name}"
+[ -e ${DATA_DIRECTORY} ] || echo "If all disks of an earlier cluster are lost, run quorate restore before that."
 `;
 }

@@ -3,7 +3,8 @@ import { prefix, type DeadJob, type Queue, type QuorateClient } from "@quorate/c
 import { shortened } from "@quorate/inspection";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { timeoutOf, withClient } from "../../connection/connection";
+import { timeoutOf } from "../../connection/cluster-resolver";
+import { withClient } from "../../connection/connection";
 import {
   wantsJson,
   jsonLine,

@@ -1,15 +1,23 @@
-import { historyOfCluster, linksOf, readEnd, type History, type Manifest } from "@quorate/backup";
-import { targetAddressOf } from "@quorate/backup-agent";
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import {
+  historyOfCluster,
+  linksOf,
+  listedIdOf,
+  NoSuchBackupError,
+  readEnd,
+  type History,
+  type Manifest,
+} from "@quorate/backup";
 import { messageOf, parseHexId } from "@quorate/base";
 import { BACKUP, type ClusterIdentity } from "@quorate/lifecycle";
-import { memberLogin } from "@quorate/member";
-import { ownDirectoryIn, readMember, readMemberRecord } from "@quorate/member-folder";
+import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
-import { BrokerConnection } from "../backup/broker-connection";
 import { membershipIn, termIn } from "../restore/former-members";
 import type { BackupChoice } from "../restore/restore-flags";
-import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
+import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
+import { knownTargets, type KnownTarget } from "./known-backups";
 import { named, type SurveyAnswer } from "./survey-answer";
 
 export type BackupFlags = Partial<
@@ -20,44 +28,99 @@ export interface FoundBackup extends SurveyAnswer {
   readonly point?: OpenRestorePoint;
 }
 
-/**
- * Returns the newest backup. That may be of a copy of the cluster which uses the same store, so the newest one of the folders' own cluster
- * is returned, too. A store that was given must be readable. One that an agent names may be on another machine.
- */
+/** Returns the backups in the store that the flags name, or else in all that are known. A store that was given must be readable. */
 export async function findBackups(
   folders: readonly string[],
   flags: BackupFlags,
   stack: AsyncDisposableStack,
 ): Promise<FoundBackup[]> {
-  const from = flags.from ?? (await agentTarget(folders));
-  if (from === undefined)
-    return [{ gap: { name: BACKUP, why: "no agent answers; give the store with --from" } }];
-  try {
-    const folder = folders.find((one) => readMember(ownDirectoryIn(one)) !== undefined);
-    const stored = folder === undefined ? undefined : readMember(ownDirectoryIn(folder));
-    const cluster = stored && { clusterId: stored.clusterId, mark: readMemberRecord(folder!).lineage?.mark };
-    const { clusterOf = stored?.cluster, history, backup, encryptionKeyFile } = flags;
-    const choice = {
-      from,
-      ...(clusterOf && { clusterOf }),
-      ...(history && { history }),
-      ...(backup && { backup }),
-      ...(encryptionKeyFile && { encryptionKeyFile }),
+  const { targets, gaps } = await knownTargets(folders);
+  const { from } = flags;
+  if (from !== undefined) {
+    const known = targets.find(({ target }) => target === from || target === resolve(from));
+    const keyFile = known?.encryptionKeyFile;
+    const access = {
+      ...known,
+      target: from,
+      encryptionKeyFile: keyFile && existsSync(keyFile) ? keyFile : undefined,
     };
-    const newest = await openBackup(BACKUP, choice, stack, cluster);
-    const ownHistory = cluster && historyOfCluster(newest.point.histories, cluster);
-    if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest];
-    const own = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
-    if (own === undefined) return [newest];
-    const name = `older-${BACKUP}`;
-    const older = await openBackup(name, { ...choice, backup: own.id }, stack).catch((error: unknown) => ({
-      gap: { name, why: messageOf(error) },
-    }));
-    return [newest, older];
-  } catch (error) {
-    if (flags.from !== undefined) throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
-    return [{ gap: { name: BACKUP, why: `${from}: ${messageOf(error)}` } }];
+    return await backupsIn(access, folders, flags, stack).catch((error: unknown) => {
+      throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
+    });
   }
+  const found: FoundBackup[] = gaps.map((gap) => ({ gap }));
+  for (const known of targets) {
+    const answers = await backupsIn(known, folders, flags, stack).catch((error: unknown) => [
+      unread(known, error),
+    ]);
+    found.push(...answers, ...lacking(known, answers[0]!));
+  }
+  return found.length > 0
+    ? found
+    : [{ gap: { name: BACKUP, why: "no backups are known; give the store with --from" } }];
+}
+
+function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup {
+  const why = `${target}: ${messageOf(error).replace(/\.$/, "")}`;
+  const isEmpty = error instanceof NoSuchBackupError && !(error instanceof NoReadableBackupError);
+  if (isEmpty && revision === undefined) return { gap: { name: BACKUP, why } };
+  const reach = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
+  const need =
+    `The backups in ${target}${reach} can't be read, and may have more. ` +
+    "Give their key with --encryption-key-file, or a place where they can be read with --from.";
+  return { gap: { name: BACKUP, why, need } };
+}
+
+/** Each machine may have a directory of that path, and only the agent's has the newest backups. */
+function lacking({ target, revision = 0, agent }: KnownTarget, { point }: FoundBackup): FoundBackup[] {
+  if (point === undefined || point.highestRevision >= revision) return [];
+  const why = `the agent ${agent} has backed up revision ${revision}, but ${target} ends at ${point.highestRevision} here`;
+  const need = `The newest backups are missing. Copy them from the machine of ${agent}, and give that directory with --from.`;
+  return [{ gap: { name: `newer-${BACKUP}`, why, need } }];
+}
+
+/**
+ * Returns the newest backup. That may be of a copy of the cluster which uses the same store, so the newest one of the folders' own cluster
+ * is returned, too.
+ */
+async function backupsIn(
+  known: KnownTarget,
+  folders: readonly string[],
+  flags: BackupFlags,
+  stack: AsyncDisposableStack,
+): Promise<FoundBackup[]> {
+  const stored = folders.map(clusterIn).find((one) => one !== undefined);
+  const {
+    clusterOf = stored?.name ?? known.cluster,
+    history,
+    backup,
+    encryptionKeyFile = known.encryptionKeyFile,
+  } = flags;
+  const choice = {
+    ...{ from: known.target, s3Files: known.s3Files },
+    ...(clusterOf && { clusterOf }),
+    ...(history && { history }),
+    ...(backup && { backup }),
+    ...(encryptionKeyFile && { encryptionKeyFile }),
+  };
+  const newest = await openBackup(BACKUP, choice, stack, stored);
+  const ownHistory = stored && historyOfCluster(newest.point.histories, stored);
+  if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest];
+  const own = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
+  if (own === undefined) return [newest];
+  const name = `older-${BACKUP}`;
+  const older = await openBackup(name, { ...choice, backup: own.id }, stack).catch((error: unknown) => ({
+    gap: { name, why: messageOf(error) },
+  }));
+  return [newest, older];
+}
+
+/** The record of a separate raft-node may lack its cluster's name. */
+function clusterIn(folder: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
+  const place = dataPlaceAt(folder);
+  const { identity, lineage } = place.read();
+  const clusterId = identity?.clusterId ?? anchorOf(place.nodeDir)?.clusterId;
+  return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
 /** Among clusters that ran at the same time, only the folders' own one or its successor is meant. */
@@ -89,7 +152,7 @@ async function openBackup(
   );
   const copy = {
     name,
-    where: `${point.point.id} in ${choice.from}`,
+    where: `${listedIdOf(point.point)} in ${choice.from}`,
     lineage: manifest.lineage ?? { clusterId: manifest.clusterId, ancestors: [] },
     revision,
     last: { term, index },
@@ -97,13 +160,4 @@ async function openBackup(
     madeAt,
   };
   return { copy, members: members ?? [], point };
-}
-
-async function agentTarget(folders: readonly string[]): Promise<string | undefined> {
-  for (const login of folders.flatMap((folder) => memberLogin(folder, "admin", "inner") ?? [])) {
-    await using agents = await BrokerConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
-    const status = await agents?.status().catch(() => undefined);
-    if (status !== undefined) return targetAddressOf(status);
-  }
-  return undefined;
 }

@@ -48,7 +48,7 @@ export async function finishRecovery(
     if (outcome === "running") removeOrder(folder);
     else removeSuccessionOrder(nodeDir);
     throw new CommandError(
-      `The member in ${folder} hangs, or is of an earlier build. Nothing was changed. Stop it, and run the command again.`,
+      `The member in ${folder} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
     );
   }
   const { clusterId, at } = expected;

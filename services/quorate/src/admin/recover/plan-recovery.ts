@@ -26,7 +26,7 @@ export interface Choice {
   readonly found: Survey;
   /** `--name`, `--bump-revision`, and the name of the cluster that was backed up. */
   readonly name: string | undefined;
-  readonly bump: number;
+  readonly bump: number | undefined;
   readonly cluster: string | undefined;
   /** The other side of a split brain, whose writes the operator gives up. */
   readonly rival: Ancestor | undefined;
@@ -68,8 +68,9 @@ export function revisionOf({ found: { copies, members }, bump, rival }: Choice, 
   ]);
   const newest = maxOf([rival?.nextRevision ?? 0, ...known]);
   // Another cluster may have gone on since these copies were made, and clients may know its revisions.
-  const mayHaveGoneOn = rival !== undefined || members.some(isStandby);
-  return Math.max(newest + Math.max(1, bump), mayHaveGoneOn ? revisionAfterFailover(newest, now) : 0);
+  const byClock = revisionAfterFailover(newest, now);
+  if (bump === undefined) return byClock;
+  return Math.max(newest + bump, rival !== undefined || members.some(isStandby) ? byClock : 0);
 }
 
 /** Returns the order for a recovery in place. @param at The time of the operator's confirmation. */

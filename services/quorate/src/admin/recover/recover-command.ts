@@ -1,6 +1,7 @@
-import { existsSync, mkdirSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { hexId, parseHexId, pause, printable } from "@quorate/base";
+import { useS3Files, type S3Files } from "@quorate/backup";
+import { hasErrorCode, hexId, maxOf, parseHexId, pause, printable } from "@quorate/base";
 import {
   AFTERMATH,
   BACKUP,
@@ -24,6 +25,7 @@ import {
 import { becomeOwnerOf, defaultFolders, stage, stageFrom, writeOrder } from "@quorate/member";
 import { anchorOf, dataPlaceAt, writeSuccessionOrder, type DataPlace } from "@quorate/member-folder";
 import { isStandby } from "@quorate/quorum";
+import { readSources, writeExpectedVoters } from "@quorate/raft-node";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -33,8 +35,10 @@ import { countOf } from "../restore/restore-flags";
 import { timeText } from "../restore/point-notes";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import type { OpenRestorePoint } from "../restore/restore-point";
+import { RowProgress } from "../restore/row-progress";
 import { confirm } from "../../terminal/confirm";
 import { findBackups, type BackupFlags } from "./find-backups";
+import { expectVoters, formerVoters } from "./former-voters";
 import { finishRecovery, hasUnfinished, unchanged, type Expected } from "./finish-recovery";
 import {
   isInPlace,
@@ -61,7 +65,8 @@ interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
   readonly dataDir?: readonly string[];
   readonly name?: string;
   readonly use?: string;
-  readonly bumpRevision: string;
+  readonly bumpRevision?: string;
+  readonly voters?: string;
   readonly keep?: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -93,20 +98,30 @@ export function recoverCommand(): Command {
       "data directory of a running or stopped member or raft-node; may be repeated (ETCD_DATA_DIR, *.quorate, /var/lib/quorate/member)",
       (dir: string, others: readonly string[] | undefined) => [...(others ?? []), dir],
     )
-    .option("--from <url>", "store of the backups (that of the running backup agent)")
+    .option("--from <url>", "store of the backups (the one that the member remembers)")
     .option("--cluster-of <name>", "name of the cluster that was backed up (the members' cluster name)")
     .option("--history <id>", HISTORY_HELP)
     .option("--backup <id>", "look at this backup (the newest)")
-    .option("--encryption-key-file <file>", "file with the key of the backups")
+    .option(
+      "--encryption-key-file <file>",
+      "file with the key of the backups (the one that the member remembers)",
+    )
     .option(
       "--name <name>",
       "the member that gets the backup, if its data directory is empty (env ETCD_NAME)",
     )
     .option(
       "--use <name>",
-      `take the copy of this member, or "${BACKUP}", even if it is not the most up-to-date`,
+      `take the copy of this member, or "${BACKUP}", even if it is not the most up-to-date, or another one can't be read`,
     )
-    .option("--bump-revision <count>", "raise the revision by this number", "1000000000")
+    .option(
+      "--bump-revision <count>",
+      "raise the revision by this number (by the clock, and by a billion at least)",
+    )
+    .option(
+      "--voters <count>",
+      "recover nothing, but let a recovered cluster count as whole with this many voters",
+    )
     .option(
       "--keep",
       "keep this side of a split brain, or cancel a failover, and give up the other side's writes",
@@ -131,9 +146,13 @@ export function recoverCommand(): Command {
 
 async function recover(flags: RecoverFlags): Promise<void> {
   const { dataDir, keep = false, ...connection } = flags;
-  const bump = countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX);
+  const { bumpRevision, voters, use } = flags;
+  const bump =
+    bumpRevision === undefined ? undefined : countOf("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
   const folders = foldersOf(dataDir);
   const places = folders.map(dataPlaceAt);
+  if (voters !== undefined)
+    return say(await expectVoters(places, countOf("--voters", voters), flags.dryRun === true));
   const begun = places.find(hasUnfinished);
   if (begun !== undefined) {
     say(`A recovery in ${begun.folder} was confirmed, and has not finished.`);
@@ -169,6 +188,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
     );
   const revision = revisionOf(choice, Date.now());
   const mayBeCopy = isCautious(place.read());
+  using _files = await useS3Files(witnessFilesOf(place));
   const reading = await watchWitness(found, mayBeCopy);
   const witness = witnessLines(chosen, found, reading);
   const stops = harmlessStops(reading, chosen, found.members);
@@ -181,6 +201,11 @@ async function recover(flags: RecoverFlags): Promise<void> {
     say(
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
         remedyText({ kind: "separate-copy" }),
+    );
+  if (!isComplete(reading) && use === undefined && !keep && !mayBeCopy)
+    throw unlessNamed(
+      "The witness can't be read, so another voter may have more, or still serve. Repair the access to it, or stop the other voters.",
+      chosen,
     );
   if (flags.dryRun === true) return say(DRY_RUN);
   if (flags.yes !== true) {
@@ -203,7 +228,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   await becomeOwnerOf(place.folder);
   const wasRunning = holderOf(place.folder) !== undefined;
   const { expected, aside } = isInPlace(choice)
-    ? { expected: orderInPlace(place, successionFor(choice, revision, Date.now())), aside: undefined }
+    ? { expected: orderSuccession(choice, revision), aside: undefined }
     : await orderRestore(choice, revision, backup, wasRunning);
   // This comes before the wait, which an operator may interrupt. The next call finds only the order.
   say(...(await deleteWitnessObjects(found, mayBeCopy)));
@@ -249,7 +274,7 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
     `It goes on at revision ${revision}. ${AFTERMATH}`,
     `The other members ${staysInPlace ? "join it, and set their data aside if it lacks any of their writes" : "set their data aside and join it"}. ` +
       `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
-    rival !== undefined && rivalLossText(rival, "since the two parted"),
+    rival !== undefined && rivalLossText(rival, revisionsOfRival(rival, chosen.lineage, found.copies)),
     ...lossLines(chosen, found, rival !== undefined),
     hasStandbys &&
       !staysInPlace &&
@@ -257,15 +282,34 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
     staysInPlace &&
       (found.canFollow === true
         ? "Afterwards no member can go back to an earlier release."
-        : "Warning: some members have last run an earlier build. Upgrade them before they join."),
+        : "Warning: not every member has reported a build that can follow this recovery. Upgrade those of 0.2.0 or earlier before they join."),
   ].filter((line) => line !== false);
 }
 
-export function rivalLossText({ clusterId }: Ancestor, since: string): string {
+export function rivalLossText({ clusterId }: Ancestor, revisions: string): string {
   return (
-    `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${since}, and any that it takes within the next ` +
+    `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${revisions}, and any that it takes within the next ` +
     `${KEEP_GRACE_MS / 1000} s. Its members set them aside, and join this side.`
   );
+}
+
+/** Names the revisions that only the other side has: those after the fork if it is the older cluster, and else all since its recovery. */
+export function revisionsOfRival(rival: Ancestor, own: Lineage, copies: readonly FoundData[] = []): string {
+  const isRival = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean => clusterId === rival.clusterId;
+  const ofRival = copies.filter(({ lineage }) => isRival(lineage));
+  const after =
+    own.ancestors.find(isRival)?.fork?.revision ??
+    rival.nextRevision ??
+    ofRival[0]?.lineage.ancestors[0]?.nextRevision;
+  const last =
+    ofRival.length === 0 ? "" : `, up to revision ${maxOf(ofRival.map(({ revision }) => revision))} at least`;
+  return `${after === undefined ? "since the two parted" : `after revision ${after}`}${last}`;
+}
+
+function orderSuccession(choice: Choice, revision: number): Expected {
+  const succession = successionFor(choice, revision, Date.now());
+  writeExpectedVoters(choice.place.folder, succession.lineage.clusterId, formerVoters(choice));
+  return orderInPlace(choice.place, succession);
 }
 
 function orderInPlace({ nodeDir }: DataPlace, succession: Succession): Expected {
@@ -288,8 +332,11 @@ async function orderRestore(
   const order = restoreOrderFor(choice, revision);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
-  if (chosen.folder === undefined) await stage(folder, order, backup!.state, source).catch(unchanged);
-  else if (chosen.setAside === undefined) writeOrder(folder, order);
+  writeExpectedVoters(folder, parseHexId(order.clusterId), formerVoters(choice));
+  if (chosen.folder === undefined) {
+    using rows = new RowProgress(backup!.point);
+    await stage(folder, order, { ...backup!.state, progress: rows.progress }, source).catch(unchanged);
+  } else if (chosen.setAside === undefined) writeOrder(folder, order);
   else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
   return { expected: { clusterId: parseHexId(order.clusterId), at: 0 }, aside: join(folder, order.aside) };
 }
@@ -303,7 +350,7 @@ async function keepServingSide(
   const { fork, replacedAt } = lineage.ancestors.find(({ clusterId }) => clusterId === rival.clusterId) ?? {};
   say(
     `This side stays the cluster, with its revisions and leases. The member in ${place.folder} starts again.`,
-    rivalLossText(rival, fork === undefined ? "since the two parted" : `after revision ${fork.revision}`),
+    rivalLossText(rival, revisionsOfRival(rival, lineage)),
     ...(replacedAt === undefined ? [] : [`Those until ${timeText(replacedAt)} were given up already.`]),
     ...(fork === undefined
       ? [
@@ -351,10 +398,31 @@ export function rivalAmong({ copies }: Survey, chosen: FoundData): Ancestor | un
 function foldersOf(given: readonly string[] | undefined): string[] {
   const variable = process.env["ETCD_DATA_DIR"];
   const folders = given ?? (variable ? [variable] : defaultFolders().filter((folder) => existsSync(folder)));
+  for (const folder of folders) expectReadable(folder);
   if (folders.length > 0) return [...new Set(folders.map((folder) => resolve(folder)))];
   throw usageError(
-    "No member has its data here. Run this on the machine of a member, and give its --data-dir.",
+    "No member has its data here. Run this as root on the machine of a member, and give its --data-dir. If all disks are lost, use `quorate restore`.",
   );
+}
+
+/** To this user, a directory that is closed would look empty. */
+function expectReadable(folder: string): void {
+  try {
+    accessSync(folder, constants.R_OK | constants.X_OK);
+  } catch (error) {
+    if (!hasErrorCode(error, ["EACCES", "EPERM"])) return;
+    throw new CommandError(
+      `${folder} can't be read, so nothing was changed. Run the command as root, or as its owner.`,
+    );
+  }
+}
+
+function witnessFilesOf({ nodeDir }: DataPlace): S3Files | undefined {
+  try {
+    return readSources(nodeDir).witnessFiles;
+  } catch {
+    return undefined; // the search for backups has reported it
+  }
 }
 
 /** @param isHeld This side of a split brain has stopped serving, however many of its members run. */
@@ -410,7 +478,16 @@ export function choose(
     throw new CommandError(
       `The copy of ${chosen.name} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`,
     );
+  const needs = gaps.flatMap(({ need }) => need ?? []);
+  if (needs.length > 0 && use === undefined && keep !== true) throw unlessNamed(needs.join(" "), chosen);
   return chosen;
+}
+
+/** What can't be read may have more than the chosen copy. So only the operator may choose that one. */
+function unlessNamed(need: string, { name }: FoundData): CommandError {
+  return new CommandError(
+    `Nothing was changed. ${need} To go on with what was found, give --use ${shellWord(name)}.`,
+  );
 }
 
 function say(...lines: readonly string[]): void {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
+import { EMPTY_BYTES, hasErrorCode, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
 import {
   ageText,
   fullestFirst,
@@ -17,8 +17,9 @@ import {
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
 import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
-import { askForSurvey } from "@quorate/raft-node";
+import { askForSurvey, RECOVERY_SINCE } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
+import { StorageFormatError } from "@quorate/storage";
 import { answerTo } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -188,8 +189,10 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
         },
       ];
     const { copy, ...answer } = answerOfStatus(own, record, folder);
+    // A member that is too busy to answer in its directory is no earlier build.
+    const canFollow = told?.canFollow ?? own.clusterVersion >= RECOVERY_SINCE;
     return [
-      { ...answer, copy: { ...copy, writtenAt: told?.writtenAt }, canFollow: told?.canFollow },
+      { ...answer, copy: { ...copy, writtenAt: told?.writtenAt }, canFollow },
       ...rest.map((status) => answerOfStatus(status, record, undefined)),
     ];
   }
@@ -201,7 +204,20 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
     };
     return [own, ...(memberLogin(folder) === undefined ? await askSharedBrokers(own, record, flags) : [])];
   } catch (error) {
-    return [{ gap: { name, memberId, why: `${folder} can't be used: ${messageOf(error)}` } }];
+    // Corrupt data are known to be of no use. These may be whole.
+    const isClosed =
+      error instanceof StorageFormatError || hasErrorCode(error, ["EACCES", "EPERM", "ENOSPC", "EROFS"]);
+    const need = `The data in ${folder} may have more. Run the command as root, with the member's build and with room on that disk.`;
+    return [
+      {
+        gap: {
+          name,
+          memberId,
+          why: `${folder} can't be used: ${messageOf(error)}`,
+          ...(isClosed && { need }),
+        },
+      },
+    ];
   }
 }
 

@@ -3,24 +3,11 @@ import { shellWord, commandName, flagOf } from "../../terminal/command-name";
 import type { Layout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
-/**
- * Returns the commands that restore the other members of a cluster of `quorate member`. They name the backup, because a newer one may come
- * in the meantime.
- */
-export function commandsForOthers(
-  flags: RestoreFlags,
-  { members }: Pick<Layout, "members">,
-  backup: string,
-): string[] {
+/** Returns the commands that restore the other members of a cluster of `quorate member`. */
+export function commandsForOthers(flags: RestoreFlags, { members }: Pick<Layout, "members">): string[] {
   const { name, layout, dataDir, initialAdvertisePeerUrls: _own, ...others } = flags;
   if (layout !== "member") return [];
-  const isNamed = flags.toRevision !== undefined || flags.toTime !== undefined;
-  const same = { ...others, ...(isNamed ? {} : { backup }) };
-  const words = Object.entries(same).flatMap(([flag, value]) => {
-    const written = flagOf(flag);
-    if (value === undefined || (flag === "initialCluster" && flags.sameMembers === true)) return [];
-    return value === true ? [written] : [written, String(value)];
-  });
+  const words = wordsOf({ ...others, ...(flags.sameMembers === true && { initialCluster: undefined }) });
   const isDefault = dataDir === resolve(`${name}.quorate`);
   const place = isDefault ? [] : ["--data-dir", dataDir];
   return members
@@ -28,4 +15,11 @@ export function commandsForOthers(
     .map((member) =>
       [commandName(), "restore", ...[...words, "--name", member.name, ...place].map(shellWord)].join(" "),
     );
+}
+
+/** Returns flags as the words of a command line. */
+export function wordsOf(flags: object): string[] {
+  return Object.entries(flags).flatMap(([flag, value]) =>
+    value === undefined ? [] : value === true ? [flagOf(flag)] : [flagOf(flag), String(value)],
+  );
 }

@@ -1,4 +1,4 @@
-import { originOf, readEnd } from "@quorate/backup";
+import { bumpAbove, listedIdOf, originOf, readEnd, REVISION_JUMP } from "@quorate/backup";
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
 import { restoreMembers } from "@quorate/raft-node";
@@ -7,8 +7,9 @@ import { checkTarget, fillDirectory } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
 import { systemReason, keepMemoryLimit, MEMORY_SETTINGS } from "@quorate/service";
 import { printWarning } from "../../output/print-warning";
-import { ProgressLine } from "../../terminal/progress-line";
+import { installedMember, type InstalledMember } from "../../connection/installation";
 import { formerMembers } from "./former-members";
+import { becomeInstalledUser, nextSteps, planText, withInstalled } from "./installed-restore";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { commandsForOthers } from "./other-members";
 import { timeText } from "./point-notes";
@@ -16,6 +17,7 @@ import { layoutOf, placesIn, type Layout } from "./layouts";
 import { bumpOf, HISTORY_HELP, selectionOf, type RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";
+import { RowProgress } from "./row-progress";
 
 /** `quorate restore`: creates the data directory of a new cluster's member from a backup. */
 export function restoreCommand(): Command {
@@ -23,7 +25,10 @@ export function restoreCommand(): Command {
     .description(
       "create the data directory of a new cluster's member from a backup; needs no running cluster",
     )
-    .option("--from <url>", "store of the backups: a directory, or s3://BUCKET/PREFIX?endpoint=…&region=…")
+    .option(
+      "--from <url>",
+      "store of the backups: a directory, or s3://BUCKET/PREFIX?endpoint=…&region=…. Without it, a machine of quorate init takes this and the other flags from its settings",
+    )
     .option("--cluster-of <name>", "name of the cluster that was backed up (the only one in the store)")
     .option("--history <id>", HISTORY_HELP)
     .option(
@@ -69,34 +74,50 @@ export function restoreCommand(): Command {
     )
     .option("--mark-compacted", "with --bump-revision: cancel watches that start at earlier revisions")
     .action(async (given: GivenRestoreFlags) => {
-      const flags = completed(given);
+      const member = given.from === undefined && given.layout === "member" ? installedMember() : undefined;
+      const flags = completed(member === undefined ? given : withInstalled(given, member));
       const dataDir = resolve(flags.dataDir);
-      await expected(dataDir, () => restore({ ...flags, dataDir }));
+      await expected(dataDir, () => restore({ ...flags, dataDir }, member && { member, given }));
     });
 }
 
-async function restore(given: RestoreFlags): Promise<void> {
+/** Set if the flags come from this machine's settings. `given` are those on the command line. */
+interface Installed {
+  readonly member: InstalledMember;
+  readonly given: GivenRestoreFlags;
+}
+
+async function restore(given: RestoreFlags, installed: Installed | undefined): Promise<void> {
   // Wrong flags are refused before the store is read, unless their meaning depends on it.
   selectionOf(given);
-  const bumpRevision = bumpOf(given);
+  const wantedBump = bumpOf(given) || (installed === undefined ? 0 : REVISION_JUMP);
   if (given.sameMembers !== true) layoutOf(given);
   checkTarget(given.dataDir);
   await using opened = await openRestorePoint(given);
   keepMemoryLimit(MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data);
-  const { repository, clusterOf, histories } = opened;
+  if (installed?.member.dataDir === given.dataDir) await becomeInstalledUser(installed.member);
+  const { repository, clusterOf, histories, highestRevision } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
   await opened.read(async (plan, state) => {
     const { point } = plan;
-    const flags =
-      given.sameMembers === true
+    const bumpRevision = wantedBump && bumpAbove(point.revision, wantedBump, highestRevision);
+    const flags = {
+      ...(given.sameMembers === true
         ? withMembers(given, await formerMembers(readEnd(repository, point)))
-        : given;
+        : given),
+      ...(bumpRevision > 0 && { bumpRevision: `${bumpRevision}` }),
+      // A newer backup may come before the other members are restored.
+      ...((given.toRevision ?? given.toTime) === undefined && { backup: listedIdOf(point) }),
+    };
     const layout = layoutOf(flags, (cluster, id) =>
       cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
     );
-    const total = point.chain.reduce((sum, { rows }) => sum + rows, 0);
-    const progress = new ProgressLine(process.stderr, "rows");
-    let shown = 0;
+    if (bumpRevision > wantedBump)
+      process.stderr.write(
+        `The backups reach revision ${highestRevision}, so the revision rises by ${bumpRevision}.\n`,
+      );
+    if (installed !== undefined) process.stdout.write(planText(point, flags, layout));
+    using rows = new RowProgress(point);
     const restored = await fillDirectory(flags.dataDir, async (directory) => {
       const members = await restoreMembers({
         cluster: {
@@ -110,22 +131,23 @@ async function restore(given: RestoreFlags): Promise<void> {
         origin: originOf(plan),
         places: placesIn(layout, directory),
         ...state,
-        progress: (rows) => {
-          progress.add("restored", rows - shown, total);
-          shown = rows;
-        },
+        progress: rows.progress,
       });
       await layout.finish(directory);
       return members;
-    }).finally(() => progress.end());
-    process.stdout.write(report({ ...opened, ...plan }, flags, layout, restored));
+    });
+    rows.end();
+    const next =
+      installed === undefined
+        ? stepsWithFlags(flags, layout)
+        : `\n${nextSteps(installed.given, { ...flags, unit: installed.member.unit }, layout)}`;
+    process.stdout.write(`${report({ ...opened, ...plan }, flags, restored)}${next}`);
   });
 }
 
 function report(
   { clusterOf, point }: OpenRestorePoint,
-  flags: RestoreFlags,
-  layout: Layout,
+  { dataDir }: RestoreFlags,
   { position, hash }: Awaited<ReturnType<typeof restoreMembers>>,
 ): string {
   const newest = position.revision;
@@ -137,19 +159,22 @@ function report(
   const [base] = chain;
   const isContinuous = base?.stream !== undefined && chain.length > 1;
   const sources = isContinuous
-    ? `${base.id} and the changes up to ${point.id}`
+    ? `${base.id} and the changes up to ${listedIdOf(point)}`
     : chain.map(({ id }) => id).join(", ");
-  const commands = commandsForOthers(flags, layout, point.id);
+  return (
+    `Restored revision ${revision} of ${printable(clusterOf)} into ${dataDir}, from ${sources}.\n` +
+    `It had been written by ${timeText(time)}.\n` +
+    `${bumped}HashKV at revision ${revision}: ${hash}.`
+  );
+}
+
+function stepsWithFlags(flags: RestoreFlags, layout: Layout): string {
+  const commands = commandsForOthers(flags, layout);
   const others =
     layout.places.length === layout.members.length
       ? ""
       : ` Every other member must be restored from the same backup, with the same flags${commands.map((line, at) => `${at === 0 ? ":" : ""}\n  ${printable(line)}`).join("") || "."}`;
-  return (
-    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${sources}.\n` +
-    `It had been written by ${timeText(time)}.\n` +
-    `${bumped}HashKV at revision ${revision}: ${hash}.${others}\n` +
-    `Start it:\n  ${printable(layout.next)}\n`
-  );
+  return `${others}\nStart it:\n  ${printable(layout.next)}\n`;
 }
 
 /** Shows an error with a code in one line. Any other error is unexpected, and its stack is shown. */

@@ -1,4 +1,4 @@
-import type { RestoreWish } from "@quorate/backup";
+import type { RestoreWish, S3Files } from "@quorate/backup";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../../terminal/command-error";
 
@@ -16,6 +16,8 @@ export interface BackupChoice {
   readonly toRevision?: string;
   readonly toTime?: string;
   readonly encryptionKeyFile?: string;
+  /** Not a flag: the files of a service that open the bucket. */
+  readonly s3Files?: S3Files | undefined;
   /** Set if `--as-of` has chosen the point, so that advice names this flag. */
   readonly asOf?: string;
 }

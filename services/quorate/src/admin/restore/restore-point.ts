@@ -5,10 +5,13 @@ import {
   BackupUnreadableError,
   clustersIn,
   HistoryChoiceError,
+  highestRevisionIn,
+  NoSuchBackupError,
   openBlobStore,
   planRestore,
   PointUnavailableError,
   readChain,
+  useS3Files,
   type BlobStore,
   type History,
   type Manifest,
@@ -28,11 +31,16 @@ import { printWarning } from "../../output/print-warning";
 type State = Pick<RestoreRequest, "backups" | "revision" | "expected">;
 type Contents = Awaited<ReturnType<BackupRepository["list"]>>;
 
+/** The store has backups of the cluster, but all are corrupt, closed to this user, or need another key. */
+export class NoReadableBackupError extends NoSuchBackupError {}
+
 export interface OpenRestorePoint extends RestorePlan, AsyncDisposable {
   readonly clusterOf: string;
   readonly repository: BackupRepository;
   /** All that have backups under the name `clusterOf`. */
   readonly histories: readonly History<Manifest>[];
+  /** Of all those. */
+  readonly highestRevision: number;
   readonly state: State;
   /**
    * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same state.
@@ -54,6 +62,7 @@ export async function openRestorePoint(
   const [{ encryptionKeyFile }, target] = [given, selectionOf(given)];
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using stack = new AsyncDisposableStack();
+  using _files = await useS3Files(given.s3Files);
   const store = stack.use(await openBlobStore(given.from, { warn: printWarning }));
   const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
@@ -68,6 +77,8 @@ export async function openRestorePoint(
     history: given.history ?? (isNamed ? undefined : prefer(histories)?.id),
   };
   for (const { error } of problems) process.stderr.write(textLine(error.message));
+  if (histories.length === 0 && problems.length > 0 && !isNamed)
+    throw new NoReadableBackupError("There are no backups that can be read");
   const plan = explainedPlan(contents, wish, isUndo);
   if (!isNamed) {
     const notes = [
@@ -99,6 +110,7 @@ export async function openRestorePoint(
   const owned = stack.move();
   return {
     ...{ ...plan, clusterOf, repository, histories, read },
+    highestRevision: highestRevisionIn(contents.manifests),
     state: stateOf(plan),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };

@@ -10,6 +10,7 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { selectionOf, type BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
+import { RowProgress } from "../restore/row-progress";
 import { isInPast, ownPastIn, type OwnPast } from "./own-past";
 
 export interface KeyPage {
@@ -41,7 +42,9 @@ export async function* backupPages(
     await using opened = await openOwn(choice, pastIn, mayHaveSource);
     const { revision, next } = opened.point;
     const old = (await liveSample(range, client)).filter(({ modRevision }) => modRevision <= revision);
+    using rows = new RowProgress(opened.point);
     const check = (lookUp: KeyLookup): void => {
+      rows.end();
       const fits = old.every((one) => isIn(lookUp, one));
       if (fits && isInPast(pastIn(opened.histories), opened)) return;
       const { id } = opened.history;
@@ -52,7 +55,7 @@ export async function* backupPages(
         );
       printWarning(`${doubt}. They may have another cluster's keys`);
     };
-    const request = { ...opened.state, scratchDirectory: tmpdir(), check };
+    const request = { ...opened.state, scratchDirectory: tmpdir(), check, progress: rows.progress };
     for await (const page of scratchRange(request, { key: range.start, rangeEnd: range.end }))
       yield {
         revision,

@@ -27,6 +27,7 @@ import { undo, type UndoFlags } from "./undo";
 import { HISTORY_READ_MS, UNDO_LIMITS } from "./undo-plan";
 import { orderWarnings } from "./undo-output";
 import { isWrite, type UndoStep } from "./undo-step";
+import { ProgressLine } from "../../terminal/progress-line";
 import { carryOut } from "./undo-writes";
 import { writeOrder } from "./write-order";
 import { printWarning } from "../../output/print-warning";
@@ -107,8 +108,11 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
     for (const warning of await conflictWarnings(objects, client)) printWarning(warning);
     const ordered = new Set(objects.map(({ past }) => past));
     const others = values.filter((one) => !ordered.has(one));
-    const written = flags.yes === true ? (await carryOut(order, client)).filter(isWrite) : [];
-    const done = flags.yes === true ? await bringBack(others, client, ended) : undefined;
+    const line = new ProgressLine(process.stderr);
+    const progress = (count: number): void => line.add("written", count, values.length);
+    const written = flags.yes === true ? (await carryOut(order, client, progress)).filter(isWrite) : [];
+    const done = flags.yes === true ? await bringBack(others, client, ended, progress) : undefined;
+    line.end();
     process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
     const leftOut = found.length - keys.length + (done?.leftOut ?? 0);
     if (leftOut > 0)

@@ -42,6 +42,7 @@ export async function bringBack(
   keyValues: readonly KeyValue[],
   client: Pick<QuorateClient, "create">,
   ended: ReadonlySet<bigint> = new Set(),
+  progress?: (keys: number) => void,
 ): Promise<WriteCounts> {
   const counts = { written: 0, withoutLease: 0, leftOut: 0 };
   const write = async (keyValue: KeyValue, hasEnded = ended.has(keyValue.lease)): Promise<void> => {
@@ -64,9 +65,11 @@ export async function bringBack(
     bytes += keyValue.key.length + keyValue.value.length;
     if (writes.length < WRITES && bytes < WRITE_BYTES) continue;
     await Promise.all(writes);
+    progress?.(writes.length);
     [writes, bytes] = [[], 0];
   }
   await Promise.all(writes);
+  progress?.(writes.length);
   return counts;
 }
 

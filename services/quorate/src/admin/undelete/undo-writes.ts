@@ -18,20 +18,20 @@ const CACHE_MS = 1000;
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
 
 /**
- * @param progress Called after each transaction.
+ * @param progress Called after each transaction, with its number of keys.
  * @returns The steps, each with what was really done.
  */
 export async function carryOut(
   order: WriteOrder,
   client: Client,
-  progress?: () => void,
+  progress?: (keys: number) => void,
 ): Promise<UndoStep[]> {
   const writer = new UndoWriter(order, client);
   for (const stage of order.stages) {
     if (writer.done.length > 0) await pause(CACHE_MS);
     for (const steps of stage) {
       await writer.write(steps);
-      progress?.();
+      progress?.(steps.length);
     }
   }
   return writer.done;

@@ -1,5 +1,4 @@
 /** `quorate undelete --as-of`: puts keys back as they were at a time or a revision. */
-import { targetAddressOf } from "@quorate/backup-agent";
 import { textOf } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
@@ -8,8 +7,10 @@ import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLine, type OutputFormat } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { ProgressLine } from "../../terminal/progress-line";
 import { givenWords } from "../../terminal/word-bytes";
-import { BrokerConnection } from "../backup/broker-connection";
+import { adminDirectory } from "../../connection/installation";
+import { findTarget } from "../backup/find-target";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { momentOf } from "./as-of";
@@ -126,8 +127,13 @@ async function write(order: WriteOrder, name: string, client: QuorateClient): Pr
     () => process.stderr.write(textLine("The cluster is slow to answer. Still trying ...")),
     SLOW_WRITE_MS,
   );
+  const [line, total] = [new ProgressLine(process.stderr), order.stages.flat(2).length];
+  const progress = (keys: number): void => {
+    slow.refresh();
+    line.add("written", keys, total);
+  };
   try {
-    return await carryOut(order, client, () => slow.refresh());
+    return await carryOut(order, client, progress).finally(() => line.end());
   } catch (error) {
     if (error instanceof QuorateError) {
       const how = error.code === "PERMISSION_DENIED" ? "as a user who may write them, and with" : "with";
@@ -159,10 +165,11 @@ function keysOf(namespace: Namespace): KeySelection {
 
 /** Without `--from`, the running agent tells where the backups are. */
 async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: string): Promise<BackupChoice> {
-  const { history, encryptionKeyFile } = flags;
-  const clusterOf = flags.clusterOf ?? (flags.from === undefined ? cluster : undefined);
-  // A client address tells no name, and leads to no agent. A broker on this machine may be another cluster's.
-  const from = flags.from ?? (cluster === undefined ? undefined : await agentTarget(flags));
+  // A client address leads to an agent only through admin/env.sh. A broker on this machine may be another cluster's.
+  const isReached = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
+  const found = flags.from === undefined && isReached ? await agentTarget(flags) : undefined;
+  const { history, from = found?.target, clusterOf = found?.cluster } = flags;
+  const { encryptionKeyFile = found?.encryptionKeyFile } = flags;
   const reach = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
   if (from === undefined)
     throw new CommandError(
@@ -172,16 +179,16 @@ async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: str
   return {
     from,
     asOf: flags.asOf,
+    s3Files: found?.s3Files,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
 }
 
-async function agentTarget(flags: OutputFlags): Promise<string | undefined> {
+async function agentTarget(flags: OutputFlags): Promise<Awaited<ReturnType<typeof findTarget>> | undefined> {
   try {
-    await using agents = await BrokerConnection.open(flags);
-    return targetAddressOf(await agents.status());
+    return await findTarget(flags);
   } catch (error) {
     if (error instanceof CommandError) return undefined;
     throw error;

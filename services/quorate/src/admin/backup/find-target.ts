@@ -1,0 +1,39 @@
+import { existsSync } from "node:fs";
+import { targetAddressOf, type AgentStatus } from "@quorate/backup-agent";
+import type { ConnectionFlags } from "../../connection/cluster-address";
+import { installationOf } from "../../connection/cluster-resolver";
+import type { BackupAccess } from "../../connection/installation";
+import { CommandError } from "../../terminal/command-error";
+import { BrokerConnection } from "./broker-connection";
+
+/**
+ * Returns the backups of the cluster that the flags choose: those of its active agent, or else those in the settings of `quorate init`.
+ *
+ * @throws {CommandError} Neither is there.
+ */
+export async function findTarget(
+  flags: ConnectionFlags,
+): Promise<BackupAccess & { readonly cluster: string }> {
+  const installed = installationOf(flags);
+  try {
+    await using connection = await BrokerConnection.open(flags);
+    const access = accessOfAgent(await connection.status("--from"), installed?.backups);
+    return { ...access, cluster: connection.cluster };
+  } catch (error) {
+    if (!(error instanceof CommandError) || error.exitCode === 2 || installed?.backups === undefined)
+      throw error;
+    return { ...installed.backups, cluster: installed.cluster };
+  }
+}
+
+/** The agent names the files on its own machine. Where they aren't on this one, the installed copies take their place. */
+export function accessOfAgent(status: AgentStatus, installed: BackupAccess | undefined): BackupAccess {
+  const { encryptionKeyFile: keyFile, s3Files, last } = status;
+  const isHere = (path: string | undefined): boolean => path !== undefined && existsSync(path);
+  const isPlain = keyFile === undefined && last?.encrypted === false;
+  return {
+    target: targetAddressOf(status),
+    encryptionKeyFile: isHere(keyFile) ? keyFile : isPlain ? undefined : installed?.encryptionKeyFile,
+    s3Files: isHere(s3Files?.credentialsFile) ? s3Files : (installed?.s3Files ?? s3Files),
+  };
+}

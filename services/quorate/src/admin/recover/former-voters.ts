@@ -1,0 +1,40 @@
+import { hasVote, isStandby } from "@quorate/quorum";
+import { becomeOwnerOf } from "@quorate/member";
+import { anchorOf, type DataPlace } from "@quorate/member-folder";
+import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
+import { CommandError } from "../../terminal/command-error";
+import { memberOf, type Choice } from "./plan-recovery";
+
+/** Returns the number of voters that the recovered cluster should get back. */
+export function formerVoters(choice: Choice): number {
+  const { place, found } = choice;
+  const voters = found.members.filter(hasVote).length;
+  // The site of a standby votes afterwards, and it may be smaller.
+  const listed = isStandby(memberOf(choice))
+    ? Math.min(voters, found.members.filter(isStandby).length)
+    : voters;
+  // An earlier recovery may not have got its voters back yet.
+  return Math.max(listed, expectedIn(place) ?? 0);
+}
+
+/** `quorate recover --voters`: changes the number that a recovered member waits for. @returns The text to print. */
+export async function expectVoters(
+  places: readonly DataPlace[],
+  voters: number,
+  isDryRun: boolean,
+): Promise<string> {
+  const place = places.find((one) => expectedIn(one) !== undefined);
+  if (place === undefined)
+    throw new CommandError(
+      "No member here waits for voters, so nothing was changed. Give --voters after a recovery, at the member that `quorate doctor` names.",
+    );
+  const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedIn(place)}`;
+  if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${change}.`;
+  await becomeOwnerOf(place.folder);
+  writeExpectedVoters(place.folder, anchorOf(place.nodeDir)!.clusterId, voters);
+  return `The cluster now counts as whole with ${change}.`;
+}
+
+function expectedIn({ folder, nodeDir }: DataPlace): number | undefined {
+  return readExpectedVoters(folder, anchorOf(nodeDir)?.clusterId);
+}

@@ -1,0 +1,84 @@
+/** `quorate restore` without `--from`, on a machine that `quorate init` has set up. */
+import { chownSync, existsSync, mkdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { listedIdOf, type RestorePoint } from "@quorate/backup";
+import { printable } from "@quorate/base";
+import { becomeOwnerOf } from "@quorate/member";
+import type { InstalledMember } from "../../connection/installation";
+import { usageError } from "../../terminal/command-error";
+import { commandName, shellWord } from "../../terminal/command-name";
+import type { Layout } from "./layouts";
+import type { GivenRestoreFlags } from "./missing-flags";
+import { wordsOf } from "./other-members";
+import { timeText } from "./point-notes";
+import type { RestoreFlags } from "./restore-flags";
+
+/** Completes the flags by the machine's settings. @throws {CommandError} They lack something. */
+export function withInstalled(given: GivenRestoreFlags, installed: InstalledMember): GivenRestoreFlags {
+  const { home, cluster, name, dataDir, members, backups } = installed;
+  if (backups === undefined) throw usageError(`The settings in ${home} name no backup target. Give --from.`);
+  const needsMembers = given.sameMembers !== true && given.initialCluster === undefined;
+  if (needsMembers && members === undefined)
+    throw usageError(
+      `The settings in ${home} don't list the members. Run quorate init and this machine's install.sh again, or give --same-members.`,
+    );
+  const { target: from, encryptionKeyFile, s3Files } = backups;
+  return {
+    ...{ from, name, dataDir, clusterOf: cluster, initialClusterToken: cluster },
+    ...{ ...(encryptionKeyFile && { encryptionKeyFile }), ...(s3Files && { s3Files }) },
+    ...(needsMembers && { initialCluster: members! }),
+    ...given,
+  };
+}
+
+/** Gives the data directory to the units' user, as systemd would at their start, and goes on as that user. */
+export async function becomeInstalledUser({ dataDir, owner }: InstalledMember): Promise<void> {
+  if (process.getuid?.() !== 0) return;
+  mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
+  for (const path of [dirname(dataDir), dataDir].filter((one) => existsSync(one)))
+    chownSync(path, owner.uid, owner.gid);
+  await becomeOwnerOf(dataDir);
+}
+
+/**
+ * Says how to go on. The line for the other machines repeats all that the members must have in common, because the backups or the
+ * settings may differ there.
+ *
+ * @param given The flags on the command line.
+ * @param flags Those that were used, with the backup and the jump of the revision.
+ */
+export function nextSteps(
+  given: GivenRestoreFlags,
+  { backup, bumpRevision, initialCluster, name, unit }: RestoreFlags & Pick<InstalledMember, "unit">,
+  { members }: Layout,
+): string {
+  const others = members.flatMap((member) => (member.name === name ? [] : member.name));
+  const start = `  systemctl enable --now ${unit} backup-agent@${others.length === 0 ? name : "NAME"}\n`;
+  if (others.length === 0) return `Start it:\n${start}`;
+  const {
+    layout: _layout,
+    name: _name,
+    initialAdvertisePeerUrls: _urls,
+    sameMembers: _same,
+    ...shared
+  } = given;
+  const words = wordsOf({ ...shared, backup, bumpRevision, markCompacted: true, initialCluster });
+  return (
+    `Run this on ${others.join(", ")}, so that all members begin with the same state:\n` +
+    `  ${commandName()} restore ${printable(words.map(shellWord).join(" "))}\n` +
+    `Once all are restored, start each one, with its name for NAME:\n${start}`
+  );
+}
+
+export function planText(
+  point: RestorePoint,
+  { from, name, dataDir }: RestoreFlags,
+  { cluster, members }: Layout,
+): string {
+  return (
+    `Backups: ${printable(from)}\n` +
+    `Restore point: ${listedIdOf(point)}, revision ${point.revision}, written by ${timeText(point.time)}\n` +
+    `New cluster: ${cluster}, with the members ${members.map((member) => member.name).join(", ")}\n` +
+    `This member: ${name}, in ${dataDir}\n`
+  );
+}

@@ -1,0 +1,23 @@
+import type { RestorePoint } from "@quorate/backup";
+import { ProgressLine } from "../../terminal/progress-line";
+
+/** Shows how many rows of a restore point's backups have been read. */
+export class RowProgress implements Disposable {
+  readonly #line = new ProgressLine(process.stderr, "rows");
+  readonly #total: number;
+
+  constructor({ chain }: RestorePoint) {
+    this.#total = chain.reduce((sum, { rows }) => sum + rows, 0);
+  }
+
+  readonly progress = (rows: number): void => this.#line.reach("restored", rows, this.#total);
+
+  /** Must come before other output. */
+  end(): void {
+    this.#line.end();
+  }
+
+  [Symbol.dispose](): void {
+    this.end();
+  }
+}

@@ -1,0 +1,139 @@
+/** Reads what `quorate init` has set up on this machine: a member's settings, or the administrator's directory. */
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { s3FilesIn } from "@quorate/backup";
+import { hasErrorCode, messageOf } from "@quorate/base";
+import type { KnownBackups } from "@quorate/raft-node";
+import { AdminFiles } from "../installation/admin-files";
+import {
+  DATA_DIRECTORY,
+  dropInOf,
+  LOCAL_BACKUPS,
+  MEMBER_UNITS,
+  PORTS,
+  RESTORE_SETTINGS,
+  urlOf,
+} from "../installation/layout";
+import { CommandError } from "../terminal/command-error";
+import type { ConnectionFlags } from "./cluster-address";
+
+/** Where backups are, and the files that open them. */
+export type BackupAccess = Pick<KnownBackups, "target" | "encryptionKeyFile" | "s3Files">;
+
+export interface InstalledMember {
+  /** The directory of its settings. */
+  readonly home: string;
+  /** The name of its systemd unit. */
+  readonly unit: string;
+  readonly cluster: string;
+  readonly name: string;
+  readonly dataDir: string;
+  /** The user of its units. */
+  readonly owner: { readonly uid: number; readonly gid: number };
+  /** All machines in the form of `--initial-cluster`. An earlier release has listed only the first ones, and only for those. */
+  readonly members: string | undefined;
+  readonly backups: BackupAccess | undefined;
+}
+
+export interface AdminDirectory {
+  readonly cluster: string;
+  readonly login: ConnectionFlags;
+  readonly backups: BackupAccess;
+}
+
+/**
+ * Returns the member that `install.sh` has set up here, with the settings that systemd gives to its units.
+ *
+ * @param root The tests have another one.
+ * @throws {CommandError} There is one, but this user may not read its settings.
+ */
+export function installedMember(root = "/"): InstalledMember | undefined {
+  const unit = MEMBER_UNITS.findLast((one) => existsSync(join(root, dropInOf(one))));
+  const [generated, ...own] = unit === undefined ? [] : settingsFilesOf(root, unit);
+  if (unit === undefined || generated === undefined) return undefined;
+  const member = settingsIn([generated, ...own]);
+  const { ETCD_NAME: name, ETCD_INITIAL_CLUSTER_TOKEN: cluster } = member;
+  if (name === undefined || cluster === undefined) return undefined;
+  const agent = settingsIn(settingsFilesOf(root, `backup-agent@${name}`));
+  const { QUORATE_TARGET: target, QUORATE_ENCRYPTION_KEY_FILE: key } = agent;
+  const [home, { uid, gid }] = [dirname(generated), statSync(generated)];
+  return {
+    ...{ home, unit, cluster, name, owner: { uid, gid }, dataDir: join(root, DATA_DIRECTORY) },
+    members: settingsIn([join(home, RESTORE_SETTINGS)])["MEMBERS"] ?? member["ETCD_INITIAL_CLUSTER"],
+    backups: target ? { target, encryptionKeyFile: key || undefined, s3Files: s3FilesIn(agent) } : undefined,
+  };
+}
+
+/** Like {@link installedMember}, for a command that can do without. */
+export function readableMember(): InstalledMember | undefined {
+  try {
+    return installedMember();
+  } catch (error) {
+    if (error instanceof CommandError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Returns the directory that `admin/env.sh` names. It counts only while the client addresses are those of its cluster, because people point
+ * `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
+ *
+ * @throws {CommandError} It is gone or corrupt.
+ */
+export function adminDirectory(
+  env: NodeJS.ProcessEnv,
+  endpoints = env["ETCDCTL_ENDPOINTS"],
+): AdminDirectory | undefined {
+  const path = env["QUORATE_ADMIN_DIR"];
+  if (!path) return undefined;
+  const files = new AdminFiles(path);
+  const plan = files.readPlan();
+  if (plan === undefined)
+    throw new CommandError(
+      `QUORATE_ADMIN_DIR is ${path}, but quorate init has written nothing there. Run it again, and read its env.sh.`,
+    );
+  const addresses = plan.members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients));
+  const isOwn = (url: string): boolean => addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
+  if (endpoints && !endpoints.split(",").every(isOwn)) return undefined;
+  const { cacert, cert, key } = files.certificate;
+  return {
+    cluster: plan.cluster,
+    login: {
+      natsUrl: plan.members.map(({ hosts }) => urlOf("tls", hosts, PORTS.nats)).join(),
+      ...{ cluster: plan.cluster, brokerCredentials: files.natsSecret },
+      ...{ brokerTrustedCaFile: cacert, brokerCertFile: cert, brokerKeyFile: key },
+    },
+    backups: {
+      target: plan.backupTarget ?? LOCAL_BACKUPS,
+      encryptionKeyFile: files.backupKey,
+      s3Files: existsSync(files.s3Credentials) ? { credentialsFile: files.s3Credentials } : undefined,
+    },
+  };
+}
+
+/** Returns the files of variables that a unit's drop-in lists. Later ones override earlier ones. */
+function settingsFilesOf(root: string, unit: string): string[] {
+  const lines = textOf(join(root, dropInOf(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
+  return [...lines].map(([, path]) => join(root, path!));
+}
+
+/** Reads lines of `NAME=VALUE`, with the quotes that systemd and a shell have in common. */
+function settingsIn(files: readonly string[]): Record<string, string> {
+  const lines = files.flatMap((file) => [...textOf(file).matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)]);
+  const unquoted = (value: string): string =>
+    /^'(.*)'$/.exec(value)?.[1] ?? /^"(.*)"$/.exec(value)?.[1]?.replaceAll(/\\(["$`\\])/g, "$1") ?? value;
+  return Object.fromEntries(lines.map(([, name, value]) => [name!, unquoted(value!.trim())]));
+}
+
+function textOf(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (cause) {
+    if (hasErrorCode(cause, ["ENOENT", "ENOTDIR"])) return "";
+    throw new CommandError(
+      `Can't read the settings of this machine's member: ${messageOf(cause)}. Run the command as root.`,
+      1,
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,70 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { messageOf } from "@quorate/base";
+import * as z from "zod";
+import { CommandError } from "../terminal/command-error";
+import { SECRETS } from "./layout";
+
+const MEMBER = z.object({
+  name: z.string(),
+  /** Others reach the member at the first one. The rest are only in its certificates. */
+  hosts: z.array(z.string()).min(1).readonly(),
+  /** False if a later run has added it. It then joins the running cluster. */
+  isInitial: z.boolean(),
+});
+
+/** What all runs of `quorate init` in one directory have asked for. */
+const CLUSTER_PLAN = z.object({
+  cluster: z.string(),
+  members: z.array(MEMBER).readonly(),
+  /** Initial members that are gone. They stay in the others' `--initial-cluster`, so that fewer members can't begin an empty cluster. */
+  forgotten: z.array(MEMBER).readonly().default([]),
+  witness: z.string().optional(),
+  /** The cluster uses one of these until `quorate witness set` moves it, so the members must still be able to write there. */
+  formerWitnesses: z.array(z.string()).readonly().default([]),
+  backupTarget: z.string().optional(),
+});
+
+export type ClusterPlan = z.infer<typeof CLUSTER_PLAN>;
+export type PlannedMember = z.infer<typeof MEMBER>;
+
+/** A certificate's name is that of its user. So this one also works once RBAC is turned on. */
+export const ADMINISTRATOR = "root";
+export const PLAN_FILE = "cluster.json";
+
+/** The files in `admin/` that commands read too. */
+export class AdminFiles {
+  readonly #path: string;
+
+  constructor(path: string) {
+    this.#path = resolve(path);
+  }
+
+  get certificate(): Readonly<Record<"cacert" | "cert" | "key", string>> {
+    const own = join(this.#path, "certs", "clients", ADMINISTRATOR);
+    return { cacert: join(own, "ca.crt"), cert: join(own, "client.crt"), key: join(own, "client.key") };
+  }
+
+  get natsSecret(): string {
+    return join(this.#path, "broker", "credentials", `admin-${ADMINISTRATOR}.nkey`);
+  }
+
+  get backupKey(): string {
+    return join(this.#path, SECRETS.backupKey);
+  }
+
+  get s3Credentials(): string {
+    return join(this.#path, SECRETS.s3);
+  }
+
+  /** @returns `undefined` before the first run of `quorate init`. @throws {CommandError} The plan is corrupt. */
+  readPlan(): ClusterPlan | undefined {
+    const file = join(this.#path, PLAN_FILE);
+    if (!existsSync(file)) return undefined;
+    try {
+      return CLUSTER_PLAN.parse(JSON.parse(readFileSync(file, "utf8")));
+    } catch (cause) {
+      throw new CommandError(`Can't read ${file}: ${messageOf(cause)}`, 1, { cause });
+    }
+  }
+}

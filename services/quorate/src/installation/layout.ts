@@ -1,0 +1,28 @@
+/** The paths and ports of a cluster from `quorate init`. That command writes them, and the others find the cluster by them. */
+import { isIPv6 } from "node:net";
+
+/** The names of the secrets in the directory of a machine. */
+export const SECRETS = {
+  tls: "tls",
+  applications: "credentials",
+  backupKey: "backup.key",
+  s3: "s3-credentials",
+} as const;
+
+/** The units in infra/systemd have these paths. */
+export const LOCAL_BACKUPS = "/var/lib/quorate-backups";
+export const DATA_DIRECTORY = "/var/lib/quorate/member";
+/** The member's unit in the archive, and in the Debian package. */
+export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
+/** Has what `quorate restore` needs beside the settings of the units. */
+export const RESTORE_SETTINGS = "restore.env";
+
+export function dropInOf(unit: string): string {
+  return `/etc/systemd/system/${unit}.service.d/10-quorate-init.conf`;
+}
+
+export const PORTS = { clients: 2379, peers: 2380, metrics: 2381, nats: 4222 } as const;
+
+export function urlOf(scheme: "https" | "tls", [host = ""]: readonly string[], port: number): string {
+  return `${scheme}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+}
