@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { BackupRepository, openBlobStore, planRestore, type RestorePoint } from "@quorate/backup";
+import { BackupKey, BackupRepository, openBlobStore, planRestore, type RestorePoint } from "@quorate/backup";
 
 import { clientTls } from "../harness/certificate-folder";
 import { succeed } from "../harness/child-process";
@@ -18,7 +18,8 @@ const RESTORED_ADDRESS = "127.0.0.1:2379";
 /** The backup that `quorate restore` takes. */
 export async function newestBackup({ profile, cluster }: Installation): Promise<RestorePoint> {
   await using store = await openBlobStore(profile.path("backups"));
-  const contents = await new BackupRepository({ cluster, key: undefined }, { store }).list();
+  const key = await BackupKey.fromFile(profile.backupKey);
+  const contents = await new BackupRepository({ cluster, key }, { store }).list();
   return planRestore(contents, { target: "newest" }).point;
 }
 
@@ -43,7 +44,7 @@ export async function checkNewestBackup(
   const disk = stack.adopt(profile.path("restored"), (path) =>
     rmSync(path, { recursive: true, force: true }),
   );
-  const source = [`--from=${profile.path("backups")}`, `--cluster-of=${cluster}`];
+  const source = [...profile.backupFlags, `--cluster-of=${cluster}`];
   const output = await succeed(nodeExecutable, [
     serviceMain("quorate"),
     "restore",

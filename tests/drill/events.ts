@@ -133,19 +133,51 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
   "rotate-nats-secrets": rotateNatsSecrets,
 
   async "quorum-loss"(scenario) {
+    const { installation } = scenario;
+    const survivor = await chooseVictim(scenario);
+    await killAgents(scenario);
+    await installation.crash([survivor]);
+    await untilDoomedPuts(scenario);
+    await installation.destroy(installation.voters.filter((machine) => machine !== survivor));
+    if (installation.standbys.length === 0) {
+      await recoverAt(scenario, survivor);
+      return installation.boot(installation.machines);
+    }
+    installation.boot([survivor]);
+    await checkOutageIsReported(scenario, survivor);
+    // With a standby site, the manual advises to stop the rest of the main site, and to fail over.
+    await installation.shutDown([survivor]);
+    await failOver(scenario);
+    installation.boot(installation.machines);
+  },
+
+  async "stale-survivor"(scenario) {
     const { installation, application } = scenario;
     const survivor = await chooseVictim(scenario);
     await installation.crash([survivor]);
     await untilDoomedPuts(scenario);
-    await installation.destroy(installation.voters.filter((machine) => machine !== survivor));
-    const goneAt = performance.now();
-    installation.boot([survivor]);
-    await checkOutageIsReported(scenario, survivor);
-    if (installation.standbys.length === 0)
-      return application.ledger.announce({ goneAt, keptRevision: await installation.recover(survivor) });
-    // With a standby site, the manual advises to stop the rest of the main site, and to fail over.
-    await installation.shutDown([survivor]);
-    await failOver(scenario);
+    const { revision } = application.etcd.puts.acknowledged.at(-1)!;
+    await untilBackedUp(installation, revision);
+    await installation.destroy(installation.machines.filter((machine) => machine !== survivor));
+    const kept = await recoverAt(scenario, survivor);
+    if (kept < revision)
+      scenario.findings.push(`loss: revision ${revision} was backed up, but the recovery keeps only ${kept}`);
+    installation.boot(installation.machines);
+  },
+
+  // The second survivor knows nothing of the first recovery, and neither do the backups.
+  async "second-recovery"(scenario) {
+    const { installation } = scenario;
+    const first = await chooseVictim(scenario);
+    const second = installation.voters.find((machine) => machine !== first)!;
+    await killAgents(scenario);
+    await installation.crash(installation.machines);
+    await installation.destroy(installation.machines.filter((machine) => ![first, second].includes(machine)));
+    await recoverAt(scenario, first);
+    await untilDoomedPuts(scenario);
+    await installation.destroy([first]);
+    await recoverAt(scenario, second);
+    installation.boot(installation.machines);
   },
 
   async restore({ installation, application }) {
@@ -251,16 +283,43 @@ async function serveWithout(scenario: Scenario, missing: Machine): Promise<void>
   });
 }
 
-async function checkOutageIsReported(scenario: Scenario, { name }: Machine): Promise<void> {
+/** @returns The problems that `doctor` has found, with its advice. */
+async function checkOutageIsReported(scenario: Scenario, { name }: Machine): Promise<string> {
   const { operator } = scenario.installation;
+  let advice = "";
   await check(scenario, "health", async () => {
-    await operator.untilDoctor(
+    ({ problems: advice } = await operator.untilDoctor(
       name,
       "fail, and advise a recovery",
       ({ exitCode, problems }) => exitCode === 1 && /`quorate (?:recover|site failover)/.test(problems),
-    );
+    ));
     if (await operator.isReady(name)) throw new Error(`${name} is ready without a quorum`);
   });
+  return advice;
+}
+
+/** Then no backup is newer than a survivor that crashes afterwards. */
+async function killAgents({ installation }: Scenario): Promise<void> {
+  await Promise.all(installation.unitsOn(installation.machines, "backup-agent").map((agent) => agent.kill()));
+}
+
+/** Starts the only machine that has data, without its agent, and recovers it. @returns The last revision that is said to be kept. */
+async function recoverAt(scenario: Scenario, survivor: Machine): Promise<number> {
+  const { installation, application } = scenario;
+  const goneAt = performance.now();
+  for (const unit of installation.unitsOn([survivor])) if (unit.service !== "backup-agent") unit.start();
+  const keptRevision = keptRevisionIn(
+    await installation.recover(survivor, await checkOutageIsReported(scenario, survivor)),
+  );
+  application.ledger.announce({ goneAt, keptRevision });
+  await check(scenario, "health", () =>
+    installation.operator.untilDoctor(
+      survivor.name,
+      "miss the former voters",
+      ({ exitCode, problems }) => exitCode === 1 && problems.includes("voters before its recovery"),
+    ),
+  );
+  return keptRevision;
 }
 
 function untilDoomedPuts({ application }: Scenario): Promise<unknown> {

@@ -17,6 +17,8 @@ const OPERATIONS = [
   "rotate-passwords",
   "wiped-disk",
   "quorum-loss",
+  "stale-survivor",
+  "second-recovery",
   "restore",
   "rotate-nats-secrets",
 ] as const;

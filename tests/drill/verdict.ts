@@ -17,7 +17,15 @@ import { SINGLE_FAILURES, type Cell, type EventName, type Wait } from "./table";
 
 const WAIT = { withinMs: WORKS_WITHIN_MS, everyMs: 500 };
 /** In these events the whole cluster is down, for as long as the operator takes. In all others, a session must survive. */
-const OUTAGES: readonly EventName[] = ["stop-all", "quorum-loss", "restore", "failover", "failback"];
+const OUTAGES: readonly EventName[] = [
+  "stop-all",
+  "quorum-loss",
+  "stale-survivor",
+  "second-recovery",
+  "restore",
+  "failover",
+  "failback",
+];
 /** The longest wait of any client in all other events. It allows for several elections on a busy machine. */
 const WAIT_MAX_MS = 15_000;
 /** The longest wait of any client after a single failure. */

@@ -1,12 +1,14 @@
 import { once } from "node:events";
-import { cpSync, existsSync, readdirSync, renameSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 
+import { readSources } from "@quorate/raft-node";
 import { testCertificate, testKey } from "@quorate/testing";
 
 import { run, type Finished } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
+import { KeptProcess } from "../harness/kept-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { freePorts } from "../harness/ports";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -83,7 +85,7 @@ describe("quorate recover", () => {
       expect(unasked).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("no terminal") });
       expect(readdirSync(folder("m1")).filter((name) => /^(?:recover|former)/.test(name))).toEqual([]);
 
-      expect(await recover("--yes")).toMatchObject({ exitCode: 0, stderr: "" });
+      expect(await recover("--yes", `--bump-revision=${BUMP}`)).toMatchObject({ exitCode: 0, stderr: "" });
       const token = await eventually("a login", WITHIN, logIn);
       expect(await ask(cluster, "m1", "kv/range", KEY, token)).toMatchObject({
         header: { revision: `${BUMP + 2}` },
@@ -104,6 +106,86 @@ describe("quorate recover", () => {
         return members.filter(({ isLearner }) => isLearner !== true).length === 3;
       });
       for (const name of cluster.founders) expect(existsSync(join(folder(name), "former-1"))).toBe(false);
+    },
+    240_000,
+  );
+
+  it.concurrent(
+    "finds the encrypted backups that a stopped member remembers, and misses the voters afterwards",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 3 });
+      const folder = (name: string): string => cluster.planOf(name).dataDir;
+      const [backups, key] = ["backups", "key"].map((name) => join(folder("m1"), "..", name)) as [
+        string,
+        string,
+      ];
+      const recover = (...flags: readonly string[]) =>
+        quorate("recover", "--data-dir", folder("m1"), ...flags);
+      const doctor = () => quorate("doctor", "--data-dir", folder("m1"), "-w", "json");
+      writeFileSync(key, "ab".repeat(32), { mode: 0o600 });
+      cluster.startFounders();
+      await cluster.leader();
+      const words = [
+        "backup",
+        "agent",
+        "--data-dir",
+        folder("m2"),
+        "--target",
+        backups,
+        "--encryption-key-file",
+        key,
+      ];
+      const agent = new KeptProcess({
+        command: [nodeExecutable, serviceMain("quorate"), ...words],
+        logPath: `${backups}.log`,
+      });
+      await using _agent = { [Symbol.asyncDispose]: () => agent.kill() };
+      agent.start();
+      const backUp = () =>
+        eventually(
+          "a backup",
+          WITHIN,
+          async () => (await quorate("backup", "now", "--data-dir", folder("m2"))).exitCode === 0,
+        );
+      await backUp();
+      await eventually(
+        "m1 to know of it",
+        WITHIN,
+        () => readSources(join(folder("m1"), "member")).backups[0]?.revision,
+      );
+      await cluster.kill("m1");
+      await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
+      await backUp();
+      await Promise.all([agent.kill(), cluster.kill("m2"), cluster.kill("m3")]);
+
+      for (const path of [key, backups]) {
+        renameSync(path, `${path}.away`);
+        expect(await recover("--yes")).toMatchObject({
+          exitCode: 1,
+          stderr: expect.stringMatching(/Nothing was changed\. The backups in .* can't be read.* --use m1/),
+        });
+        expect(await recover("--dry-run", "--use", "m1")).toMatchObject({ exitCode: 0 });
+        renameSync(`${path}.away`, path);
+      }
+      expect(await recover("--yes")).toMatchObject({ exitCode: 0 });
+      cluster.start("m1");
+      const { header } = await eventually("the backed-up key", WITHIN, async () => {
+        const answer = await ask(cluster, "m1", "kv/range", KEY);
+        return answer.kvs !== undefined && answer;
+      });
+      expect(Number(header!.revision)).toBeGreaterThan(1000 * BUMP);
+
+      const metrics = async () => (await fetch(`http://${cluster.planOf("m1").address}/metrics`)).text();
+      expect(await doctor()).toMatchObject({
+        exitCode: 1,
+        stdout: expect.stringMatching(/had 3 voters before its recovery, and has 1.* --voters 1/s),
+      });
+      expect(await metrics()).toContain("quorate_voters_missing 2");
+      expect(await recover("--voters", "1")).toMatchObject({ exitCode: 0 });
+      await eventually("the alert to end", WITHIN, async () =>
+        (await metrics()).includes("quorate_voters_missing 0"),
+      );
+      expect((await doctor()).stdout).not.toContain("before its recovery");
     },
     240_000,
   );

@@ -5,13 +5,16 @@ import { isRequired, whatIsMissing } from "../containers/docker-access";
 import { missingLines, sectionOf, stepsOf, WalkThroughShell } from "../e2e/walk-through";
 import { succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
+import { MINIO, S3_CREDENTIALS } from "../harness/object-storage";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { debianImage, startSystemd } from "./debian-image";
+import { callScript, failedCalls } from "./every-command";
 import { BUILD_MS, releaseFile } from "./release-files";
 
 const STEP_MS = 300_000;
 const START = "Install, copy and start";
+const [ELSEWHERE, RESTORE] = ["Keep the backups elsewhere", "Restore after the loss of all disks"];
 const page = readFileSync(join(repositoryRoot, "docs/start/three-machines.md"), "utf8");
 const isSkipped = (whatIsMissing() !== undefined && !isRequired()) || !existsSync("/usr/bin/dpkg-deb");
 
@@ -29,27 +32,49 @@ async function site(stack: AsyncDisposableStack, count: number) {
   await succeed("install", ["-d", "-m", "777", join(path, "share/quorate")]);
   await succeed("cp", [deb, join(path, basename(deb))]);
   await succeed("dpkg-deb", ["--extract", deb, join(path, "package")]);
-  const ids: string[] = [];
-  for (let at = 0; at <= count; at += 1) {
+  const start = async (): Promise<string> => {
     const machine = stack.use(await startSystemd(tag, deb, [`--volume=${path}/share:/mnt/share`]));
     await machine.untilAnswers("systemctl", "is-system-running", "--wait");
     await machine.run("mkdir", "-p", "/root");
-    ids.push(machine.id);
-  }
+    return machine.id;
+  };
   const shell = stack.use(new WalkThroughShell({ directory: path, scratch: path, environment: {} }));
   const run = (commands: string) => shell.run({ title: commands, commands, expected: undefined }, STEP_MS);
-  await run(`ids=(${ids.join(" ")})
-    pids=($(docker inspect --format '{{.State.Pid}}' "\${ids[@]}"))
-    at() { nsenter --target "\${pids[$1]}" --net "\${@:2}"; }
-    at 0 sh -c 'ip link add hub type bridge && ip address add 10.0.0.100/24 dev hub && ip link set hub up'
-    for n in $(seq ${count}); do
-      at 0 sh -c "ip link add to$n type veth peer name eth0 netns \${pids[$n]} && ip link set to$n master hub up"
-      at $n sh -c "ip address add 10.0.0.$n/24 dev eth0 && ip link set eth0 up"
-    done
+  await run(`ids=(${await start()})
+    at() { nsenter --target "$(docker inspect --format '{{.State.Pid}}' "\${ids[$1]}")" --net "\${@:2}"; }
+    at 0 sh -c 'ip link add hub type bridge && ip address add 10.0.0.100/24 dev hub && ip link set hub address 02:00:00:00:01:00 up'
     ssh() { docker exec --workdir /root "\${ids[\${1#m}]}" sh -c "\${*:2}"; }
     scp() { local to=\${!#}; for file in "\${@:2:$#-2}"; do docker cp "$file" "\${ids[\${to:1:1}]}:/root/"; done; }
     quorate() { at 0 "$PWD/package/usr/bin/quorate" "$@"; }
     node() { at 0 "$(find "$PWD/package" -type f -name node)" "$@"; }`);
+  /** Puts a new machine at each address. It has the old one's MAC address, which the others may have cached. */
+  const newMachines = async () => {
+    for (let n = 1; n <= count; n += 1) {
+      const id = await start();
+      const link = `to${id.slice(0, 8)}`;
+      await run(`ids[${n}]=${id}
+        at 0 ip link add ${link} type veth peer name eth0 netns "$(docker inspect --format '{{.State.Pid}}' ${id})"
+        at 0 ip link set ${link} master hub up
+        at ${n} sh -c 'ip address add 10.0.0.${n}/24 dev eth0 && ip link set eth0 address 02:00:00:00:00:0${n} up'`);
+    }
+  };
+  await newMachines();
+  /** Of all that `quorate init` has written, only the administrator's directory is left. */
+  const loseAllDisks = async () => {
+    await run(`docker kill "\${ids[@]:1}" || true; rm -r cluster/machines cluster/applications`);
+    await newMachines();
+  };
+  const tryEveryCommand = async () => {
+    for (const isMember of [false, true]) {
+      writeFileSync(join(path, "share/calls.sh"), callScript(isMember));
+      const output = await run(
+        isMember
+          ? "ssh m1 sh /mnt/share/calls.sh"
+          : `at 0 env "PATH=$PWD/package/usr/bin:$PATH" sh share/calls.sh`,
+      );
+      expect({ isMember, failed: failedCalls(output, isMember) }).toEqual({ isMember, failed: [] });
+    }
+  };
 
   const follow = async (...titles: string[]) => {
     for (const title of titles) {
@@ -74,7 +99,7 @@ async function site(stack: AsyncDisposableStack, count: number) {
     }).catch((cause: unknown) => Promise.reject(new Error(output, { cause })));
     return output;
   };
-  return { run, follow, healthy };
+  return { run, follow, healthy, loseAllDisks, tryEveryCommand };
 }
 
 // Goal: the tutorial works as it stands, and leaves nothing to advise. Method: its commands, on containers with systemd.
@@ -114,15 +139,67 @@ async function site(stack: AsyncDisposableStack, count: number) {
   );
 
   it(
-    "starts two machines with a witness, which go on without one of them",
+    "needs no flags for any command, before and after a recovery, and restores from S3",
     async () => {
       await using stack = new AsyncDisposableStack();
-      const { run, follow, healthy } = await site(stack, 2);
+      const { run, follow, healthy, loseAllDisks, tryEveryCommand } = await site(stack, 3);
+      const variables = Object.entries(MINIO.environment).map(([name, value]) => `${name}=${value}`);
+      await follow("Three machines", START);
+      await run(`mkdir -p s3/backups
+        at 0 env ${variables.join(" ")} HOME="$PWD" minio server --address 10.0.0.100:9000 s3 &> minio.log &
+        printf '[default]\\naws_access_key_id=%s\\naws_secret_access_key=%s\\n' ${S3_CREDENTIALS.AWS_ACCESS_KEY_ID} ${S3_CREDENTIALS.AWS_SECRET_ACCESS_KEY} > credentials
+        quorate init --s3-credentials credentials
+        target='s3://backups/prod?endpoint=http://10.0.0.100:9000&region=us-east-1'`);
+      await follow(ELSEWHERE);
+      await healthy("backups");
+      await tryEveryCommand();
+
+      // The survivor is older than the backups, and no agent runs.
+      await run(`until ssh m1 grep -q s3:// /var/lib/quorate/member/member/sources.json; do sleep 1; done
+        ssh m1 systemctl stop backup-agent@m1 quorate
+        until quorate put later backed-up && quorate backup now; do sleep 1; done
+        for machine in m2 m3; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done`);
+      expect(await run("ssh m1 quorate recover --yes")).toMatch(/^backup +revision/m);
+      await run("ssh m1 systemctl start quorate backup-agent@m1");
+      expect(await run("until ssh m1 quorate get later; do sleep 1; done")).toContain("backed-up");
+      expect(await run("ssh m1 quorate doctor -w json || echo failed")).toMatch(
+        /had 3 voters before its recovery.*failed/s,
+      );
+      await run("for machine in m2 m3; do ssh $machine systemctl start quorate backup-agent@$machine; done");
+      expect(await healthy("backups")).toContain("3 of 3 voters");
+      await tryEveryCommand();
+
+      const revisionOf = async (commands: string) =>
+        Number(/"revision": ?"?(\d+)/.exec(await run(commands))![1]);
+      const before = await revisionOf("quorate put last write -w json && quorate backup now");
+      await loseAllDisks();
+      await follow(RESTORE);
+      expect(await healthy("backups", "security")).toContain("3 of 3 voters");
+      expect(await run("quorate get last")).toContain("write");
+      expect(await revisionOf("quorate get last -w json")).toBeGreaterThan(before);
+      const [, id] = /Restore point: (\S+),/.exec(await run("cat restore.txt"))!;
+      expect(await run("quorate backup list")).toContain(id);
+    },
+    BUILD_MS,
+  );
+
+  it(
+    "starts two machines with a witness, which go on without one of them, and restores them from a share",
+    async () => {
+      await using stack = new AsyncDisposableStack();
+      const { run, follow, healthy, loseAllDisks } = await site(stack, 2);
       await follow("Two machines and a witness", START, "Connect an application");
+      await run("install -d -m 777 share/backups && target=/mnt/share/backups");
+      await follow(ELSEWHERE);
       await healthy("backups", "security", "witness");
 
       await run(`docker kill "\${ids[1]}" && export ETCDCTL_ENDPOINTS=https://10.0.0.2:2379`);
-      await run("until quorate put greeting alone; do sleep 1; done");
+      await run("until quorate put greeting hello; do sleep 1; done");
+
+      await loseAllDisks();
+      await run(". cluster/admin/env.sh");
+      await follow(RESTORE);
+      await healthy("backups", "security", "witness");
     },
     BUILD_MS,
   );

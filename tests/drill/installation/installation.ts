@@ -33,12 +33,17 @@ export abstract class Installation implements OperatedCluster {
     ];
   }
 
-  /** Makes the survivor of a quorum loss the cluster, and starts the other machines. @returns The last revision that is said to be kept. */
-  async recover(survivor: Machine): Promise<number> {
-    const output = await this.commandOn(survivor, "recover", "--yes", `--data-dir=${survivor.disk}`);
+  /**
+   * Makes the survivor of a quorum loss the cluster, with the command in `doctor`'s advice.
+   *
+   * @returns The command's output.
+   */
+  async recover(survivor: Machine, advice: string): Promise<string> {
+    const [, advised] = /`quorate (recover[^`]*)`/.exec(advice) ?? [];
+    if (advised === undefined) throw new Error(`doctor advises no recovery: ${advice}`);
+    const output = await this.commandOn(survivor, ...advised.split(" "), "--yes");
     await this.operator.untilListed(survivor.name);
-    this.boot(this.machines);
-    return keptRevisionIn(output);
+    return output;
   }
 
   /** Starts a cluster from a backup, on machines that are down and empty. */

@@ -14,7 +14,11 @@ export class Members extends Installation {
   async restore(backup: string): Promise<void> {
     this.votingSite = "west";
     for (const unit of this.unitsOn(this.voters, "member"))
-      unit.start(`--initial-backup=${backup}`, `--initial-backup-from=${this.profile.path("backups")}`);
+      unit.start(
+        `--initial-backup=${backup}`,
+        `--initial-backup-from=${this.profile.path("backups")}`,
+        `--initial-backup-key-file=${this.profile.backupKey}`,
+      );
     await this.operator.untilWhole(namesOf(this.voters));
     this.boot(this.machines);
   }

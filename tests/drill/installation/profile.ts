@@ -1,5 +1,6 @@
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { copyFileSync, mkdirSync } from "node:fs";
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 
@@ -42,6 +43,16 @@ export class Profile {
   constructor(private readonly folder: string) {
     this.certificates = new IssuedCertificates(folder);
     for (const name of ["backups", "witness", "secrets"]) mkdirSync(this.path(name));
+    writeFileSync(this.backupKey, randomBytes(32).toString("hex"), { mode: 0o600 });
+  }
+
+  get backupKey(): string {
+    return this.path("secrets", "backup.key");
+  }
+
+  /** The flags with which `quorate restore` reads the backups. */
+  get backupFlags(): string[] {
+    return [`--from=${this.path("backups")}`, `--encryption-key-file=${this.backupKey}`];
   }
 
   path(...names: readonly string[]): string {
@@ -93,6 +104,7 @@ export class Profile {
     const backups = build === repositoryRoot ? CONTINUOUS_BACKUPS : SCHEDULED_BACKUPS;
     return [
       `--target=${this.path("backups")}`,
+      `--encryption-key-file=${this.backupKey}`,
       `--scratch-directory=${this.folder}`,
       ...backups,
       "--verify-schedule=@every 1m",

@@ -16,7 +16,7 @@ export class Services extends Installation {
 
   /** "Restore a cluster" in docs/tasks/backup-and-restore.md */
   async restore(backup: string): Promise<void> {
-    const source = [`--from=${this.profile.path("backups")}`, `--backup=${backup}`];
+    const source = [...this.profile.backupFlags, `--backup=${backup}`];
     for (const machine of this.machines)
       await this.commandOn(
         machine,
