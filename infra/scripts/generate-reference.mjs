@@ -317,7 +317,7 @@ function nodeMetrics() {
       standbys: () => ({ 2: { name: "m2" } }),
       witness: () => ({ state: "open" }),
       keptWrites: () => [],
-      recovery: () => ({ command: "quorate recover" }),
+      recovery: () => ({ missingVoters: 0, command: "quorate recover" }),
       roundTrips,
       waits: waitHistograms(),
       disk: { last: { freeBytes: 1, sizeBytes: 1 } },

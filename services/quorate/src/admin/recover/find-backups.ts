@@ -9,7 +9,7 @@ import {
   type History,
   type Manifest,
 } from "@quorate/backup";
-import { messageOf, parseHexId } from "@quorate/base";
+import { messageOf, parseHexId, pushAll } from "@quorate/base";
 import { BACKUP, type ClusterIdentity } from "@quorate/lifecycle";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
@@ -53,7 +53,7 @@ export async function findBackups(
     const answers = await backupsIn(known, folders, flags, stack).catch((error: unknown) => [
       unread(known, error),
     ]);
-    found.push(...answers, ...lacking(known, answers[0]!));
+    pushAll(found, [...answers, ...lacking(known, answers[0]!)]);
   }
   return found.length > 0
     ? found
