@@ -148,10 +148,14 @@ describe("quorate recover", () => {
           async () => (await quorate("backup", "now", "--data-dir", folder("m2"))).exitCode === 0,
         );
       await backUp();
+      const stale = `${backups}.stale`;
+      cpSync(backups, stale, { recursive: true });
+      await ask(cluster, "m2", "kv/put", { key: btoa("early") });
+      await backUp();
       await eventually(
         "m1 to know of it",
         WITHIN,
-        () => readSources(join(folder("m1"), "member")).backups[0]?.revision,
+        () => readSources(folder("m1")).backups[0]?.revision === 2,
       );
       await cluster.kill("m1");
       await eventually("a write", WITHIN, async () => (await ask(cluster, "m2", "kv/put", KEY)).header);
@@ -167,6 +171,7 @@ describe("quorate recover", () => {
         expect(await recover("--dry-run", "--use", "m1")).toMatchObject({ exitCode: 0 });
         renameSync(`${path}.away`, path);
       }
+      expect((await recover("--yes", "--from", stale)).stderr).toContain("The newest backups are missing");
       expect(await recover("--yes")).toMatchObject({ exitCode: 0 });
       cluster.start("m1");
       const { header } = await eventually("the backed-up key", WITHIN, async () => {

@@ -2,7 +2,7 @@
 
 interface Call {
   readonly words?: string;
-  /** Set if the cluster refuses this call, which would harm it otherwise. Only a cluster that was reached can say so. */
+  /** Set if the cluster refuses this call, which then changes nothing. Only a cluster that was reached can say so. */
   readonly refusal?: RegExp;
   /** It runs until it is stopped, which happens after its first output. */
   readonly isEndless?: true;
@@ -56,7 +56,7 @@ export const CALLS: Readonly<Record<string, Call>> = {
   "role delete": { words: "tried" },
   "auth enable": { refusal: /root user does not exist/ },
   "auth disable": {},
-  "auth replace-token-key": {},
+  "auth replace-token-key": { refusal: /not enabled/ },
   "auth status": {},
   "quota set": { words: "tried/ --keys 100" },
   "quota list": {},
@@ -65,8 +65,8 @@ export const CALLS: Readonly<Record<string, Call>> = {
   "queue dead": { words: "mails" },
   "queue retry": { words: "mails --all" },
   "queue delete-dead": { words: "mails --all" },
-  "site switch": { words: "nowhere", refusal: /nowhere/ },
-  "site failover": { words: "nowhere --dry-run", refusal: /nowhere|has a leader/ },
+  "site switch": { words: "nowhere", refusal: /has no standby/ },
+  "site failover": { words: "nowhere --dry-run", refusal: /has no standby/ },
   "witness show": {},
   "witness set": { words: "file:///mnt/nowhere", refusal: /nowhere|odd number/ },
   "witness remove": {},
@@ -79,7 +79,7 @@ export const CALLS: Readonly<Record<string, Call>> = {
   "backup status": {},
   "backup list": {},
   "backup verify": {},
-  "backup prune": { words: "--dry-run" },
+  "backup prune": { words: "--keep-daily 7 --dry-run" },
   recover: { words: "--dry-run", refusal: /The cluster lives/, needsMember: true },
 };
 

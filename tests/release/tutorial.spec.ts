@@ -150,12 +150,15 @@ async function site(stack: AsyncDisposableStack, count: number) {
         printf '[default]\\naws_access_key_id=%s\\naws_secret_access_key=%s\\n' ${S3_CREDENTIALS.AWS_ACCESS_KEY_ID} ${S3_CREDENTIALS.AWS_SECRET_ACCESS_KEY} > credentials
         quorate init --s3-credentials credentials
         target='s3://backups/prod?endpoint=http://10.0.0.100:9000&region=us-east-1'`);
+      await run(
+        `ssh m1 "echo ETCD_AUDIT_LOG=/var/log/quorate/audit.log >> /etc/default/quorate && systemctl restart quorate"`,
+      );
       await follow(ELSEWHERE);
       await healthy("backups");
       await tryEveryCommand();
 
       // The survivor is older than the backups, and no agent runs.
-      await run(`until ssh m1 grep -q s3:// /var/lib/quorate/member/member/sources.json; do sleep 1; done
+      await run(`until ssh m1 grep -q s3:// /var/lib/quorate/member/recovery.sources.json; do sleep 1; done
         ssh m1 systemctl stop backup-agent@m1 quorate
         until quorate put later backed-up && quorate backup now; do sleep 1; done
         for machine in m2 m3; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done`);

@@ -12,6 +12,10 @@ describe("the jump of a restored revision", () => {
     expect(bumpAbove(100, bump, highest)).toBe(bump);
   });
 
+  it("keeps its distance from a cluster that was restored from an earlier point", () => {
+    expect(100 + bumpAbove(100, REVISION_JUMP, REVISION_JUMP + 99)).toBeGreaterThan(2 * REVISION_JUMP);
+  });
+
   it("is the same for a member that is restored some backups later", () => {
     expect(bumpAbove(7, REVISION_JUMP, 5e9 + 900)).toBe(bumpAbove(7, REVISION_JUMP, 5e9 + 1));
   });

@@ -20,6 +20,8 @@ export function highestRevisionIn(manifests: readonly Pick<Manifest, "revision">
  * @param highest It is rounded up, because an agent may add backups between the restores of two members.
  */
 export function bumpAbove(revision: number, bump: number, highest: number): number {
-  if (revision + bump > highest) return bump;
-  return Math.ceil(highest / REVISION_JUMP) * REVISION_JUMP + bump - revision;
+  // A cluster that has jumped before may have gone on after its last backup, just where the same jump would lead.
+  const margin = highest - revision >= REVISION_JUMP / 2 ? REVISION_JUMP / 2 : 0;
+  if (revision + bump > highest + margin) return bump;
+  return Math.ceil(highest / REVISION_JUMP) * REVISION_JUMP + Math.max(bump, 2 * margin) - revision;
 }

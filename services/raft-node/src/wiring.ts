@@ -222,7 +222,9 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
       { ...connections, clock: systemClock, members: () => node.members() },
     ),
   );
-  const sources = stack.use(new SourcesFile(options, s3FilesIn(process.env), systemClock));
+  const sources = stack.use(
+    new SourcesFile({ ...options, folder: environment.host.givenDir }, s3FilesIn(process.env), systemClock),
+  );
   const voters = (): number | undefined =>
     precedesRecovery(lineage, node.membership) ? undefined : node.members().filter(hasVote).length;
   const expectedVoters = stack.use(

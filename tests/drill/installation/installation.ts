@@ -41,7 +41,14 @@ export abstract class Installation implements OperatedCluster {
   async recover(survivor: Machine, advice: string): Promise<string> {
     const [, advised] = /`quorate (recover[^`]*)`/.exec(advice) ?? [];
     if (advised === undefined) throw new Error(`doctor advises no recovery: ${advice}`);
-    const output = await this.commandOn(survivor, ...advised.split(" "), "--yes");
+    const recover = (): Promise<string> => this.commandOn(survivor, ...advised.split(" "), "--yes");
+    const output = await recover().catch(async (error: Error) => {
+      // A separate raft-node can't take a backup in while it runs.
+      const [node] = this.unitsOn([survivor], "raft-node");
+      if (node === undefined || !error.message.includes("Stop it, and run the command again")) throw error;
+      await node.stop();
+      return await recover().finally(() => node.start());
+    });
     await this.operator.untilListed(survivor.name);
     return output;
   }

@@ -183,6 +183,18 @@ spec:
             {{- end }}
             {{- if $restores }}
             {{- include "quorate.backupMounts" . | nindent 12 }}
+            {{- else if $hasAgent }}
+            {{- /* quorate recover reads the backups. */}}
+            {{- if .Values.backups.claimName }}
+            - name: backups
+              mountPath: /backups
+              readOnly: true
+            {{- end }}
+            {{- if .Values.backups.encryptionSecret }}
+            - name: encryption
+              mountPath: /encryption
+              readOnly: true
+            {{- end }}
             {{- end }}
             - name: tmp
               mountPath: /tmp

@@ -86,7 +86,8 @@ export async function clusterAddressOf(
     throw usageError(
       "This command reaches the cluster only through a broker. Give --nats-url in place of --endpoints.",
     );
-  const flags = { ...(await loginAt(installation, user)), ...brokerLoginOf(given, process.env, user) };
+  const variables = given.endpoints === undefined ? process.env : {};
+  const flags = { ...(await loginAt(installation, user)), ...brokerLoginOf(given, variables, user) };
   const timeoutMs = timeoutOf(flags);
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
   const last = readClusterFile(dataDir);

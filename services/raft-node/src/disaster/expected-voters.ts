@@ -13,7 +13,7 @@ const FILE = "recovery.voters.json";
 export const VOTERS_FORMAT = 1;
 const VOTERS_JSON = {
   format: VOTERS_FORMAT,
-  schema: z.object({ clusterId: ID, voters: z.int().positive() }),
+  schema: z.object({ clusterIds: z.array(ID), voters: z.int().positive() }),
 };
 const CHECK_MS = 1000;
 
@@ -21,12 +21,12 @@ const CHECK_MS = 1000;
 export function readExpectedVoters(folder: string, clusterId: bigint | undefined): number | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
   const stored = readJsonFileIfWhole(join(folder, FILE), VOTERS_JSON);
-  return stored?.clusterId === clusterId ? stored?.voters : undefined;
+  return stored?.clusterIds.some((id) => id === clusterId) === true ? stored.voters : undefined;
 }
 
-export function writeExpectedVoters(folder: string, clusterId: bigint, voters: number): void {
+export function writeExpectedVoters(folder: string, clusterIds: bigint[], voters: number): void {
   // eslint-disable-next-line quorate/no-blocking-calls -- in a command
-  writeJsonFile(join(folder, FILE), VOTERS_JSON, { clusterId, voters });
+  writeJsonFile(join(folder, FILE), VOTERS_JSON, { clusterIds, voters });
 }
 
 /** Follows the file of a running member, and removes it once the voters are back. */
@@ -62,7 +62,7 @@ export class ExpectedVoters implements Disposable {
     try {
       const stored = parseStoredJson(await readFile(path, "utf8"), VOTERS_JSON, path);
       // The next recovery has been ordered.
-      if (stored.clusterId !== this.options.clusterId) return;
+      if (stored.clusterIds[0] !== this.options.clusterId) return;
       this.#expected = stored.voters;
       if (this.lacking !== undefined) return;
       await rm(path);

@@ -30,15 +30,15 @@ describe("the backups that a member remembers", () => {
 });
 
 describe("their file", () => {
-  let dataDir: string;
-  beforeEach(() => (dataDir = mkdtempSync(join(tmpdir(), "sources-"))));
-  afterEach(() => rmSync(dataDir, { recursive: true }));
+  let folder: string;
+  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "sources-"))));
+  afterEach(() => rmSync(folder, { recursive: true }));
 
   const run = async (cluster: string, ...reports: object[]) => {
-    const file = new SourcesFile({ dataDir, cluster }, undefined, new VirtualTime());
+    const file = new SourcesFile({ folder, cluster }, undefined, new VirtualTime());
     for (const one of reports) file.heard(JSON.stringify(one));
     await file[Symbol.asyncDispose]();
-    return readSources(dataDir).backups;
+    return readSources(folder).backups;
   };
 
   it("has the last report after a stop, and survives a run without an agent", async () => {
@@ -53,9 +53,9 @@ describe("their file", () => {
 
   it("is read as format 1 was written, and is not taken for empty if it is corrupt", () => {
     const backups = [{ agent: "a", target: "s3://b/p", cluster: "prod", revision: 3 }];
-    writeFileSync(join(dataDir, "sources.json"), JSON.stringify({ format: 1, backups }));
-    expect(readSources(dataDir).backups).toEqual(backups);
-    writeFileSync(join(dataDir, "sources.json"), "{");
-    expect(() => readSources(dataDir)).toThrow("JSON");
+    writeFileSync(join(folder, "recovery.sources.json"), JSON.stringify({ format: 1, backups }));
+    expect(readSources(folder).backups).toEqual(backups);
+    writeFileSync(join(folder, "recovery.sources.json"), "{");
+    expect(() => readSources(folder)).toThrow("JSON");
   });
 });

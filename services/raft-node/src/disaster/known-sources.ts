@@ -12,7 +12,8 @@ import { replaceFileAsync } from "@quorate/files";
 import { parseStoredJson, readJsonFile, storedJson } from "@quorate/storage";
 import * as z from "zod";
 
-const FILE = "sources.json";
+/** It is in the `--data-dir`, and with this prefix it stays when the data are quarantined. */
+const FILE = "recovery.sources.json";
 export const SOURCES_FORMAT = 1;
 /** Agents that have no evidence of their backups replace no earlier report, so their number needs a limit. */
 const TARGETS_MAX = 8;
@@ -53,9 +54,9 @@ export type KnownSources = Readonly<z.infer<typeof SOURCES_JSON.schema>>;
 type AgentReport = z.infer<typeof AGENT_REPORT.schema>;
 
 /** @throws The file is unreadable, corrupt, or of a newer build. */
-export function readSources(nodeDir: string): KnownSources {
+export function readSources(folder: string): KnownSources {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
-  return readJsonFile(join(nodeDir, FILE), SOURCES_JSON) ?? { backups: [] };
+  return readJsonFile(join(folder, FILE), SOURCES_JSON) ?? { backups: [] };
 }
 
 /**
@@ -88,12 +89,12 @@ export class SourcesFile implements AsyncDisposable {
 
   /** @param witnessFiles Those with which this process opens a witness. */
   constructor(
-    private readonly options: { readonly dataDir: string; readonly cluster: string },
+    private readonly options: { readonly folder: string; readonly cluster: string },
     witnessFiles: S3Files | undefined,
     private readonly clock: Clock,
   ) {
     try {
-      this.#saved = readSources(options.dataDir);
+      this.#saved = readSources(options.folder);
     } catch {
       this.#saved = { backups: [] }; // the next report replaces the file
     }
@@ -130,7 +131,7 @@ export class SourcesFile implements AsyncDisposable {
     const partOf = now - this.#savedAt < SAVE_REVISION_MS ? placesIn : (all: KnownSources): unknown => all;
     if (this.#saving !== undefined || isDeepStrictEqual(partOf(sources), partOf(this.#saved))) return;
     this.#savedAt = now;
-    this.#saving = replaceFileAsync(join(this.options.dataDir, FILE), storedJson(SOURCES_JSON, sources))
+    this.#saving = replaceFileAsync(join(this.options.folder, FILE), storedJson(SOURCES_JSON, sources))
       .then(() => void (this.#saved = sources))
       .catch(() => undefined) // the disk is full, and the next report tries again
       .finally(() => (this.#saving = undefined));

@@ -3,25 +3,33 @@ import { targetAddressOf, type AgentStatus } from "@quorate/backup-agent";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { installationOf } from "../../connection/cluster-resolver";
 import type { BackupAccess } from "../../connection/installation";
+import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "./broker-connection";
+
+export interface FoundTarget extends BackupAccess {
+  readonly cluster: string;
+  /** Missing if no agent has answered. */
+  readonly status?: AgentStatus;
+}
 
 /**
  * Returns the backups of the cluster that the flags choose: those of its active agent, or else those in the settings of `quorate init`.
  *
  * @throws {CommandError} Neither is there.
  */
-export async function findTarget(
-  flags: ConnectionFlags,
-): Promise<BackupAccess & { readonly cluster: string }> {
+export async function findTarget(flags: ConnectionFlags): Promise<FoundTarget> {
   const installed = installationOf(flags);
   try {
     await using connection = await BrokerConnection.open(flags);
-    const access = accessOfAgent(await connection.status("--from"), installed?.backups);
-    return { ...access, cluster: connection.cluster };
+    const status = await connection.status("--from");
+    return { ...accessOfAgent(status, installed?.backups), cluster: connection.cluster, status };
   } catch (error) {
     if (!(error instanceof CommandError) || error.exitCode === 2 || installed?.backups === undefined)
       throw error;
+    printWarning(
+      `no backup agent answers, so this reads ${installed.backups.target} from the settings of quorate init`,
+    );
     return { ...installed.backups, cluster: installed.cluster };
   }
 }

@@ -5,10 +5,12 @@ import {
   BackupKey,
   BackupRepository,
   clustersIn,
+  highestRevisionIn,
   openBlobStore,
   useS3Files,
   type BlobStore,
 } from "@quorate/backup";
+import type { AgentStatus } from "@quorate/backup-agent";
 import { asError } from "@quorate/base";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
@@ -46,7 +48,21 @@ export async function withRepository<T>(
     );
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = found?.cluster ?? (await clusterOf(store, flags));
-  return await work(new BackupRepository({ cluster, key }, { store }));
+  const repository = new BackupRepository({ cluster, key }, { store });
+  if (found?.status !== undefined && isAbsolute(from)) await warnIfStale(repository, found.status);
+  return await work(repository);
+}
+
+/** Each machine may have a directory of the agent's path, with the backups from when its own agent was active. */
+async function warnIfStale(
+  repository: BackupRepository,
+  { active, last, target }: AgentStatus,
+): Promise<void> {
+  const { manifests, problems } = await repository.list();
+  if (last === undefined || problems.length > 0 || highestRevisionIn(manifests) >= last.revision) return;
+  printWarning(
+    `${target} on this machine lacks the newest backups, up to revision ${last.revision}. Run the command on the machine of the agent ${active.name}`,
+  );
 }
 
 /**

@@ -94,7 +94,7 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void): st
     );
   for (const name of gone)
     warn(
-      `if the cluster still lists ${name}, remove it with quorate member remove. Its certificates stay valid, so wipe its disk, or replace the CAs with quorate certs renew-ca.`,
+      `if the cluster still lists ${name}, remove it with quorate member remove. Wipe its disk: its certificates, the NATS secrets and the keys of the backups there stay valid.`,
     );
   for (const line of warningsOf(plan, earlier, directory.hasS3Credentials)) warn(line);
 

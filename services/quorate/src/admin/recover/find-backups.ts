@@ -44,9 +44,12 @@ export async function findBackups(
       target: from,
       encryptionKeyFile: keyFile && existsSync(keyFile) ? keyFile : undefined,
     };
-    return await backupsIn(access, folders, flags, stack).catch((error: unknown) => {
+    const answers = await backupsIn(access, folders, flags, stack).catch((error: unknown) => {
       throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
     });
+    const [furthest] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const isNamed = (flags.backup ?? flags.history) !== undefined;
+    return [...answers, ...(isNamed ? [] : lacking({ ...furthest, target: from }, answers[0]!))];
   }
   const found: FoundBackup[] = gaps.map((gap) => ({ gap }));
   for (const known of targets) {

@@ -5,16 +5,18 @@ import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 import { memberOf, type Choice } from "./plan-recovery";
 
-/** Returns the number of voters that the recovered cluster should get back. */
-export function formerVoters(choice: Choice): number {
+/** Notes the number of voters that the recovered cluster should get back. */
+export function noteFormerVoters(choice: Choice, clusterId: bigint): void {
   const { place, found } = choice;
   const voters = found.members.filter(hasVote).length;
   // The site of a standby votes afterwards, and it may be smaller.
   const listed = isStandby(memberOf(choice))
     ? Math.min(voters, found.members.filter(isStandby).length)
     : voters;
-  // An earlier recovery may not have got its voters back yet.
-  return Math.max(listed, expectedIn(place) ?? 0);
+  // An earlier recovery may not have got its voters back yet. Its cluster must go on missing them if this one fails.
+  const earlier = expectedIn(place);
+  const clusterIds = earlier === undefined ? [clusterId] : [clusterId, anchorOf(place.nodeDir)!.clusterId];
+  writeExpectedVoters(place.folder, clusterIds, Math.max(listed, earlier ?? 0));
 }
 
 /** `quorate recover --voters`: changes the number that a recovered member waits for. @returns The text to print. */
@@ -31,7 +33,7 @@ export async function expectVoters(
   const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedIn(place)}`;
   if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${change}.`;
   await becomeOwnerOf(place.folder);
-  writeExpectedVoters(place.folder, anchorOf(place.nodeDir)!.clusterId, voters);
+  writeExpectedVoters(place.folder, [anchorOf(place.nodeDir)!.clusterId], voters);
   return `The cluster now counts as whole with ${change}.`;
 }
 

@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import { messageOf } from "@quorate/base";
 import { BACKUP, type Gap } from "@quorate/lifecycle";
 import { memberLogin } from "@quorate/member";
-import { dataPlaceAt } from "@quorate/member-folder";
 import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
 import { BrokerConnection } from "../backup/broker-connection";
@@ -18,7 +17,7 @@ export async function knownTargets(
   const gaps: Gap[] = [];
   const remembered = folders.flatMap((folder) => {
     try {
-      return readSources(dataPlaceAt(folder).nodeDir).backups;
+      return readSources(folder).backups;
     } catch (error) {
       const why = `the note of where they are can't be read in ${folder}: ${messageOf(error)}`;
       gaps.push({ name: BACKUP, why, need: "Say with --from where the backups are." });

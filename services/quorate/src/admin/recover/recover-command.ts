@@ -25,7 +25,7 @@ import {
 import { becomeOwnerOf, defaultFolders, stage, stageFrom, writeOrder } from "@quorate/member";
 import { anchorOf, dataPlaceAt, writeSuccessionOrder, type DataPlace } from "@quorate/member-folder";
 import { isStandby } from "@quorate/quorum";
-import { readSources, writeExpectedVoters } from "@quorate/raft-node";
+import { readSources } from "@quorate/raft-node";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -38,7 +38,7 @@ import type { OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
 import { confirm } from "../../terminal/confirm";
 import { findBackups, type BackupFlags } from "./find-backups";
-import { expectVoters, formerVoters } from "./former-voters";
+import { expectVoters, noteFormerVoters } from "./former-voters";
 import { finishRecovery, hasUnfinished, unchanged, type Expected } from "./finish-recovery";
 import {
   isInPlace,
@@ -308,7 +308,7 @@ export function revisionsOfRival(rival: Ancestor, own: Lineage, copies: readonly
 
 function orderSuccession(choice: Choice, revision: number): Expected {
   const succession = successionFor(choice, revision, Date.now());
-  writeExpectedVoters(choice.place.folder, succession.lineage.clusterId, formerVoters(choice));
+  noteFormerVoters(choice, succession.lineage.clusterId);
   return orderInPlace(choice.place, succession);
 }
 
@@ -332,7 +332,7 @@ async function orderRestore(
   const order = restoreOrderFor(choice, revision);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
-  writeExpectedVoters(folder, parseHexId(order.clusterId), formerVoters(choice));
+  noteFormerVoters(choice, parseHexId(order.clusterId));
   if (chosen.folder === undefined) {
     using rows = new RowProgress(backup!.point);
     await stage(folder, order, { ...backup!.state, progress: rows.progress }, source).catch(unchanged);
@@ -417,9 +417,9 @@ function expectReadable(folder: string): void {
   }
 }
 
-function witnessFilesOf({ nodeDir }: DataPlace): S3Files | undefined {
+function witnessFilesOf({ folder }: DataPlace): S3Files | undefined {
   try {
-    return readSources(nodeDir).witnessFiles;
+    return readSources(folder).witnessFiles;
   } catch {
     return undefined; // the search for backups has reported it
   }

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { EMPTY_BYTES, hasErrorCode, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
+import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
 import {
   ageText,
   fullestFirst,
@@ -19,7 +19,7 @@ import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-
 import { hasVote } from "@quorate/quorum";
 import { askForSurvey, RECOVERY_SINCE } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
-import { StorageFormatError } from "@quorate/storage";
+import { StorageFormatError, StorageFullError } from "@quorate/storage";
 import { answerTo } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -204,9 +204,6 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
     };
     return [own, ...(memberLogin(folder) === undefined ? await askSharedBrokers(own, record, flags) : [])];
   } catch (error) {
-    // Corrupt data are known to be of no use. These may be whole.
-    const isClosed =
-      error instanceof StorageFormatError || hasErrorCode(error, ["EACCES", "EPERM", "ENOSPC", "EROFS"]);
     const need = `The data in ${folder} may have more. Run the command as root, with the member's build and with room on that disk.`;
     return [
       {
@@ -214,11 +211,22 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
           name,
           memberId,
           why: `${folder} can't be used: ${messageOf(error)}`,
-          ...(isClosed && { need }),
+          ...(mayBeWhole(error) && { need }),
         },
       },
     ];
   }
+}
+
+/** Corrupt data are known to be of no use, unlike those that the system withholds. RocksDB gives the system's reason only as text. */
+function mayBeWhole(error: unknown): boolean {
+  return (
+    error instanceof StorageFormatError ||
+    error instanceof StorageFullError ||
+    /permission denied|not permitted|no space left|read-only file system|(?:input\/output|i\/o) error|too many open files/i.test(
+      messageOf(error),
+    )
+  );
 }
 
 async function askSharedBrokers(

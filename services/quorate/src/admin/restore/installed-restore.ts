@@ -1,5 +1,5 @@
 /** `quorate restore` without `--from`, on a machine that `quorate init` has set up. */
-import { chownSync, existsSync, mkdirSync } from "node:fs";
+import { existsSync, lchownSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { listedIdOf, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
@@ -36,8 +36,9 @@ export async function becomeInstalledUser({ dataDir, owner }: InstalledMember): 
   if (process.getuid?.() !== 0) return;
   mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
   for (const path of [dirname(dataDir), dataDir].filter((one) => existsSync(one)))
-    chownSync(path, owner.uid, owner.gid);
-  await becomeOwnerOf(dataDir);
+    lchownSync(path, owner.uid, owner.gid);
+  // That user could replace the inner directory by a link.
+  await becomeOwnerOf(dirname(dataDir));
 }
 
 /**
