@@ -151,7 +151,7 @@ async function site(stack: AsyncDisposableStack, count: number) {
         quorate init --s3-credentials credentials
         target='s3://backups/prod?endpoint=http://10.0.0.100:9000&region=us-east-1'`);
       await run(
-        `ssh m1 "echo ETCD_AUDIT_LOG=/var/log/quorate/audit.log >> /etc/default/quorate && systemctl restart quorate"`,
+        `ssh m1 "echo QUORATE_AUDIT_LOG=/var/log/quorate/audit.log >> /etc/default/quorate && systemctl restart quorate"`,
       );
       await follow(ELSEWHERE);
       await healthy("backups");
