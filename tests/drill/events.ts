@@ -171,8 +171,11 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     const first = await chooseVictim(scenario);
     const second = installation.voters.find((machine) => machine !== first)!;
     await killAgents(scenario);
-    await installation.crash(installation.machines);
+    // With a witness, a voter that lacks no write would serve alone.
+    await installation.crash([first]);
+    await untilDoomedPuts(scenario);
     await installation.destroy(installation.machines.filter((machine) => ![first, second].includes(machine)));
+    await installation.crash([second]);
     await recoverAt(scenario, first);
     await untilDoomedPuts(scenario);
     await installation.destroy([first]);

@@ -162,7 +162,7 @@ async function site(stack: AsyncDisposableStack, count: number) {
         ssh m1 systemctl stop backup-agent@m1 quorate
         until quorate put later backed-up && quorate backup now; do sleep 1; done
         for machine in m2 m3; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done`);
-      expect(await run("ssh m1 quorate recover --yes")).toMatch(/^backup +revision/m);
+      expect(await run("ssh m1 quorate recover --yes")).toMatch(/^ +backup +revision.*\n +m1 +revision/m);
       await run("ssh m1 systemctl start quorate backup-agent@m1");
       expect(await run("until ssh m1 quorate get later; do sleep 1; done")).toContain("backed-up");
       expect(await run("ssh m1 quorate doctor -w json || echo failed")).toMatch(

@@ -41,13 +41,15 @@ export abstract class Installation implements OperatedCluster {
   async recover(survivor: Machine, advice: string): Promise<string> {
     const [, advised] = /`quorate (recover[^`]*)`/.exec(advice) ?? [];
     if (advised === undefined) throw new Error(`doctor advises no recovery: ${advice}`);
-    const recover = (): Promise<string> => this.commandOn(survivor, ...advised.split(" "), "--yes");
+    const recover = (...more: string[]): Promise<string> =>
+      this.commandOn(survivor, ...advised.split(" "), "--yes", ...more);
     const output = await recover().catch(async (error: Error) => {
       // A separate raft-node can't take a backup in while it runs.
-      const [node] = this.unitsOn([survivor], "raft-node");
-      if (node === undefined || !error.message.includes("Stop it, and run the command again")) throw error;
+      const [, copy] = /Stop it, and run the command again with --use (\w+)/.exec(error.message) ?? [];
+      if (copy === undefined) throw error;
+      const node = this.unitsOn([survivor], "raft-node")[0]!;
       await node.stop();
-      return await recover().finally(() => node.start());
+      return await recover("--use", copy).finally(() => node.start());
     });
     await this.operator.untilListed(survivor.name);
     return output;

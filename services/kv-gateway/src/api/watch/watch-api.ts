@@ -203,6 +203,7 @@ export class WatchApi {
 
   /** Ends every stream. Clients reconnect to another gateway. */
   close(): void {
+    this.probe.close();
     for (const stream of [...this.#streams]) stream.fail(definite("stopped"));
   }
 

@@ -18,6 +18,7 @@ const UNSERVED = { rounds: 8, roundMs: 1000 };
 export class WatchProbe {
   #waiting: HealthVerdict[] | undefined;
   #failedAt = -Infinity;
+  #isClosed = false;
 
   constructor(
     private readonly connect: (delivered: () => void) => Pick<WatchConnection, "open" | "close">,
@@ -34,18 +35,23 @@ export class WatchProbe {
     if (!isRunning) this.#probe(waiting);
   }
 
+  /** The gateway stops, and its transport may close before the next round. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
   #probe(waiting: readonly HealthVerdict[]): void {
     const attempts: Pick<WatchConnection, "open" | "close">[] = [];
-    let timer: Timer;
+    let timer: Timer | undefined;
     const end = (fault: string | undefined): void => {
-      timer.cancel();
+      timer?.cancel();
       for (const attempt of attempts) attempt.close();
       this.#waiting = undefined;
       this.#failedAt = fault === undefined ? -Infinity : this.clock.now();
       for (const verdict of waiting) verdict(fault);
     };
     const round = (): void => {
-      if (attempts.length === PROBE.rounds) return end(NO_FANOUT);
+      if (this.#isClosed || attempts.length === PROBE.rounds) return end(NO_FANOUT);
       timer = this.clock.setTimer(PROBE.roundMs, round);
       const attempt = this.connect(() => end(undefined));
       attempts.push(attempt);

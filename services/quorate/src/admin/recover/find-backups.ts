@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
 import {
   historyOfCluster,
   linksOf,
@@ -17,7 +16,7 @@ import { CommandError } from "../../terminal/command-error";
 import { membershipIn, termIn } from "../restore/former-members";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
-import { knownTargets, type KnownTarget } from "./known-backups";
+import { addressOf, knownTargets, type KnownTarget } from "./known-backups";
 import { named, type SurveyAnswer } from "./survey-answer";
 
 export type BackupFlags = Partial<
@@ -37,7 +36,8 @@ export async function findBackups(
   const { targets, gaps } = await knownTargets(folders);
   const { from } = flags;
   if (from !== undefined) {
-    const known = targets.find(({ target }) => target === from || target === resolve(from));
+    const address = await addressOf(from);
+    const known = targets.find(({ target }) => target === address);
     const keyFile = known?.encryptionKeyFile;
     const access = {
       ...known,

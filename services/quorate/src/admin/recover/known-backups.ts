@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { locateBlobStore } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
 import { BACKUP, type Gap } from "@quorate/lifecycle";
 import { memberLogin } from "@quorate/member";
@@ -25,7 +26,8 @@ export async function knownTargets(
     }
   });
   const member = readableMember();
-  const installed = member && folders.includes(member.dataDir) ? member.backups : undefined;
+  const backups = member && folders.includes(member.dataDir) ? member.backups : undefined;
+  const installed = backups && { ...backups, target: await addressOf(backups.target) };
   // A member of an earlier build remembers nothing, and neither does one that has only just met its agent.
   const live = await agentTarget(folders, installed);
   // A directory that no agent has made yet has no backups.
@@ -46,6 +48,14 @@ export async function knownTargets(
     };
   });
   return { targets, gaps };
+}
+
+/** Returns the one spelling of a store that agents report. */
+export function addressOf(target: string): Promise<string> {
+  return locateBlobStore(target).then(
+    ({ address }) => address,
+    () => target,
+  );
 }
 
 async function agentTarget(

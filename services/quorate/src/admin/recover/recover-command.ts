@@ -327,7 +327,7 @@ async function orderRestore(
   const { chosen } = choice;
   if (isApart && isRunning)
     throw new CommandError(
-      "This copy must be restored, and the raft-node here runs. Nothing was changed. Stop it, and run the command again.",
+      `This copy must be restored, and the raft-node here runs. Nothing was changed. Stop it, and run the command again with --use ${shellWord(chosen.name)}.`,
     );
   const order = restoreOrderFor(choice, revision);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
