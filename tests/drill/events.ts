@@ -162,7 +162,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     const kept = await recoverAt(scenario, survivor);
     if (kept < revision)
       scenario.findings.push(`loss: revision ${revision} was backed up, but the recovery keeps only ${kept}`);
-    installation.boot(installation.machines);
+    await bootEmptyMachines(scenario, survivor);
   },
 
   // The second survivor knows nothing of the first recovery, and neither do the backups.
@@ -180,7 +180,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     await untilDoomedPuts(scenario);
     await installation.destroy([first]);
     await recoverAt(scenario, second);
-    installation.boot(installation.machines);
+    await bootEmptyMachines(scenario, second);
   },
 
   async restore({ installation, application }) {
@@ -323,6 +323,16 @@ async function recoverAt(scenario: Scenario, survivor: Machine): Promise<number>
     ),
   );
   return keptRevision;
+}
+
+/** If no initial member has data, the runbook lets one of them rejoin first. */
+async function bootEmptyMachines({ installation }: Scenario, survivor: Machine): Promise<void> {
+  const { operator, machines } = installation;
+  if (survivor.site === "east") {
+    installation.boot([machines[0]!]);
+    await operator.untilListed(machines[0]!.name);
+  }
+  installation.boot(machines);
 }
 
 function untilDoomedPuts({ application }: Scenario): Promise<unknown> {

@@ -163,12 +163,15 @@ async function site(stack: AsyncDisposableStack, count: number) {
         until quorate put later backed-up && quorate backup now; do sleep 1; done
         for machine in m2 m3; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done`);
       expect(await run("ssh m1 quorate recover --yes")).toMatch(/^ +backup +revision.*\n +m1 +revision/m);
-      await run("ssh m1 systemctl start quorate backup-agent@m1");
+      await run("ssh m1 systemctl start quorate");
       expect(await run("until ssh m1 quorate get later; do sleep 1; done")).toContain("backed-up");
       expect(await run("ssh m1 quorate doctor -w json || echo failed")).toMatch(
         /had 3 voters before its recovery.*failed/s,
       );
-      await run("for machine in m2 m3; do ssh $machine systemctl start quorate backup-agent@$machine; done");
+      expect(await run("quorate doctor -w json || true")).toContain("systemctl start backup-agent@");
+      await run(
+        "for machine in $machines; do ssh $machine systemctl start quorate backup-agent@$machine; done",
+      );
       expect(await healthy("backups")).toContain("3 of 3 voters");
       await tryEveryCommand();
 
@@ -203,6 +206,15 @@ async function site(stack: AsyncDisposableStack, count: number) {
       await run(". cluster/admin/env.sh");
       await follow(RESTORE);
       await healthy("backups", "security", "witness");
+
+      // The members start on empty disks, and their agent backs that up.
+      expect(await run("ssh m1 quorate restore || true")).toMatch(/not empty.*move that directory away/);
+      const emptyDisks = `for machine in $machines; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done`;
+      await run(`${emptyDisks}
+        for machine in $machines; do ssh $machine systemctl start quorate backup-agent@$machine; done
+        until quorate backup now; do sleep 1; done
+        ${emptyDisks}`);
+      expect(await run("ssh m1 quorate restore || true")).toMatch(/Nothing was changed.*--history ID/);
     },
     BUILD_MS,
   );

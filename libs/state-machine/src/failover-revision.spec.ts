@@ -31,3 +31,11 @@ describe("the revision after a failover", () => {
     );
   });
 });
+
+it("a repeated recovery of an only member stays below a later recovery of another copy", () => {
+  const at = Date.UTC(2027, 0, 5);
+  const repeated = revisionAfterFailover(revisionAfterFailover(20, at), at + 5000, true);
+  expect(repeated).toBeGreaterThan(revisionAfterFailover(20, at));
+  expect(repeated).toBeLessThan(revisionAfterFailover(20, at + 10_000));
+  expect(revisionAfterFailover(repeated, at, true)).toBeGreaterThan(repeated);
+});

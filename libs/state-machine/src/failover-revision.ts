@@ -13,11 +13,16 @@ const BEGINNING_OF_2026_MS = 1_767_225_600_000;
 /** More than a lost site can have added, whatever the clocks say. */
 const JUMP_MIN = 1_000_000_000;
 
-/** @param at The time of the failover, in milliseconds since 1970. */
-export function revisionAfterFailover(revision: number, at: number): Revision {
+/**
+ * @param at The time of the failover, in milliseconds since 1970.
+ * @param isLast No other member can have gone beyond `revision`. The result then needs no distance from it, which would put it ahead of the
+ *   clock, and so ahead of the next failover.
+ */
+export function revisionAfterFailover(revision: number, at: number, isLast = false): Revision {
   const least = revision + JUMP_MIN;
   const microseconds = (at - BEGINNING_OF_2026_MS) * 1000;
-  if (microseconds >= least && microseconds <= RESTORED_REVISION_MAX / 2) return microseconds as Revision;
+  if (microseconds >= (isLast ? revision + 1 : least) && microseconds <= RESTORED_REVISION_MAX / 2)
+    return microseconds as Revision;
   // The clock is wrong, or the revision has jumped lately. The time then still keeps two failovers apart, within the next billion.
   const offset = (((microseconds - least) % JUMP_MIN) + JUMP_MIN) % JUMP_MIN;
   return Math.min(least + offset, LAST_REVISION) as Revision;

@@ -12,14 +12,14 @@ import {
 } from "@quorate/inspection";
 import type { Command } from "commander";
 import { checkClocks, type Finding } from "@quorate/member";
-import { BrokerConnection } from "../backup/broker-connection";
+import { BrokerConnection, NoAgentError } from "../backup/broker-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
 import { readGauges } from "../inspect/quota-gauges";
 import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { endpointFlagsOf } from "../../connection/cluster-resolver";
+import { endpointFlagsOf, installationOf } from "../../connection/cluster-resolver";
 import { withClient, type ReachedCluster } from "../../connection/connection";
 import { homeStatus } from "../../connection/silent-home";
 import { parseOutputFormat } from "../../output/output-format";
@@ -196,13 +196,19 @@ function examineMember(member: Member, { answers, status: own, overview }: Surve
   return { member, status: isOwn ? status : undefined, silence, seen };
 }
 
-/** @returns `undefined` at a client address, where agents can't be asked, and for a development cluster, which needs no backups. */
+/** @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups. */
 async function backupsOf(flags: OutputFlags, reached: ReachedCluster): Promise<ClusterFacts["backups"]> {
-  if (reached.servers.length === 0 || reached.isDevelopment) return undefined;
+  if (reached.isDevelopment) return undefined;
+  const isInstalled = installationOf(flags) !== undefined;
+  if (reached.servers.length === 0 && !isInstalled) return undefined;
   try {
     await using agents = await BrokerConnection.open(flags);
     return await agents.status();
   } catch (error) {
+    if (isInstalled && error instanceof NoAgentError)
+      return {
+        silence: "no backup agent answers. On a member's machine, run `systemctl start backup-agent@NAME`",
+      };
     if (error instanceof CommandError) return { silence: error.message.replace(/\.$/, "") };
     throw error;
   }

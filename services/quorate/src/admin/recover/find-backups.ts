@@ -38,16 +38,15 @@ export async function findBackups(
   if (from !== undefined) {
     const address = await addressOf(from);
     const known = targets.find(({ target }) => target === address);
-    const keyFile = known?.encryptionKeyFile;
-    const access = {
-      ...known,
-      target: from,
-      encryptionKeyFile: keyFile && existsSync(keyFile) ? keyFile : undefined,
-    };
-    const answers = await backupsIn(access, folders, flags, stack).catch((error: unknown) => {
+    const [furthest] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const keyFile = (known ?? furthest)?.encryptionKeyFile;
+    const read = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
+      backupsIn({ ...known, target: from, encryptionKeyFile }, folders, flags, stack);
+    // The place may have a copy of the known backups, or others that are not encrypted.
+    const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
+    const answers = await (hasKey ? read(keyFile).catch(() => read()) : read()).catch((error: unknown) => {
       throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
     });
-    const [furthest] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
     const isNamed = (flags.backup ?? flags.history) !== undefined;
     return [...answers, ...(isNamed ? [] : lacking({ ...furthest, target: from }, answers[0]!))];
   }
@@ -70,7 +69,7 @@ function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup 
   const reach = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
   const need =
     `The backups in ${target}${reach} can't be read, and may have more. ` +
-    "Give their key with --encryption-key-file, or a place where they can be read with --from.";
+    "Mount or mend that place, give another one with --from, or give their key with --encryption-key-file.";
   return { gap: { name: BACKUP, why, need } };
 }
 

@@ -60,7 +60,7 @@ export function memberOf({ place, chosen, found: { members }, name: given }: Cho
   return { ...member, id: memberId, name: name ?? member.name };
 }
 
-export function revisionOf({ found: { copies, members }, bump, rival }: Choice, now: number): number {
+export function revisionOf({ found: { copies, members }, chosen, bump, rival }: Choice, now: number): number {
   // A copy may lack the entry of its last recovery, whose revisions clients have seen.
   const known = copies.flatMap(({ revision, lineage }) => [
     revision,
@@ -68,7 +68,8 @@ export function revisionOf({ found: { copies, members }, bump, rival }: Choice, 
   ]);
   const newest = maxOf([rival?.nextRevision ?? 0, ...known]);
   // Another cluster may have gone on since these copies were made, and clients may know its revisions.
-  const byClock = revisionAfterFailover(newest, now);
+  const isLast = members.length === 1 && rival === undefined && chosen.folder !== undefined;
+  const byClock = revisionAfterFailover(newest, now, isLast);
   if (bump === undefined) return byClock;
   return Math.max(newest + bump, rival !== undefined || members.some(isStandby) ? byClock : 0);
 }

@@ -114,10 +114,7 @@ export function recoverCommand(): Command {
       "--use <name>",
       `take the copy of this member, or "${BACKUP}", even if it is not the most up-to-date, or another one can't be read`,
     )
-    .option(
-      "--bump-revision <count>",
-      "raise the revision by this number (by the clock, and by a billion at least)",
-    )
+    .option("--bump-revision <count>", "raise the revision by this number (by the clock)")
     .option(
       "--voters <count>",
       "recover nothing, but let a recovered cluster count as whole with this many voters",
@@ -351,7 +348,9 @@ async function keepServingSide(
   say(
     `This side stays the cluster, with its revisions and leases. The member in ${place.folder} starts again.`,
     rivalLossText(rival, revisionsOfRival(rival, lineage)),
-    ...(replacedAt === undefined ? [] : [`Those until ${timeText(replacedAt)} were given up already.`]),
+    ...(replacedAt === undefined
+      ? []
+      : [`Those until ${timeText(replacedAt)} were given up already, if there were any.`]),
     ...(fork === undefined
       ? [
           "Warning: the other side's revisions may be higher than these. Restart the clients that have used it.",

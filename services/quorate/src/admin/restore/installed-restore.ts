@@ -1,17 +1,19 @@
 /** `quorate restore` without `--from`, on a machine that `quorate init` has set up. */
-import { existsSync, lchownSync, mkdirSync } from "node:fs";
+import { existsSync, lchownSync, mkdirSync, readdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { listedIdOf, type RestorePoint } from "@quorate/backup";
+import { listedIdOf, NoSuchBackupError, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
 import { becomeOwnerOf } from "@quorate/member";
 import type { InstalledMember } from "../../connection/installation";
-import { usageError } from "../../terminal/command-error";
+import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName, shellWord } from "../../terminal/command-name";
+import { mayBeEmptied } from "./history-notes";
 import type { Layout } from "./layouts";
 import type { GivenRestoreFlags } from "./missing-flags";
 import { wordsOf } from "./other-members";
 import { timeText } from "./point-notes";
-import type { RestoreFlags } from "./restore-flags";
+import { selectionOf, type RestoreFlags } from "./restore-flags";
+import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
 /** Completes the flags by the machine's settings. @throws {CommandError} They lack something. */
 export function withInstalled(given: GivenRestoreFlags, installed: InstalledMember): GivenRestoreFlags {
@@ -29,6 +31,35 @@ export function withInstalled(given: GivenRestoreFlags, installed: InstalledMemb
     ...(needsMembers && { initialCluster: members! }),
     ...given,
   };
+}
+
+/** The units use only this directory, so the usual advice to choose another one would not help. @throws {CommandError} */
+export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
+  if (existsSync(dataDir) && readdirSync(dataDir).some((entry) => entry !== "lost+found"))
+    throw new CommandError(
+      `${dataDir} is not empty, so nothing was changed. If it has the cluster's data, use \`${commandName()} recover\`, which keeps newer writes. ` +
+        `Otherwise run \`systemctl stop ${unit} backup-agent@${name}\` and its like on every machine, move that directory away, and try again.`,
+    );
+  if (process.getuid?.() !== 0 && !existsSync(dirname(dataDir)))
+    throw new CommandError(`Only root can create ${dirname(dataDir)}. Run the command as root.`);
+}
+
+/** Opens the restore point, but takes no cluster unasked that seems to have begun on the empty disks. @throws {CommandError} */
+export async function openInstalledPoint(flags: RestoreFlags): Promise<OpenRestorePoint> {
+  const opened = await openRestorePoint(flags).catch((cause: unknown) => {
+    if (!(cause instanceof NoSuchBackupError)) throw cause;
+    throw new CommandError(
+      `${cause.message.replace(/\.$/, "")}. The target in this machine's settings is ${flags.from}.`,
+      1,
+      { cause },
+    );
+  });
+  const isChosen = flags.history !== undefined || selectionOf(flags) !== "newest";
+  if (isChosen || !mayBeEmptied(opened.history, opened.histories)) return opened;
+  await opened[Symbol.asyncDispose]();
+  throw new CommandError(
+    `Nothing was changed. Choose one of the histories above: ${commandName()} restore --history ID`,
+  );
 }
 
 /** Gives the data directory to the units' user, as systemd would at their start, and goes on as that user. */

@@ -5,7 +5,7 @@ import type { RestoreFlags } from "./restore-flags";
 
 /** Returns the commands that restore the other members of a cluster of `quorate member`. */
 export function commandsForOthers(flags: RestoreFlags, { members }: Pick<Layout, "members">): string[] {
-  const { name, layout, dataDir, initialAdvertisePeerUrls: _own, ...others } = flags;
+  const { name, layout, dataDir, s3Files: _files, initialAdvertisePeerUrls: _own, ...others } = flags;
   if (layout !== "member") return [];
   const words = wordsOf({ ...others, ...(flags.sameMembers === true && { initialCluster: undefined }) });
   const isDefault = dataDir === resolve(`${name}.quorate`);

@@ -9,7 +9,14 @@ import { systemReason, keepMemoryLimit, MEMORY_SETTINGS } from "@quorate/service
 import { printWarning } from "../../output/print-warning";
 import { installedMember, type InstalledMember } from "../../connection/installation";
 import { formerMembers } from "./former-members";
-import { becomeInstalledUser, nextSteps, planText, withInstalled } from "./installed-restore";
+import {
+  becomeInstalledUser,
+  expectRoom,
+  nextSteps,
+  openInstalledPoint,
+  planText,
+  withInstalled,
+} from "./installed-restore";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { commandsForOthers } from "./other-members";
 import { timeText } from "./point-notes";
@@ -92,10 +99,12 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
   selectionOf(given);
   const wantedBump = bumpOf(given) || (installed === undefined ? 0 : REVISION_JUMP);
   if (given.sameMembers !== true) layoutOf(given);
+  const member = installed?.member.dataDir === given.dataDir ? installed.member : undefined;
+  if (member !== undefined) expectRoom(member);
   checkTarget(given.dataDir);
-  await using opened = await openRestorePoint(given);
+  await using opened = await (installed === undefined ? openRestorePoint : openInstalledPoint)(given);
   keepMemoryLimit(MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data);
-  if (installed?.member.dataDir === given.dataDir) await becomeInstalledUser(installed.member);
+  if (member !== undefined) await becomeInstalledUser(member);
   const { repository, clusterOf, histories, highestRevision } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
   await opened.read(async (plan, state) => {
@@ -138,9 +147,9 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
     });
     rows.end();
     const next =
-      installed === undefined
+      member === undefined
         ? stepsWithFlags(flags, layout)
-        : `\n${nextSteps(installed.given, { ...flags, unit: installed.member.unit }, layout)}`;
+        : `\n${nextSteps(installed!.given, { ...flags, unit: member.unit }, layout)}`;
     process.stdout.write(`${report({ ...opened, ...plan }, flags, restored)}${next}`);
   });
 }
