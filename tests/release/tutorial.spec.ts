@@ -158,7 +158,7 @@ async function site(stack: AsyncDisposableStack, count: number) {
       await tryEveryCommand();
 
       // The survivor is older than the backups, and no agent runs.
-      await run(`until ssh m1 grep -q s3:// /var/lib/quorate/member/recovery.sources.json; do sleep 1; done
+      await run(`until ssh m1 grep -q s3:// /var/lib/quorate/member/sources.json; do sleep 1; done
         ssh m1 systemctl stop backup-agent@m1 quorate
         until quorate put later backed-up && quorate backup now; do sleep 1; done
         for machine in m2 m3; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done`);

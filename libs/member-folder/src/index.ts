@@ -41,7 +41,7 @@ export {
   putFence,
 } from "./node/fence-mark";
 export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-member";
-export { hindranceOnDisk, SCRATCH, setAsideIn, setDataAside } from "./node/set-aside";
+export { hindranceOnDisk, SCRATCH, setAsideIn, setDataAside, SOURCES_FILE } from "./node/set-aside";
 export {
   checkTarget,
   fillDirectory,

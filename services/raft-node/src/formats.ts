@@ -65,7 +65,7 @@ export const FORMATS = {
   recovery: RECOVERY_FORMAT,
   /** The file `succession.json`, an order of `quorate recover` that is not carried out yet. Earlier builds ignore it. */
   succession: SUCCESSION_FORMAT,
-  /** The file `recovery.sources.json`, which says where the backups are. Earlier builds ignore it, like the next two. */
+  /** The file `sources.json`, which says where the backups are. Earlier builds ignore it, like the next two. */
   sources: SOURCES_FORMAT,
   /** The file `recovery.voters.json`, with the number of voters that a recovered cluster waits for. */
   expectedVoters: VOTERS_FORMAT,

@@ -26,6 +26,12 @@ describe("setting a member's data aside", () => {
     expect(readdirSync(dataDir)).toEqual(["set-aside-10", "set-aside-9", "state.damaged-1"]);
   });
 
+  it("leaves the note of where the backups are", () => {
+    writeFileSync(join(dataDir, "sources.json"), "{}");
+    setDataAside(dataDir);
+    expect(readdirSync(dataDir)).toContain("sources.json");
+  });
+
   it("needs room for a second copy of the damaged part", () => {
     const given = (freeBytes: number) => ({ perHourMax: 2, now: Date.now(), freeBytes });
     expect(hindranceOnDisk(dataDir, "log", given(1999))).toContain("no room");

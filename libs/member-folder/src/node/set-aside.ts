@@ -12,6 +12,8 @@ const PREFIX = "set-aside-";
 const UNFINISHED = "setting-aside";
 /** Holds a copy while it is measured. */
 export const SCRATCH = "measured.copy";
+/** It says where the backups are, which matters most while the data are set aside. */
+export const SOURCES_FILE = "sources.json";
 const HOUR_MS = 3_600_000;
 const MIB = 1024 * 1024;
 
@@ -65,7 +67,7 @@ export function hindranceOnDisk(
 
 function namesInUse(dataDir: string): string[] {
   const stays = (name: string): boolean =>
-    [UNFINISHED, "lost+found", "ballast"].includes(name) ||
+    [UNFINISHED, "lost+found", "ballast", SOURCES_FILE].includes(name) ||
     // `quorate recover` prepares there what takes the place of these data.
     name.startsWith("recovery.") ||
     name.startsWith(PREFIX) ||

@@ -53,9 +53,9 @@ describe("their file", () => {
 
   it("is read as format 1 was written, and is not taken for empty if it is corrupt", () => {
     const backups = [{ agent: "a", target: "s3://b/p", cluster: "prod", revision: 3 }];
-    writeFileSync(join(folder, "recovery.sources.json"), JSON.stringify({ format: 1, backups }));
+    writeFileSync(join(folder, "sources.json"), JSON.stringify({ format: 1, backups }));
     expect(readSources(folder).backups).toEqual(backups);
-    writeFileSync(join(folder, "recovery.sources.json"), "{");
+    writeFileSync(join(folder, "sources.json"), "{");
     expect(() => readSources(folder)).toThrow("JSON");
   });
 });

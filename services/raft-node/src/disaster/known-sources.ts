@@ -9,11 +9,10 @@ import { isDeepStrictEqual } from "node:util";
 import { S3_FILES, type S3Files } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
+import { SOURCES_FILE } from "@quorate/member-folder";
 import { parseStoredJson, readJsonFile, storedJson } from "@quorate/storage";
 import * as z from "zod";
 
-/** It is in the `--data-dir`, and with this prefix it stays when the data are quarantined. */
-const FILE = "recovery.sources.json";
 export const SOURCES_FORMAT = 1;
 /** Agents that have no evidence of their backups replace no earlier report, so their number needs a limit. */
 const TARGETS_MAX = 8;
@@ -56,7 +55,7 @@ type AgentReport = z.infer<typeof AGENT_REPORT.schema>;
 /** @throws The file is unreadable, corrupt, or of a newer build. */
 export function readSources(folder: string): KnownSources {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
-  return readJsonFile(join(folder, FILE), SOURCES_JSON) ?? { backups: [] };
+  return readJsonFile(join(folder, SOURCES_FILE), SOURCES_JSON) ?? { backups: [] };
 }
 
 /**
@@ -131,7 +130,10 @@ export class SourcesFile implements AsyncDisposable {
     const partOf = now - this.#savedAt < SAVE_REVISION_MS ? placesIn : (all: KnownSources): unknown => all;
     if (this.#saving !== undefined || isDeepStrictEqual(partOf(sources), partOf(this.#saved))) return;
     this.#savedAt = now;
-    this.#saving = replaceFileAsync(join(this.options.folder, FILE), storedJson(SOURCES_JSON, sources))
+    this.#saving = replaceFileAsync(
+      join(this.options.folder, SOURCES_FILE),
+      storedJson(SOURCES_JSON, sources),
+    )
       .then(() => void (this.#saved = sources))
       .catch(() => undefined) // the disk is full, and the next report tries again
       .finally(() => (this.#saving = undefined));
