@@ -163,6 +163,15 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     if (kept < revision)
       scenario.findings.push(`loss: revision ${revision} was backed up, but the recovery keeps only ${kept}`);
     await bootEmptyMachines(scenario, survivor);
+    if (survivor.site === "west") return;
+    // The members' flags have given the first site its votes back. The command advises a switch for that.
+    const { operator, names } = installation;
+    for (const name of names) await operator.until(`${name} to be ready`, () => operator.isReady(name));
+    await operator.until(
+      "the switch",
+      () => installation.command(survivor, "site", "switch", survivor.site),
+      1000,
+    );
   },
 
   // The second survivor knows nothing of the first recovery, and neither do the backups.
