@@ -286,6 +286,7 @@ export class BackupAgent {
     try {
       const last = this.#catalog.own?.made.at(-1);
       const view = await this.#source.survey();
+      this.#marks.follow(view.lineage);
       if (isAtRest(view)) this.#marks.limitTo(view.revision);
       // Without a leader the revision may be old, and a restore to this time would take it for exact.
       if (view.hasLeader) this.#marks.add(this.dependencies.wall.wallNow(), view.revision);

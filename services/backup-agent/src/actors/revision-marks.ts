@@ -1,4 +1,5 @@
 import type { RevisionMark } from "@quorate/backup";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
 
 /** Almost five hours of marks, at one a second. */
 const MARKS_MAX = 17_280;
@@ -6,6 +7,13 @@ const MARKS_MAX = 17_280;
 /** The newest revision at different times since the last backup. With them a cluster can be restored to a time. */
 export class RevisionMarks {
   #marks: RevisionMark[] = [];
+  #cluster: ClusterIdentity | undefined;
+
+  /** Called with the cluster that answers. The times of another one's revisions say nothing of its own. */
+  follow(cluster: ClusterIdentity): void {
+    if (this.#cluster !== undefined && !isSameCluster(this.#cluster, cluster)) this.clear();
+    this.#cluster = cluster;
+  }
 
   /**
    * Adds a mark. While the revision stays the same, only its first and its last mark are kept.
