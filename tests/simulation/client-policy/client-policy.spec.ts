@@ -4,7 +4,7 @@ import { runClients } from "./run-clients";
 
 const { QUORATE_SEED: first, QUORATE_SEEDS: count } = process.env;
 /** Together they have every fault, and catch their share of `client.mutants.ts`. After a change to the draws, hunt those again. */
-const FIXED = [6, 9, 12, 28, 41];
+const FIXED = [6, 9, 12, 19, 28, 39, 41];
 const SEEDS =
   (first ?? count) === undefined
     ? FIXED
