@@ -69,7 +69,7 @@ function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup 
   const reach = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
   const need =
     `The backups in ${target}${reach} can't be read, and may have more. ` +
-    "Mount or mend that place, give another one with --from, or give their key with --encryption-key-file.";
+    "Make that target readable, give another one with --from, or give their key with --encryption-key-file.";
   return { gap: { name: BACKUP, why, need } };
 }
 

@@ -114,7 +114,10 @@ export function recoverCommand(): Command {
       "--use <name>",
       `take the copy of this member, or "${BACKUP}", even if it is not the most up-to-date, or another one can't be read`,
     )
-    .option("--bump-revision <count>", "raise the revision by this number (by the clock)")
+    .option(
+      "--bump-revision <count>",
+      "raise the revision by this number; without it, the clock decides the jump",
+    )
     .option(
       "--voters <count>",
       "recover nothing, but let a recovered cluster count as whole with this many voters",

@@ -1,9 +1,10 @@
 /** `quorate restore` without `--from`, on a machine that `quorate init` has set up. */
-import { existsSync, lchownSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, lchownSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { listedIdOf, NoSuchBackupError, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
 import { becomeOwnerOf } from "@quorate/member";
+import { namesIn } from "@quorate/service";
 import type { InstalledMember } from "../../connection/installation";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName, shellWord } from "../../terminal/command-name";
@@ -35,10 +36,10 @@ export function withInstalled(given: GivenRestoreFlags, installed: InstalledMemb
 
 /** The units use only this directory, so the usual advice to choose another one would not help. @throws {CommandError} */
 export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
-  if (existsSync(dataDir) && readdirSync(dataDir).some((entry) => entry !== "lost+found"))
+  if (existsSync(dataDir) && namesIn(dataDir).length > 0)
     throw new CommandError(
       `${dataDir} is not empty, so nothing was changed. If it has the cluster's data, use \`${commandName()} recover\`, which keeps newer writes. ` +
-        `Otherwise run \`systemctl stop ${unit} backup-agent@${name}\` and its like on every machine, move that directory away, and try again.`,
+        `Otherwise stop all members and agents (here: \`systemctl stop ${unit} backup-agent@${name}\`), move that directory away, and try again.`,
     );
   if (process.getuid?.() !== 0 && !existsSync(dirname(dataDir)))
     throw new CommandError(`Only root can create ${dirname(dataDir)}. Run the command as root.`);
