@@ -38,6 +38,12 @@ const LIFECYCLE: readonly ExpectedFailure[] = [
     cause: "the operator needs nine commands after a failover, two lost machines and swapped volumes",
     message: "the operator needs more than 8 commands",
   },
+  {
+    seed: 497439198,
+    topology: "witness",
+    cause: "all disks go back in time, and the old claim is used again before the store allows its renewal",
+    message: "m1 leads by a claim, without a write that is older than a note",
+  },
 ];
 
 describe("the lifecycle simulation", () => {
