@@ -1,5 +1,5 @@
 import { utf8 } from "./bytes";
-import { crc32, crc32c, portableCrc32 } from "./checksum";
+import { crc32, crc32c, joinCrc32c, portableCrc32 } from "./checksum";
 
 describe("crc32c", () => {
   // From RFC 3720, appendix B.4, and the CRC catalogue.
@@ -18,6 +18,20 @@ describe("crc32c", () => {
     for (let cut = 0; cut <= bytes.length; cut += 1) {
       expect(crc32c(bytes.subarray(cut), crc32c(bytes.subarray(0, cut)))).toBe(crc32c(bytes));
     }
+  });
+});
+
+describe("joinCrc32c", () => {
+  const bytes = Uint8Array.from({ length: 70_000 }, (_none, at) => (at * 167) % 251);
+
+  it.each([0, 1, 63, 4096, 69_999, 70_000])("gives the CRC of bytes that were cut at %i", (cut) => {
+    const [first, second] = [bytes.subarray(0, cut), bytes.subarray(cut)];
+    expect(joinCrc32c(crc32c(first), crc32c(second), second.length)).toBe(crc32c(bytes));
+  });
+
+  it("takes lengths beyond 32 bits", () => {
+    const afterZeros = (crc: number, length: number): number => joinCrc32c(crc, 0, length);
+    expect(afterZeros(7, 2 ** 33 + 5)).toBe([2 ** 31, 2 ** 31, 2 ** 31, 2 ** 31, 5].reduce(afterZeros, 7));
   });
 });
 

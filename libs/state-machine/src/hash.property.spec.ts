@@ -1,6 +1,6 @@
 import { compareBytes, crc32c, utf8 } from "@quorate/base";
 import * as fc from "fast-check";
-import type { Event, HashRun, Revision } from "@quorate/mvcc";
+import { KeyValueHash, type Event, type HashRun, type Revision } from "@quorate/mvcc";
 import { commands as storeCommands, resolveRevisions } from "../../mvcc/testing/request-arbitraries";
 import { leaseCommands, resolveSequences } from "../testing/lease-arbitraries";
 import { NaiveState } from "../testing/naive-state";
@@ -51,6 +51,14 @@ describe("HashKV", () => {
         for (let at = Math.max(model.compactRevision, 1); at <= model.revision; at += 1) {
           const expected = naiveHash(model.eventsFrom(0), model.compactRevision, at);
           expect(members.map((state) => hashAt(state, at))).toEqual([expected, expected]);
+          // A large store reads its values in several rounds.
+          using inRounds = new KeyValueHash(
+            members[0]!.view,
+            at as Revision,
+            model.compactRevision as Revision,
+            2,
+          );
+          expect(inRounds.step(Infinity)).toBe(expected);
         }
         for (const { view } of members) expect(view.openIterators).toBe(0);
       }),

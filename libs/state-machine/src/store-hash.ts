@@ -13,7 +13,10 @@ export class StoreHash implements HashRun {
   #hash = 0;
 
   constructor(view: StateView) {
-    this.#columns = HASHED_COLUMNS.map((name) => ({ name, rows: view.scan(name, EMPTY_BYTES, undefined) }));
+    this.#columns = HASHED_COLUMNS.map((name) => ({
+      name,
+      rows: view.scan(name, EMPTY_BYTES, undefined, { expect: Infinity }),
+    }));
     this.#beginColumn();
   }
 

@@ -60,6 +60,12 @@ const CACHED_SCAN_ROWS_MAX = 1_000;
 /** Memory limit for one chunk of a scan. The last row may exceed it. */
 const CHUNK_BYTES_MAX = 512 * 1024;
 
+/**
+ * For each table that a long scan has open. RocksDB's own read-ahead is three times slower on a cold disk, and more gains nothing. A scan
+ * that seeks may need only one row of each read.
+ */
+const READ_AHEAD_BYTES = { scan: 256 * 1024, seeks: 32 * 1024 };
+
 /** Any key will do, because each batch of padding restores its row. */
 const PADDING_KEY = Uint8Array.of(0);
 /** A column's memtable budget is divided into this many pieces of padding. */
@@ -193,7 +199,8 @@ export class NativeDatabase {
         // A long scan must not replace the cached blocks that short reads need.
         fillCache: expect !== undefined && expect <= CACHED_SCAN_ROWS_MAX,
         highWaterMarkBytes: CHUNK_BYTES_MAX,
-        asyncIO: !loads,
+        asyncIO: !loads && expect !== Infinity,
+        ...(expect === Infinity && { readaheadSize: READ_AHEAD_BYTES[seeksBack ? "seeks" : "scan"] }),
       });
       const opened = new NativeIterator({ from, to, reverse, expect, seeksBack, loads }, iterator, {
         directory: this.directory,

@@ -54,6 +54,8 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly highWaterMarkBytes: number;
     /** Reads ahead by io_uring. Each thread has its own ring, so only one thread may use such an iterator. */
     readonly asyncIO: boolean;
+    /** The size of each read of a table. Default: it begins with one block in each table, and grows. */
+    readonly readaheadSize?: number;
   }
 
   export interface IteratorChunk<Part = Uint8Array> {

@@ -29,7 +29,7 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
 export interface KeyValueScanOptions {
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
-  /** Maximum number of rows that the caller expects to read: a hint for read-ahead. */
+  /** Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large range. */
   readonly expect?: number;
   /** `seek` may also go back. For single rows of a whole column in any order, because each seek reads only the next row. */
   readonly seeksBack?: boolean;

@@ -43,6 +43,8 @@ export interface CompactionLimits {
 
 /** Bytes of rows that count as one unit of work for reading and decoding. */
 const BYTES_PER_WORK = 4096;
+/** A smaller step would leave most of what was read ahead unused. */
+const READ_AHEAD_BUDGET = 1000;
 
 /**
  * Deletes the rows that compaction at `compactRevision` makes unreachable: versions superseded at or before it, and event rows that
@@ -75,7 +77,8 @@ export function compactEvents(
     return { progress: { done, target, row: copyOf(row), finishedEvents }, freedBytes };
   };
 
-  const rows = view.scan("event", progress.row, eventRowKey((target + 1) as Revision, 0));
+  const end = eventRowKey((target + 1) as Revision, 0);
+  const rows = view.scan("event", progress.row, end, budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : {});
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       if (work >= budget) return stopAt(row.key, 0);

@@ -1,14 +1,14 @@
-import { compareBytes, crc32c, EMPTY_BYTES, utf8, writeUint64 } from "@quorate/base";
+import { compareBytes, EMPTY_BYTES, utf8, writeUint64 } from "@quorate/base";
 import { ByteWriter } from "../rows/byte-writer";
 import { firstEventRow } from "./event-log";
 import { decodeEventRow } from "../rows/event-row";
-import { FixedValuesView } from "../rows/fixed-values-view";
+import { LateValuesCrc } from "./late-values-crc";
 import { modOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "../rows/history-row";
 import { isSeparate, modOfLatest } from "../rows/latest-row";
-import { writeStoredKeyValue, writeTombstone } from "../rows/stored-key-value";
-import { versionInHistory, versionInLatest, withValue } from "../rows/stored-version";
+import { writeAfterValue, writeBeforeValue, writeTombstone } from "../rows/stored-key-value";
+import { versionInHistory, versionInLatest } from "../rows/stored-version";
 import { UnreadValue } from "../model/unread-value";
-import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
+import type { Event, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { ReadView, Row, RowIterator } from "../model/view";
 
@@ -57,8 +57,7 @@ export class KeyValueHash implements HashRun {
   readonly #latest: RowIterator;
   readonly #history: VersionRows;
   readonly #eventRows: RowIterator;
-  /** Has the large values. */
-  readonly #values: FixedValuesView;
+  readonly #crc: LateValuesCrc;
   #latestRow: Row | undefined;
   #historyRow: VersionRow | undefined;
   /** The events of the current row. */
@@ -66,16 +65,23 @@ export class KeyValueHash implements HashRun {
   #eventAt = 0;
   readonly #writer = new ByteWriter();
   readonly #revisionKey = new Uint8Array(REVISION_KEY_BYTES);
-  #hash = crc32c(utf8("key"));
 
-  constructor(view: ReadView, upTo: Revision, compactRevision: Revision) {
+  /** @param lateValuesMax How many large values may wait to be read. */
+  constructor(view: ReadView, upTo: Revision, compactRevision: Revision, lateValuesMax?: number) {
     this.#upTo = upTo;
     this.#compactRevision = compactRevision;
     this.#revisionKey[8] = 0x5f; // "_"
-    this.#latest = view.scan("latest", EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES);
-    this.#history = new VersionRows(view, EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES);
-    this.#eventRows = view.scan("event", firstEventRow(view, (compactRevision + 1) as Revision), undefined);
-    this.#values = new FixedValuesView(view, undefined);
+    this.#latest = view.scan("latest", EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES, {
+      expect: Infinity,
+    });
+    this.#history = new VersionRows(view, EMPTY_BYTES, compactRevision > 0 ? undefined : EMPTY_BYTES, {
+      expect: Infinity,
+    });
+    this.#eventRows = view.scan("event", firstEventRow(view, (compactRevision + 1) as Revision), undefined, {
+      expect: Infinity,
+    });
+    this.#crc = new LateValuesCrc(view, lateValuesMax);
+    this.#crc.add(utf8("key"));
     this.#latestRow = this.#latest.next();
     this.#historyRow = this.#history.next();
   }
@@ -83,7 +89,7 @@ export class KeyValueHash implements HashRun {
   step(work: number): number | undefined {
     let left = work;
     while (left > 0) {
-      const done = this.#latestRow || this.#historyRow ? this.#hashKept() : this.#hashEvent();
+      const done = this.#goOn();
       if (done === 0) return this.#finish();
       left -= done;
     }
@@ -94,7 +100,13 @@ export class KeyValueHash implements HashRun {
     this.#latest[Symbol.dispose]();
     this.#history[Symbol.dispose]();
     this.#eventRows[Symbol.dispose]();
-    this.#values[Symbol.dispose]();
+    this.#crc[Symbol.dispose]();
+  }
+
+  /** @returns The work that was done; 0 if there is none left. */
+  #goOn(): number {
+    if ((this.#latestRow || this.#historyRow) && !this.#crc.isFull) return this.#hashKept();
+    return this.#crc.isBehind ? 1 + workToRead(this.#crc.catchUp()) : this.#hashEvent();
   }
 
   /** Reads the next row of `latest` or `history`, by key. At most one version of each key was readable. */
@@ -106,22 +118,16 @@ export class KeyValueHash implements HashRun {
     if (latest !== undefined && (pastKey === undefined || compareBytes(latest.key, pastKey) < 0)) {
       // If the value is separate, the version is hashed with its row of `history`.
       const isKept = !isSeparate(latest.value) && modOfLatest(latest.value) <= at;
-      const work = isKept ? this.#addKept(versionInLatest(latest.key, latest.value)) : 0;
+      if (isKept) this.#add(versionInLatest(latest.key, latest.value), 0);
       this.#latestRow = this.#latest.next();
-      return work + workOf(latest);
+      return workOf(latest);
     }
     const { key, value, superseding } = past!;
     const mod = modOfHistoryKey(key);
     const isKept = mod <= at && superseding > this.#compactRevision;
-    const work = isKept ? this.#addKept(versionInHistory(pastKey!, mod, value)) : 0;
+    if (isKept) this.#add(versionInHistory(pastKey!, mod, value), 0);
     this.#historyRow = this.#history.next();
-    return work + workOf(past!);
-  }
-
-  /** @returns The work to read a large value. */
-  #addKept(version: StoredVersion): number {
-    this.#add(withValue(this.#values, version), 0);
-    return version.value instanceof UnreadValue ? workToRead(version.value.length) : 0;
+    return workOf(past!);
   }
 
   /** @returns 0 if there is none left. */
@@ -143,9 +149,15 @@ export class KeyValueHash implements HashRun {
     return 1;
   }
 
-  #add(kv: KeyValue, sub: number): void {
-    this.#addRevision(kv.modRevision, sub);
-    writeStoredKeyValue(this.#writer, kv);
+  #add(version: StoredVersion, sub: number): void {
+    const { modRevision, value } = version;
+    this.#addRevision(modRevision, sub);
+    writeBeforeValue(this.#writer, version);
+    if (value instanceof UnreadValue) {
+      this.#hashWritten();
+      this.#crc.addLate(value);
+    } else this.#writer.raw(value);
+    writeAfterValue(this.#writer, version);
     this.#hashIfMany();
   }
 
@@ -167,13 +179,13 @@ export class KeyValueHash implements HashRun {
   }
 
   #hashWritten(): void {
-    this.#hash = crc32c(this.#writer.view(0, this.#writer.length), this.#hash);
+    this.#crc.add(this.#writer.view(0, this.#writer.length));
     this.#writer.reset(KEEP_BYTES_MAX);
   }
 
   #finish(): number {
     this.#hashWritten();
-    return this.#hash;
+    return this.#crc.crc;
   }
 }
 

@@ -53,7 +53,7 @@ export interface ScanOptions {
   readonly reverse?: boolean;
   /** Values are not needed and come back empty. */
   readonly keysOnly?: boolean;
-  /** Maximum number of rows that the caller expects to read: a hint for read-ahead. */
+  /** Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large range. */
   readonly expect?: number;
   /** `seek` may also go back. For single rows of a whole column in any order, because each seek reads only the next row. */
   readonly seeksBack?: boolean;

@@ -1,5 +1,5 @@
 import { ByteWriter } from "./byte-writer";
-import { NO_LEASE, type Event, type KeyValue } from "../model/types";
+import { NO_LEASE, type Event, type KeyValue, type StoredVersion } from "../model/types";
 
 /** Field numbers and wire types of mvccpb.KeyValue. */
 const KEY_TAG = 0x0a;
@@ -13,11 +13,21 @@ const STORED_BYTES_BESIDE = 64;
 
 /** Writes a key-value as etcd stores it: fields in order, without zero or empty ones. */
 export function writeStoredKeyValue(writer: ByteWriter, kv: KeyValue): void {
+  writeBeforeValue(writer, kv);
+  writer.raw(kv.value);
+  writeAfterValue(writer, kv);
+}
+
+/** Writes what comes before the bytes of the value, of which it needs only the length. */
+export function writeBeforeValue(writer: ByteWriter, kv: StoredVersion): void {
   writeBytes(writer, KEY_TAG, kv.key);
   writeNumber(writer, CREATE_REVISION_TAG, kv.createRevision);
   writeNumber(writer, MOD_REVISION_TAG, kv.modRevision);
   writeNumber(writer, VERSION_TAG, kv.version);
-  writeBytes(writer, VALUE_TAG, kv.value);
+  writeNumber(writer, VALUE_TAG, kv.value.length);
+}
+
+export function writeAfterValue(writer: ByteWriter, kv: StoredVersion): void {
   if (kv.lease === NO_LEASE) return;
   writer.byte(LEASE_TAG);
   let rest = BigInt.asUintN(64, kv.lease);

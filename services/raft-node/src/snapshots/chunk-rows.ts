@@ -45,7 +45,7 @@ export class ChunkRows implements Disposable {
     this.#columns = options.columns.map((column) => {
       if (typeof column !== "string") return { column: column.column, rows: rowsInMemory(column) };
       const [from = EMPTY_BYTES, to] = [options.from?.[column], options.to?.[column]];
-      return { column, rows: dependencies.store.scan(column, from, to, { loads: true }) };
+      return { column, rows: dependencies.store.scan(column, from, to, { loads: true, expect: Infinity }) };
     });
   }
 
