@@ -25,6 +25,8 @@ interface Level {
 
 /** A branch with fewer elements is not split, even if its page exceeds the usual size. bbolt does the same. */
 const BRANCH_ELEMENTS_MIN = 4;
+/** A leaf grows over several pages until so little of it is unused. Otherwise rows of a little more than a page would double the file. */
+const UNUSED_SHARE_MAX = 1 / 12;
 
 /**
  * Writes a tree from rows that are ordered by key. Leaves are written when they are full, and so are the branches
@@ -61,8 +63,11 @@ export class TreeWriter {
   #add(at: number, element: Element): void {
     const level = (this.#levels[at] ??= { elements: [], bytes: PAGE_HEADER_BYTES, pages: 0 });
     const bytes = bytesOf(element);
-    if (level.elements.length > 0 && level.bytes + bytes > this.dependencies.sink.pageBytes)
-      this.#spill(at, level);
+    const { pageBytes } = this.dependencies.sink;
+    const room = Math.ceil(level.bytes / pageBytes) * pageBytes - level.bytes;
+    const isFull =
+      at > 0 ? level.bytes + bytes > pageBytes : bytes > room && room <= UNUSED_SHARE_MAX * level.bytes;
+    if (level.elements.length > 0 && isFull) this.#spill(at, level);
     level.elements.push(element);
     level.bytes += bytes;
   }

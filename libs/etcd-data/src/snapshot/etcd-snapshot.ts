@@ -9,9 +9,7 @@ import {
   KeptInHistory,
   keptInLatest,
   storedChange,
-  UnreadValue,
   valueBefore,
-  type KeyValue,
   type Revision,
   type StoredVersion,
 } from "@quorate/mvcc";
@@ -26,9 +24,8 @@ import {
 } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { encodeEtcdAuth, encodeQuotaCommand, type ColumnRows } from "@quorate/wire";
-import { largeValue, LargeValues, VALUE_IS_LARGE } from "./large-values";
+import { KeptVersions } from "./kept-versions";
 import type { SpoolFile } from "./spool-file";
-import { VersionSorter } from "./version-sorter";
 
 export interface EtcdSnapshotOptions {
   /** The directory for data that doesn't fit into memory. */
@@ -44,23 +41,25 @@ const PENDING_BYTES_MAX = 1024 * 1024;
  * revision), `lease`, `latest`, `history`, `event`.
  *
  * etcd stores changes by revision. Changes after the compaction have that order already. Older versions are stored by key and
- * without sub revisions, so they are sorted here and numbered by key within each revision. Their large values come later, with the rows
- * of `event`, and are sorted in the same way.
+ * without sub revisions, so {@link KeptVersions} sorts them.
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
-  readonly #sorter: VersionSorter;
+  readonly #kept: KeptVersions;
   readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
   readonly #history = new KeptInHistory();
   #state: StateMachine | undefined;
-  #stage: "meta" | "leases" | "changes" = "meta";
+  #stage: "meta" | "leases" | "values" | "changes" = "meta";
 
   constructor(
     options: EtcdSnapshotOptions,
     private readonly dependencies: { readonly file: SpoolFile },
   ) {
     this.#writer = new DatabaseWriter({ write: (offset, bytes) => dependencies.file.write(offset, bytes) });
-    this.#sorter = new VersionSorter({ directory: options.directory, runBytesMax: options.sortBytesMax });
+    this.#kept = new KeptVersions(
+      { directory: options.directory, runBytesMax: options.sortBytesMax },
+      { put: (key, value) => this.#writer.put(key, value), relieve: () => this.#relieve() },
+    );
   }
 
   /**
@@ -73,14 +72,16 @@ export class EtcdSnapshot implements AsyncDisposable {
       for (let index = 0; index < section.keys.length; index += 1) {
         const [key, value] = [section.keys[index]!, section.values[index]!];
         if (section.column === "event" && this.#stage !== "changes") {
-          this.#addValue(key, value);
+          this.#beginValues();
+          const kv = valueBefore(key, value, this.#compactRevision());
+          if (kv !== undefined) await this.#kept.addValue(kv);
           if (changesAfter(key, value, this.#compactRevision()).length === 0) continue;
           await this.#beginChanges();
         }
         this.#addRow(section.column, key, value);
       }
     }
-    await this.#sorter.relieve();
+    await this.#kept.relieve();
     await this.#relieve();
   }
 
@@ -101,7 +102,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.#sorter[Symbol.asyncDispose]();
+    return this.#kept[Symbol.asyncDispose]();
   }
 
   #addRow(column: string, key: Uint8Array, value: Uint8Array): void {
@@ -142,20 +143,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   }
 
   #keep(version: StoredVersion | undefined): void {
-    if (version === undefined) return;
-    const { value } = version;
-    this.#sort(version, value instanceof UnreadValue ? VALUE_IS_LARGE : changeOf({ ...version, value }));
-  }
-
-  /** Keeps the value if a version before the changes may need it. */
-  #addValue(key: Uint8Array, row: Uint8Array): void {
-    const kv = valueBefore(key, row, this.#compactRevision());
-    if (kv !== undefined) this.#sort(kv, largeValue(changeOf(kv)));
-  }
-
-  #sort({ modRevision, key }: StoredVersion, value: Uint8Array): void {
-    // Copied, because a view would keep the whole chunk in memory.
-    this.#sorter.add({ main: modRevision, key: copyOf(key), value });
+    if (version !== undefined) this.#kept.add(version);
   }
 
   #beginLeases(): void {
@@ -163,22 +151,18 @@ export class EtcdSnapshot implements AsyncDisposable {
     this.#writer.beginBucket(EtcdBucket.LEASE);
   }
 
-  async #beginChanges(): Promise<void> {
+  #beginValues(): void {
+    if (this.#stage === "values") return;
     for (const version of this.#history.end()) this.#keep(version);
     if (this.#stage === "meta") this.#beginLeases();
-    this.#stage = "changes";
+    this.#stage = "values";
     this.#writer.beginBucket(EtcdBucket.KEY);
-    let [main, sub] = [0, 0];
-    const largeValues = new LargeValues();
-    for await (const versions of this.#sorter.sorted()) {
-      for (const version of largeValues.join(versions)) {
-        sub = version.main === main ? sub + 1 : 0;
-        ({ main } = version);
-        this.#writer.put(revisionKey({ main, sub, isTombstone: false }), version.value);
-      }
-      await this.#relieve();
-    }
-    largeValues.end();
+  }
+
+  async #beginChanges(): Promise<void> {
+    this.#beginValues();
+    this.#stage = "changes";
+    await this.#kept.end();
   }
 
   #writeMeta(position: StateMachine["position"], { configuration }: Membership): void {
@@ -227,8 +211,4 @@ export class EtcdSnapshot implements AsyncDisposable {
   async #relieve(): Promise<void> {
     if (this.dependencies.file.pendingBytes >= PENDING_BYTES_MAX) await this.dependencies.file.flush();
   }
-}
-
-function changeOf(kv: KeyValue): Uint8Array {
-  return storedChange({ kind: "put", kv });
 }
