@@ -72,6 +72,7 @@ interface Loaded {
 
 /** An urgent backup of more stored bytes is read back all the same: it is late anyway. */
 const URGENT_BYTES_MAX = 16 * 1024 * 1024;
+const NOTICE_BYTES = 1024 * 1024;
 /** Unfinished data is deleted after this many milliseconds. */
 const ORPHAN_MS = 24 * 60 * 60 * 1000;
 
@@ -108,9 +109,9 @@ export class BackupRepository {
     const { store } = this.dependencies;
     const { key } = this;
     const { id } = head;
-    const counted = new CountedBytes(encodeData({ id, key }, chunks), (bytes) =>
-      progress({ phase: "write", bytes }),
-    );
+    const wrote = (): void => progress({ phase: "write", bytes: counted.bytes });
+    // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a standstill.
+    const counted: CountedBytes = new CountedBytes(encodeData({ id, key }, noticed(chunks, wrote)), wrote);
     await store.write(this.#name(id, "data"), counted, { isUrgent });
     const facts = { ...head, ...(await end()) };
     const lineageBlob = encodeLineage(id, facts, key);
@@ -128,8 +129,8 @@ export class BackupRepository {
     decodeManifest(id, encoded, key);
     if (!isUrgent || counted.bytes > URGENT_BYTES_MAX)
       await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
-    if (lineageBlob && !head.stream) await store.write(this.#name(id, "lineage"), once(lineageBlob));
-    await store.write(this.#name(id, "manifest"), once(encoded), { isUrgent });
+    if (lineageBlob && !head.stream) await store.write(this.#name(id, "lineage"), each([lineageBlob]));
+    await store.write(this.#name(id, "manifest"), each([encoded]), { isUrgent });
     return manifest;
   }
 
@@ -233,6 +234,7 @@ export class BackupRepository {
    * The chunks of a backup, in order. Each was checked, but the backup is complete only if this ends without an error. Don't use
    * the data before.
    *
+   * @param fetched From {@link fetch}. Default: the data are fetched while they are read.
    * @throws {BackupDamagedError}
    * @throws {BackupKeyError}
    * @throws {BackupRemovedError}
@@ -241,16 +243,34 @@ export class BackupRepository {
   async *read(
     manifest: BackupRecord,
     progress: (bytes: number) => void = () => undefined,
+    fetched?: Promise<readonly Uint8Array[]>,
   ): AsyncGenerator<Uint8Array> {
     const { id, data, encryption } = manifest;
     const { key } = this;
     if (encryption === undefined && key !== undefined) throw notEncrypted(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: name the file that holds its key");
-    const counted = new CountedBytes(this.#stored(manifest), progress, data.bytes, id);
+    const counted = new CountedBytes(
+      fetched ? each(await fetched) : this.#stored(manifest),
+      progress,
+      data.bytes,
+      id,
+    );
     yield* decodeData({ id, key }, counted);
     if (counted.bytes !== data.bytes || counted.sha256 !== data.sha256)
       throw new BackupDamagedError(id, "its data doesn't match its manifest");
+  }
+
+  /** Fetches the data of a small backup for {@link read}, which checks them. @throws As `read`. */
+  async fetch(manifest: BackupRecord): Promise<readonly Uint8Array[]> {
+    const pieces: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const piece of this.#stored(manifest)) {
+      pieces.push(piece);
+      bytes += piece.length;
+      if (bytes > manifest.data.bytes) break;
+    }
+    return pieces;
   }
 
   /** Reads and checks the whole backup. @throws As {@link read}. */
@@ -427,6 +447,18 @@ function isAboutBackup(error: unknown): error is RepositoryProblem["error"] {
   );
 }
 
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
+/** Calls `notice` after each {@link NOTICE_BYTES}. */
+async function* noticed(chunks: AsyncIterable<Uint8Array>, notice: () => void): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    yield chunk;
+    bytes += chunk.length;
+    if (bytes < NOTICE_BYTES) continue;
+    bytes = 0;
+    notice();
+  }
+}
+
+async function* each(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* pieces;
 }

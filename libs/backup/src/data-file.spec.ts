@@ -109,7 +109,7 @@ describe.each([
       await expect(decoded(Buffer.concat(parts.slice(0, count)), key)).rejects.toThrow(/cut short/);
   });
 
-  it("is encoded with at most one frame in memory", async () => {
+  it("is encoded with at most three frames in memory", async () => {
     let taken = 0;
     let mostWaiting = 0;
     let left = 0;
@@ -123,9 +123,9 @@ describe.each([
     const file: Buffer[] = [];
     for await (const piece of encodeData({ id: ID, key }, many())) {
       file.push(Buffer.from(piece));
-      if (file.length > 1) left = taken * chunkBytes;
+      left = (file.length - 1) * 16 * chunkBytes;
     }
-    expect(mostWaiting).toBeLessThanOrEqual(2 * 1024 * 1024);
+    expect(mostWaiting).toBeLessThanOrEqual(3 * 1024 * 1024);
 
     let read = 0;
     async function* counted(): AsyncGenerator<Uint8Array> {
@@ -137,8 +137,8 @@ describe.each([
     let chunks = 0;
     for await (const __ of decodeData({ id: ID, key }, counted())) {
       chunks += 1;
-      // 16 chunks fill a frame. At most the current frame and the head are read in advance.
-      expect(read).toBeLessThanOrEqual(2 + Math.ceil(chunks / 15));
+      // 16 chunks fill a frame. At most the head, the current frame and two more are read in advance.
+      expect(read).toBeLessThanOrEqual(3 + Math.ceil(chunks / 16));
     }
     expect(chunks).toBe(1000);
   });

@@ -3,6 +3,7 @@ import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import type { BackupKey } from "./backup-key";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
+import { overlapped } from "./overlapped";
 
 /*
  * The format of a backup's data. Numbers are big endian.
@@ -35,6 +36,8 @@ const FRAME_BYTES = 1024 * 1024;
 export const CHUNK_BYTES_MAX = 64 * 1024 * 1024;
 const PLAIN_BYTES_MAX = FRAME_BYTES + CHUNK_BYTES_MAX + 8;
 const COMPRESSION_LEVEL = 3;
+/** Frames that other threads compress or decompress while this one goes on. */
+const FRAMES_AHEAD = 2;
 /** The minimum `chunkSize` of `node:zlib`. */
 const CHUNK_SIZE_MIN = 64;
 
@@ -44,6 +47,18 @@ const packedBytesMax = (plainBytes: number): number => plainBytes + (plainBytes 
 const compress = promisify(zstdCompress);
 const decompress = promisify(zstdDecompress);
 
+interface Frame {
+  readonly kind: number;
+  readonly plain: Buffer;
+}
+
+/** A frame that is compressed, but not encrypted. */
+interface PackedFrame {
+  readonly kind: number;
+  readonly plainBytes: number;
+  readonly packed: Uint8Array;
+}
+
 export interface DataFileOptions {
   /** The id of the backup. */
   readonly id: string;
@@ -51,7 +66,7 @@ export interface DataFileOptions {
 }
 
 /**
- * Encodes chunks as a file, with at most one frame in memory.
+ * Encodes chunks as a file, with a few frames in memory.
  *
  * @throws {RangeError} A chunk is larger than {@link CHUNK_BYTES_MAX}.
  */
@@ -63,6 +78,10 @@ export async function* encodeData(
   const head = encodeHead(id, key !== undefined, salt);
   yield head;
   const sealer = new Sealer(head, key?.derive("data", salt));
+  for await (const frame of overlapped(framesOf(chunks), pack, FRAMES_AHEAD)) yield sealer.seal(frame);
+}
+
+async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame> {
   let waiting: Uint8Array[] = [];
   let waitingBytes = 0;
   let frames = 0;
@@ -73,19 +92,42 @@ export async function* encodeData(
     waitingBytes += 4 + chunk.length;
     bytes += chunk.length;
     if (waitingBytes < FRAME_BYTES) continue;
-    yield await sealer.seal(ROWS, Buffer.concat(waiting));
+    yield { kind: ROWS, plain: Buffer.concat(waiting) };
     frames += 1;
     waiting = [];
     waitingBytes = 0;
   }
   if (waiting.length > 0) {
-    yield await sealer.seal(ROWS, Buffer.concat(waiting));
+    yield { kind: ROWS, plain: Buffer.concat(waiting) };
     frames += 1;
   }
   const end = Buffer.alloc(END_BYTES);
   end.writeBigUInt64BE(BigInt(frames), 0);
   end.writeBigUInt64BE(BigInt(bytes), 8);
-  yield await sealer.seal(END, end);
+  yield { kind: END, plain: end };
+}
+
+async function pack({ kind, plain }: Frame): Promise<PackedFrame> {
+  const packed = await compress(plain, {
+    // Compresses everything in one step. By default each 16 KiB waits for a thread again.
+    chunkSize: packedBytesMax(plain.length),
+    params: { [constants.ZSTD_c_compressionLevel]: COMPRESSION_LEVEL },
+  });
+  return { kind, plainBytes: plain.length, packed };
+}
+
+async function unpack(id: string, { kind, plainBytes, packed }: PackedFrame): Promise<Frame> {
+  try {
+    const plain = await decompress(packed, {
+      maxOutputLength: Math.max(1, plainBytes),
+      // With a byte to spare, because a full buffer makes zlib allocate the next one.
+      chunkSize: Math.max(CHUNK_SIZE_MIN, Math.min(plainBytes + 1, 2 * FRAME_BYTES)),
+    });
+    if (plain.length === plainBytes) return { kind, plain };
+  } catch (error) {
+    throw new BackupDamagedError(id, "a frame of its data cannot be unpacked", error);
+  }
+  throw new BackupDamagedError(id, "a frame of its data has another size");
 }
 
 /**
@@ -111,8 +153,7 @@ export async function* decodeData(
   const sealer = new Sealer(head, key?.derive("data", salt));
   let frames = 0n;
   let bytes = 0n;
-  for (;;) {
-    const frame = await sealer.open(id, take);
+  for await (const frame of overlapped(sealer.openAll(id, take), (one) => unpack(id, one), FRAMES_AHEAD)) {
     if (frame.kind === END) {
       const { plain } = frame;
       const isWhole =
@@ -167,7 +208,7 @@ async function readHead(
   return { head: Buffer.concat([start, name]), salt };
 }
 
-/** Encodes and decodes frames in order. */
+/** Encrypts frames and chains them, in order, and the reverse. */
 class Sealer {
   readonly #headHash: Buffer;
   #chain: Buffer;
@@ -181,22 +222,19 @@ class Sealer {
     this.#chain = this.#headHash;
   }
 
-  async seal(kind: number, plain: Uint8Array): Promise<Uint8Array> {
-    const packed = await compress(plain, {
-      // Compresses everything in one step. By default each 16 KiB waits for a thread again.
-      chunkSize: packedBytesMax(plain.length),
-      params: { [constants.ZSTD_c_compressionLevel]: COMPRESSION_LEVEL },
-    });
+  seal({ kind, plainBytes, packed }: PackedFrame): Uint8Array {
     const sealed = this.key === undefined ? packed : this.#encrypt(this.key, kind, packed);
-    const head = frameHead(kind, plain.length, sealed.length);
+    const head = frameHead(kind, plainBytes, sealed.length);
     this.#advance(head, sealed);
     return Buffer.concat([head, sealed, this.#chain]);
   }
 
-  async open(
-    id: string,
-    take: (bytes: number) => Promise<Buffer>,
-  ): Promise<{ readonly kind: number; readonly plain: Buffer }> {
+  /** Checks and decrypts the frames, up to the one of kind end. */
+  async *openAll(id: string, take: (bytes: number) => Promise<Buffer>): AsyncGenerator<PackedFrame> {
+    for (let frame: PackedFrame | undefined; frame?.kind !== END;) yield (frame = await this.#open(id, take));
+  }
+
+  async #open(id: string, take: (bytes: number) => Promise<Buffer>): Promise<PackedFrame> {
     const head = await take(FRAME_HEAD_BYTES);
     const [kind, plainBytes, sealedBytes] = [head[0]!, head.readUInt32BE(1), head.readUInt32BE(5)];
     // Incompressible bytes get a little larger, so the sealed size has its own limit.
@@ -212,16 +250,7 @@ class Sealer {
     this.#advance(head, sealed);
     if (!timingSafeEqual(chain, this.#chain)) throw new BackupDamagedError(id, "its data were changed");
     const packed = this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, number);
-    try {
-      const plain = await decompress(packed, {
-        maxOutputLength: Math.max(1, plainBytes),
-        chunkSize: Math.max(CHUNK_SIZE_MIN, Math.min(plainBytes, 2 * FRAME_BYTES)),
-      });
-      if (plain.length === plainBytes) return { kind, plain };
-    } catch (error) {
-      throw new BackupDamagedError(id, "a frame of its data cannot be unpacked", error);
-    }
-    throw new BackupDamagedError(id, "a frame of its data has another size");
+    return { kind, plainBytes, packed };
   }
 
   #advance(head: Uint8Array, sealed: Uint8Array): void {

@@ -15,6 +15,7 @@ import {
   type Manifest,
   type RevisionMark,
 } from "./manifest";
+import { Prefetcher } from "./prefetcher";
 import { changesIn, endOf, isSameStream, type InStream } from "./stream";
 
 const INDEX_BYTES = 8;
@@ -88,7 +89,10 @@ async function* framed(
   yield EMPTY_BYTES;
 }
 
-async function* piecesIn(repository: BackupRepository, backup: BackupRecord): AsyncGenerator<PieceChunk> {
+async function* piecesIn(
+  repository: Pick<BackupRepository, "read">,
+  backup: BackupRecord,
+): AsyncGenerator<PieceChunk> {
   const isMerged = (backup.stream?.pieces ?? 1) > 1;
   let index = isMerged ? undefined : backup.appliedIndex;
   for await (const chunk of repository.read(backup)) {
@@ -106,8 +110,10 @@ export function readChain(
   point: Pick<BackupChain<BackupRecord>, "chain" | "index">,
 ): { readonly kind: BackupKind; readonly chunks: AsyncIterable<Uint8Array> }[] {
   const [base, ...changes] = point.chain as readonly [BackupRecord, ...BackupRecord[]];
-  if (base.stream === undefined || changes.length === 0)
-    return point.chain.map((backup) => ({ kind: backup.kind, chunks: repository.read(backup) }));
+  if (base.stream === undefined || changes.length === 0) {
+    const prefetcher = new Prefetcher(repository, point.chain);
+    return point.chain.map((backup) => ({ kind: backup.kind, chunks: prefetcher.read(backup) }));
+  }
   return [
     { kind: "full", chunks: repository.read(base) },
     { kind: "incremental", chunks: readPieces(repository, changes, base.appliedIndex, point.index) },
@@ -132,6 +138,7 @@ async function* readPieces(
   upTo: number,
 ): AsyncGenerator<Uint8Array> {
   let [known, current] = [chain, after];
+  let prefetcher = new Prefetcher(repository, known);
   const removed = new Map<string, BackupRemovedError>();
   while (current < upTo) {
     const reached = current;
@@ -142,7 +149,7 @@ async function* readPieces(
     if (next === undefined) throw [...removed.values()].at(-1) ?? new BackupRemovedError(chain.at(-1)!.id);
     try {
       // The backup is read to its end in any case, because only then its hash is checked.
-      for await (const { index, chunk } of piecesIn(repository, next)) {
+      for await (const { index, chunk } of piecesIn(prefetcher, next)) {
         if (index <= reached || (index > current && current >= upTo)) continue;
         if (index > current && current > after) yield EMPTY_BYTES;
         current = index;
@@ -153,6 +160,7 @@ async function* readPieces(
       if (!(error instanceof BackupRemovedError) || current > reached) throw error;
       removed.set(next.id, error);
       known = changesIn((await repository.list()).manifests).filter((backup) => isSameStream(backup, next));
+      prefetcher = new Prefetcher(repository, known);
     }
   }
 }

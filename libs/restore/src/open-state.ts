@@ -13,6 +13,7 @@ export function openState(directory: string): Promise<RocksSnapshotStorage<State
     compacted: 0 as LogIndex,
     columns: STATE_COLUMNS,
     smallColumns: SMALL_COLUMNS,
+    lookupColumns: ["latest"],
     memtableBytes: Math.min(64 * MIB, budget.stateMemtableBytes),
     cacheBytes: Math.min(32 * MIB, budget.blockCacheBytes),
   });

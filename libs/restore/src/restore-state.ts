@@ -35,6 +35,8 @@ export interface RestoreRequest {
   readonly expected?: ExpectedHash | undefined;
   /** The new cluster of the state; missing: it stays in its cluster. */
   readonly founding?: Founding | undefined;
+  /** The thread has other work, which must not wait for more than a few milliseconds. */
+  readonly sharesThread?: boolean;
   readonly progress?: (rows: number) => void;
 }
 
@@ -71,9 +73,11 @@ export class HashMismatchError extends Error {
  * of the event loop, and each waits for one step.
  */
 const HASH_WORK = 250;
+/** For a restore that has its thread to itself: 8 MiB at most. */
+const COMPACTION_WORK = 4000;
 
 /**
- * Restores a state from backups into its own database, with one chunk in memory at a time.
+ * Restores a state from backups into its own database, with a few chunks in memory at a time.
  *
  * @returns The position of the state, and its HashKV at `revision`.
  * @throws {RevisionLimitError} Nothing was written.
@@ -109,7 +113,8 @@ export async function restoreState(
   const isComparable = expected?.revision === revision;
   const hash = await hashOf(restorer, isComparable ? expected.compactRevision : undefined);
   if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
-  return { position: await inSteps(restorer.finish(founding)), hash };
+  const finishing = restorer.finish(founding, request.sharesThread === true ? undefined : COMPACTION_WORK);
+  return { position: await inSteps(finishing), hash };
 }
 
 async function inSteps<T>(steps: Generator<void, T>): Promise<T> {

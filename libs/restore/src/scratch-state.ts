@@ -24,7 +24,7 @@ export interface ScratchHashRequest extends Pick<
 export async function scratchHash({ scratchDirectory, ...request }: ScratchHashRequest): Promise<number> {
   const directory = await mkdtemp(join(scratchDirectory, "quorate-scratch-"));
   try {
-    const { hash } = await restoreState({ ...request, directory });
+    const { hash } = await restoreState({ ...request, directory, sharesThread: true });
     return hash;
   } finally {
     await rm(directory, { recursive: true, force: true });

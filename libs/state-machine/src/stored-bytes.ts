@@ -8,10 +8,14 @@ export function countStoredBytes(view: StateView): number {
 }
 
 /** @param stepWork It yields after so many rows of ordinary size. */
-export function* countStoredBytesInSteps(view: StateView, stepWork: number): Generator<undefined, number> {
+export function* countStoredBytesInSteps(
+  view: StateView,
+  stepWork: number,
+  columns = DATA_COLUMNS,
+): Generator<undefined, number> {
   let [bytes, work] = [0, 0];
-  for (const column of DATA_COLUMNS) {
-    using rows = view.scan(column, EMPTY_BYTES, undefined);
+  for (const column of columns) {
+    using rows = view.scan(column, EMPTY_BYTES, undefined, { expect: Infinity });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       bytes += row.key.length + row.value.length;
       work += workOf(row);

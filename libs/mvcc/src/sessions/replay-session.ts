@@ -40,6 +40,11 @@ export class ReplaySession {
     return this.#revision;
   }
 
+  /** Looks up the keys of the next changes, many with one call. */
+  prefetch(keys: readonly Uint8Array[]): void {
+    this.#overlay.entries.prefetch(keys);
+  }
+
   /**
    * Repeats the next change. Its bytes are kept until `flush`.
    *
@@ -69,9 +74,8 @@ export class ReplaySession {
     this.#sub = sub;
   }
 
-  /** Puts every change into `batch`. The session must not be used afterwards. */
-  flush(batch: WriteBatch): void {
-    this.#overlay.flush(batch);
-    this.#recorder.flush(batch);
+  /** Puts every change into `batch`. The session must not be used afterwards. @returns By how many bytes the store grows. */
+  flush(batch: WriteBatch): number {
+    return this.#overlay.flush(batch) + this.#recorder.flush(batch);
   }
 }

@@ -6,6 +6,7 @@ import {
   KeyValueHash,
   ReplaySession,
   rollbackTo,
+  type Event,
   type HashRun,
   type Revision,
 } from "@quorate/mvcc";
@@ -72,8 +73,13 @@ export class StateRestorer {
   /** The revision at which the current backup began. */
   #since = 0 as Revision;
   #format = 1;
-  #session: ReplaySession | undefined;
-  #sessionBytes = 0;
+  /** The changes that wait for their replay, and the size of their rows. */
+  #changes: Event[] = [];
+  #changedBytes = 0;
+  /** The revision that the store has, without `#changes`. */
+  #storedRevision = 0 as Revision;
+  /** The size of the columns of MVCC, counted on the way to save a pass over all rows. `undefined`: unknown. */
+  #mvccBytes: number | undefined = 0;
 
   /** @param store Must be empty. */
   constructor(
@@ -96,7 +102,7 @@ export class StateRestorer {
 
   /**
    * @throws {RestoreError} This build doesn't know such rows.
-   * @throws {ReplayMismatchError} They don't follow the changes before them.
+   * @throws {ReplayMismatchError} Changes don't follow those before them. This may show only in a later call, up to `finish`.
    * @throws {UnsupportedVersionError} A newer build wrote them.
    */
   rows(rows: RestoredRows): void {
@@ -113,6 +119,7 @@ export class StateRestorer {
         batch.put(column, key, withoutTokenKey(column, key, values[at]!));
       batch.write({ sync: false });
       if (column === "meta") this.#useFormat(loadFormat(this.#store));
+      else if (column !== "lease") this.#grown(bytesOf(keys) + bytesOf(values));
       return;
     }
     if (inIncrementalBackups === "all") {
@@ -123,7 +130,7 @@ export class StateRestorer {
       throw new RestoreError(
         `An incremental backup has rows of the column "${column}", which belong only in full ones`,
       );
-    for (const [at, key] of keys.entries()) this.#replay(key, values[at]!);
+    for (const [at, key] of keys.entries()) this.#addChanges(key, values[at]!);
   }
 
   /** @throws {RestoreError} Rows are missing. */
@@ -138,10 +145,11 @@ export class StateRestorer {
    * Repairs leases, finishes the compaction, and applies `founding` if the state is for a new cluster. It yields between steps, so
    * that a backup agent can go on with its backups while it verifies.
    *
+   * @param compactionWork Of one step of the compaction. Each step reads more than it needs, so large ones take a third of the time.
    * @returns The position of the state.
    * @throws {RestoreError} The backups don't lead to the requested revision.
    */
-  *finish(founding?: Founding): Generator<void, AppliedPosition> {
+  *finish(founding?: Founding, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
     const store = this.#store;
     this.#flushAll();
     if (this.#revision !== this.#target)
@@ -180,10 +188,10 @@ export class StateRestorer {
       batch.del("meta", utf8("size"));
       for (const key of this.#alarmKeys()) batch.del("meta", key);
     });
-    const storedBytes = yield* countStoredBytesInSteps(store, STEP_ROWS);
+    const storedBytes = yield* this.#storedBytes();
     const machine = new StateMachine({ inlineBytesMax: this.#inlineBytesMax, storedBytes }, { view: store });
     let isMore = true;
-    while (isMore) yield this.#write((batch) => (isMore = machine.compactStep(batch, STEP_ROWS)));
+    while (isMore) yield this.#write((batch) => (isMore = machine.compactStep(batch, compactionWork)));
     const batch = store.batch();
     storeStoredBytes(batch, machine.condition.storedBytes);
     // This sync also makes all writes before it durable.
@@ -202,17 +210,24 @@ export class StateRestorer {
     return new KeyValueHash(this.#store, this.#revision, compacted);
   }
 
+  *#storedBytes(): Generator<undefined, number> {
+    if (this.#mvccBytes === undefined) return yield* countStoredBytesInSteps(this.#store, STEP_ROWS);
+    return this.#mvccBytes + (yield* countStoredBytesInSteps(this.#store, STEP_ROWS, ["lease"]));
+  }
+
+  #grown(bytes: number): void {
+    if (this.#mvccBytes !== undefined) this.#mvccBytes += bytes;
+  }
+
   #endFull({ revision, compactRevision }: AppliedPosition): void {
-    if (revision < this.#target) {
-      this.#revision = revision;
-      return;
-    }
+    this.#revision = this.#storedRevision = Math.min(revision, this.#target) as Revision;
+    if (revision < this.#target) return;
     if (this.#target < compactRevision)
       throw new RestoreError(
         `Revision ${this.#target} is compacted in the full backup: the oldest one left is ${compactRevision}`,
       );
     rollbackTo(this.#store, this.#target, (fill) => this.#write(fill));
-    this.#revision = this.#target;
+    if (revision > this.#target) this.#mvccBytes = undefined;
   }
 
   #endIncremental({ revision }: AppliedPosition): void {
@@ -223,39 +238,40 @@ export class StateRestorer {
       );
   }
 
-  #replay(key: Uint8Array, row: Uint8Array): void {
+  #addChanges(key: Uint8Array, row: Uint8Array): void {
     for (const event of decodeEventRow(key, row)) {
       if (event.main <= this.#since || event.main > this.#target) continue;
-      if (event.sub === 0 && this.#sessionBytes >= REPLAY_BYTES) this.#flush();
-      this.#session ??= this.#newSession();
-      this.#session.replay(event);
+      if (event.sub === 0 && this.#changedBytes >= REPLAY_BYTES) this.#replay();
+      this.#changes.push(event);
       this.#revision = event.main;
     }
-    if (this.#session !== undefined) this.#sessionBytes += row.length;
-  }
-
-  #newSession(): ReplaySession {
-    const store = this.#store;
-    const layout = valueLayoutOf(this.#format, this.#inlineBytesMax);
-    return new ReplaySession({ revision: this.#revision, layout }, { view: store, recorder: this.#recorder });
+    if (this.#changes.length > 0) this.#changedBytes += row.length;
   }
 
   /** Values are stored in the layout of the backup that brings them. */
   #useFormat(format = this.#format): void {
-    if (format !== this.#format) this.#flush();
+    if (format !== this.#format) this.#replay();
     this.#format = format;
   }
 
   #flushAll(): void {
-    this.#flush();
+    this.#replay();
     this.#replaced.flush();
   }
 
-  #flush(): void {
-    const session = this.#session;
-    this.#session = undefined;
-    this.#sessionBytes = 0;
-    if (session !== undefined) this.#write((batch) => session.flush(batch));
+  /** Many changes at once, because one lookup of many keys costs far less than one for each. */
+  #replay(): void {
+    const changes = this.#changes;
+    if (changes.length === 0) return;
+    [this.#changes, this.#changedBytes] = [[], 0];
+    const session = new ReplaySession(
+      { revision: this.#storedRevision, layout: valueLayoutOf(this.#format, this.#inlineBytesMax) },
+      { view: this.#store, recorder: this.#recorder },
+    );
+    session.prefetch(changes.map(({ kv }) => kv.key));
+    for (const change of changes) session.replay(change);
+    this.#write((batch) => this.#grown(session.flush(batch)));
+    this.#storedRevision = session.revision;
   }
 
   #alarmKeys(): Uint8Array[] {
@@ -270,6 +286,10 @@ export class StateRestorer {
     fill(batch);
     batch.write({ sync: false });
   }
+}
+
+function bytesOf(parts: readonly Uint8Array[]): number {
+  return parts.reduce((bytes, { length }) => bytes + length, 0);
 }
 
 /** The term of the last entry before the log of a restored member. */

@@ -5,9 +5,10 @@ import { restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
 import { checkTarget, fillDirectory } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
-import { systemReason, keepMemoryLimit, MEMORY_SETTINGS } from "@quorate/service";
+import { systemReason } from "@quorate/service";
 import { printWarning } from "../../output/print-warning";
 import { installedMember, type InstalledMember } from "../../connection/installation";
+import { expectBulkData } from "../bulk-data";
 import { formerMembers } from "./former-members";
 import {
   becomeInstalledUser,
@@ -103,7 +104,7 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
   if (member !== undefined) expectRoom(member);
   checkTarget(given.dataDir);
   await using opened = await (installed === undefined ? openRestorePoint : openInstalledPoint)(given);
-  keepMemoryLimit(MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data);
+  expectBulkData();
   if (member !== undefined) await becomeInstalledUser(member);
   const { repository, clusterOf, histories, highestRevision } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
