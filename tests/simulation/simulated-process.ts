@@ -3,6 +3,7 @@ import { RAFT_DEFAULTS } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
+import { BackgroundPace } from "../../services/raft-node/src/apply/background-pace";
 import { ApplierActor } from "../../services/raft-node/src/apply/applier-actor";
 import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
 import type {
@@ -220,11 +221,15 @@ export class SimulatedProcess {
       { state, reports, clock },
     );
     const written = (): void => this.dependencies.crashPoint.cross("apply");
+    const steps = this.options.background ?? { stepWork: 10, stepPauseMs: 10 };
+    // A step takes no virtual time. Without this delay, no fault could hit an idle member in the middle of a job.
+    const scheduler = { post: (step: () => void) => void clock.setTimer(steps.stepPauseMs, step) };
+    const background = new BackgroundPace(steps, { clock, scheduler });
     const actor = new ApplierActor(
       {
         clusterId,
         memberId,
-        background: this.options.background ?? { stepWork: 10, stepPauseMs: 10 },
+        background: steps,
         syncEntries: Math.min(50, logKeepEntries),
         syncBytes: 100_000,
         ...slice,
@@ -232,7 +237,7 @@ export class SimulatedProcess {
         mayHaveAppliedUpTo,
         firstAnswerId: BigInt(Math.floor(clock.now())) * 1_000_000n + 1n,
       },
-      { state, snapshots, marks, crashes: NO_CRASHES, reports, clock, written },
+      { state, snapshots, marks, crashes: NO_CRASHES, reports, clock, background, written },
     );
     return this.#slowLane(applySpeed, this.dependencies.crashPoint.crossing("apply", failStop.actor(actor)));
   }

@@ -62,8 +62,10 @@ export { isHistoryToBlame, reserveBytesOf, type Room } from "./node/room";
 export {
   decodeChunkPart,
   encodeChunkPart,
+  idleHeaders,
   readingHeaders,
   readingMsOf,
+  saysIdle,
   type ChunkPart,
   type PartRange,
 } from "./peers/chunk-parts";

@@ -3,13 +3,14 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { systemClock } from "@quorate/base";
+import { systemClock, systemScheduler } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_FORMAT } from "@quorate/state-machine";
 import { encodeCommandBatch, encodeReadRequest, type RawCommand } from "@quorate/wire";
 import { ApplierActor } from "../src/apply/applier-actor";
 import { NO_CRASHES } from "../testing/applier-stand-ins";
+import { BackgroundPace } from "../src/apply/background-pace";
 import { BACKGROUND_WORK_DEFAULTS } from "../src/apply/background-work";
 import { FileHoldMarks } from "../src/apply/hold-mark";
 import { AppliedState } from "../src/disk/applied-state";
@@ -157,6 +158,7 @@ function applierOn(state: AppliedState, directory: string): ApplierActor {
     crashes: NO_CRASHES,
     reports,
     clock,
+    background: new BackgroundPace(options.background, { clock, scheduler: systemScheduler }),
   });
   return applier;
 }

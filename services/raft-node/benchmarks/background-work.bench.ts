@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemClock, utf8 } from "@quorate/base";
+import { systemClock, systemScheduler, utf8 } from "@quorate/base";
 import { NO_LEASE, type Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
@@ -9,6 +9,7 @@ import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import { ResponseEncoder } from "@quorate/wire";
 import { QueueCensus } from "../src/disk/queue-census";
 import { ThreadMeters } from "../src/meters/thread-meters";
+import { BackgroundPace } from "../src/apply/background-pace";
 import { BACKGROUND_WORK_DEFAULTS, BackgroundWork } from "../src/apply/background-work";
 
 /**
@@ -48,14 +49,23 @@ async function measure(directory: string, updates: number): Promise<void> {
   const puts = (): Command[] => Array.from({ length: BATCH }, () => put(written++ % KEYS));
   while (written < updates) apply(puts());
   const answers = new Map<number, () => void>();
+  const background = new BackgroundPace(BACKGROUND_WORK_DEFAULTS, {
+    clock: systemClock,
+    scheduler: systemScheduler,
+  });
   const work = new BackgroundWork(BACKGROUND_WORK_DEFAULTS, {
     state: { store, stateMachine, reload: () => undefined, queues: new QueueCensus() },
     encoder: new ResponseEncoder({ clusterId: 1n, memberId: 1n }),
     reports: { tell: (report) => void (report.kind === "maintenance-answer" && answers.get(report.id)?.()) },
     clock: systemClock,
+    background,
     meters: new ThreadMeters(),
   });
-  const foreground = (): Promise<number[]> => latencies(() => apply(puts()));
+  const foreground = (): Promise<number[]> =>
+    latencies(() => {
+      background.requested();
+      apply(puts());
+    });
 
   const report = (what: string, values: readonly number[]): void => {
     const sorted = [...values].sort((a, b) => a - b);

@@ -28,6 +28,7 @@ import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { MemoryHoldMarks, NO_CRASHES } from "../../testing/applier-stand-ins";
 import { BATCH_COST_MAX } from "./entry-applier";
+import { BackgroundPace } from "./background-pace";
 import { ApplierActor } from "./applier-actor";
 
 const TERM = 3 as Term;
@@ -38,7 +39,11 @@ function build(place = new MemoryStatePlace<StateColumn>(STATE_COLUMNS), crashes
   const reports: ApplierReport[] = [];
   const tell = (report: ApplierReport): void =>
     report.kind === "together" ? report.reports.forEach(tell) : void reports.push(report);
-  const shared = { reports: { tell }, clock: time };
+  const shared = {
+    reports: { tell },
+    clock: time,
+    background: new BackgroundPace({ stepPauseMs: 10 }, { clock: time, scheduler: time }),
+  };
   const snapshots = new SnapshotHandler({ chunkBytesMax: 100, windowChunks: 4 }, { state, ...shared });
   const actor = new ApplierActor(
     {

@@ -10,6 +10,7 @@ import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
 import type { HoldMarks } from "./hold-mark";
 import { AnswerEncoder, type AnswerFor } from "../answers/answer-encoder";
 import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
+import type { BackgroundPace } from "./background-pace";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
 import { FeedSource } from "../watch-feed/feed-source";
 import { revisionTraces } from "../watch-feed/revision-traces";
@@ -47,6 +48,8 @@ export interface ApplierDependencies {
   readonly crashes: ApplyCrashes;
   readonly reports: ActorRef<ApplierReport>;
   readonly clock: Clock;
+  /** The same that `snapshots` has. */
+  readonly background: BackgroundPace;
   /** Default: nobody reads the measurements. */
   readonly meters?: ThreadMeters;
   /** See `EntryApplierDependencies`. */
@@ -86,7 +89,14 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     private readonly options: ApplierOptions,
     given: ApplierDependencies,
   ) {
-    const { state, reports, clock, meters = new ThreadMeters(), written = () => undefined } = given;
+    const {
+      state,
+      reports,
+      clock,
+      background,
+      meters = new ThreadMeters(),
+      written = () => undefined,
+    } = given;
     this.dependencies = { ...given, meters, written };
     const applied = (batch: Applied): void => this.#applied(batch);
     const unsentAnswerBytes = (): number => this.#parts.heldBytes;
@@ -102,6 +112,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       state,
       reports,
       clock,
+      background,
       meters,
       encoder,
       kept,
@@ -128,16 +139,20 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   }
 
   receive(message: ApplierMessage): void {
+    const { background } = this.dependencies;
     switch (message.kind) {
       case "apply":
+        background.requested(message.entries.length);
         this.#applies.push(message);
         return;
       case "read":
       case "lease-list":
       case "lease-keys":
+        background.requested();
         this.#reads.push(message);
         return;
       case "answer-parts":
+        background.requested();
         return this.#parts.ask(message);
       case "memory":
         return this.#memory.giveBack(message.memory);
@@ -148,6 +163,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         this.#kept.neededFrom = message.from;
         return;
       case "history":
+        background.requested();
         this.#feed.ask(message);
         return;
       case "maintenance":

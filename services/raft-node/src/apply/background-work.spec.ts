@@ -7,6 +7,7 @@ import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
 import { decodeCommand, decodeNodeAnswer, ResponseEncoder, type MaintenanceQuery } from "@quorate/wire";
 import { QueueCensus } from "../disk/queue-census";
 import { ThreadMeters } from "../meters/thread-meters";
+import { BackgroundPace } from "./background-pace";
 import { BackgroundWork, type BackgroundWorkDependencies } from "./background-work";
 
 const TERM = 3 as Term;
@@ -20,6 +21,16 @@ class Bench {
   stateMachine: StateMachine;
   readonly reports: Parameters<BackgroundWorkDependencies["reports"]["tell"]>[0][] = [];
   readonly work: BackgroundWork;
+  readonly answers = { neededRevision: Infinity };
+  /** How often a step has followed without a rest. Such a step takes as long as a rest here, so that a spec can come between two. */
+  promptSteps = 0;
+  readonly background = new BackgroundPace(
+    { stepPauseMs: PAUSE_MS },
+    {
+      clock: this.time,
+      scheduler: { post: (step) => void ((this.promptSteps += 1), this.time.setTimer(PAUSE_MS, step)) },
+    },
+  );
   #nextId = 1;
 
   constructor(
@@ -32,9 +43,11 @@ class Bench {
       { stepWork: 4, stepPauseMs: PAUSE_MS, pace },
       {
         state: this,
+        answers: this.answers,
         encoder: new ResponseEncoder({ clusterId: 1n, memberId: 2n }),
         reports: { tell: (report) => void this.reports.push(report) },
         clock: this.time,
+        background: this.background,
         meters: new ThreadMeters(),
       },
     );
@@ -131,6 +144,34 @@ describe("BackgroundWork", () => {
     expect(seen[0]).toBe(19);
     expect(seen.length).toBeGreaterThan(8);
     expect(bench.historyRows).toBe(0);
+  });
+
+  it.each([
+    ["goes on at once on an idle member", 0, true],
+    ["rests after each step while clients come", 10, false],
+  ])("%s", (_what, requests, isPrompt) => {
+    const bench = new Bench().overwrite(20);
+    bench.time.advance(1000);
+    bench.promptSteps = 0;
+    bench.background.requested(requests);
+    const id = bench.ask({ kind: "hash-kv", revision: 0 as Revision });
+    bench.time.advance(199);
+    expect(bench.hash(id)).toBeDefined();
+    expect(bench.promptSteps > 0).toBe(isPrompt);
+  });
+
+  it("doesn't spin on an idle member while an answer holds the compaction up", () => {
+    const bench = new Bench().overwrite(20);
+    bench.answers.neededRevision = 3;
+    bench.compact(21);
+    bench.time.advance(1000);
+    bench.promptSteps = 0;
+    bench.time.advance(1000);
+    expect([bench.promptSteps, bench.stateMachine.physicallyCompacted]).toEqual([0, 3]);
+
+    bench.answers.neededRevision = Infinity;
+    bench.time.advance(1000);
+    expect(bench.stateMachine.physicallyCompacted).toBe(21);
   });
 
   it("reports the stored bytes after each step, before it answers the waiting requests", () => {

@@ -9,6 +9,7 @@ import type {
   CompactionReport,
   MaintenanceReport,
 } from "../messages/applier-messages";
+import type { BackgroundPace } from "./background-pace";
 import { CompactionPace, type CompactionPaceOptions } from "./compaction-pace";
 import { UsageQueries } from "./usage-queries";
 import type { ThreadMeters } from "../meters/thread-meters";
@@ -18,7 +19,7 @@ import { KeyCounting } from "./key-counting";
 import { answerWith, internalFailure, refusal, TOO_LATE } from "../messages/node-answers";
 
 export interface BackgroundWorkOptions {
-  /** Limit of one step in rows of ordinary size, and the pause between steps in milliseconds. */
+  /** Limit of one step in rows of ordinary size, and the rest after a step while the member has clients, in milliseconds. */
   readonly stepWork: number;
   readonly stepPauseMs: number;
   /** Default: a compaction works at full speed. */
@@ -38,6 +39,7 @@ export interface BackgroundWorkDependencies {
   readonly answers?: { readonly neededRevision: number };
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | AnswerFailedReport>;
   readonly clock: Clock;
+  readonly background: BackgroundPace;
   readonly meters: Pick<ThreadMeters, "keysCounted">;
 }
 
@@ -71,13 +73,15 @@ interface Waiter {
 
 /**
  * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting keys and
- * their sizes. In the pause between two steps batches are applied and reads answered, so these wait for one step at
- * most. Compaction and hashes take turns.
+ * their sizes. Between two steps batches are applied and reads answered, so these wait for one step at most. Compaction
+ * and hashes take turns, at the pace of {@link BackgroundPace}.
  *
  * After a restart an interrupted compaction goes on. Interrupted hashes are lost.
  */
 export class BackgroundWork {
   #compacting: boolean;
+  /** The compaction waits for readers of the history. Nothing tells when they are done. */
+  #isHeldUp = false;
   readonly #hashes: HashJob[] = [];
   #hash: RunningHash | undefined;
   readonly #waiters = new Set<Waiter>();
@@ -182,18 +186,18 @@ export class BackgroundWork {
   }
 
   #schedule(waitMs = 0): void {
-    const { clock } = this.dependencies;
-    const delayMs = Math.max(waitMs, this.options.stepPauseMs);
+    const { clock, background } = this.dependencies;
+    const delayMs = Math.max(waitMs, background.restMs);
     const at = clock.now() + delayMs;
     if (this.#next !== undefined && this.#next.at <= at) return;
     this.#next?.timer.cancel();
-    this.#next = { at, timer: clock.setTimer(delayMs, () => this.#turn()) };
+    this.#next = { at, timer: background.afterRest(() => this.#turn(), delayMs) };
   }
 
   #turn(): void {
     this.#next = undefined;
     if (this.#isPaused) return;
-    const { stepWork } = this.options;
+    const { stepWork, stepPauseMs } = this.options;
     const waitMs = this.#compactionWaitMs();
     const compacts = this.#compacting && (waitMs ?? 0) === 0;
     if (this.#isHashing && (this.#hashNext || !compacts)) this.#tryHashStep();
@@ -202,7 +206,8 @@ export class BackgroundWork {
     this.#hashNext = !this.#hashNext;
     this.#usage.step(stepWork);
     if (this.#isHashing || !this.#usage.isIdle) this.#schedule();
-    else if (this.#compacting) this.#schedule(this.#compactionWaitMs());
+    else if (this.#compacting)
+      this.#schedule(Math.max(this.#compactionWaitMs() ?? 0, this.#isHeldUp ? stepPauseMs : 0));
   }
 
   get #isHashing(): boolean {
@@ -249,7 +254,8 @@ export class BackgroundWork {
       kept?.compactRevision ?? compactRevision,
       answers?.neededRevision ?? Infinity,
     ) as Revision;
-    if (before >= upTo && upTo < compactRevision) return;
+    this.#isHeldUp = before >= upTo && upTo < compactRevision;
+    if (this.#isHeldUp) return;
     const batch = store.batch();
     this.#compacting = stateMachine.compactStep(batch, work, upTo) || upTo < compactRevision;
     // A client that waits for the compaction must get its answer only when the result is durable, as in etcd.

@@ -1,5 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { ThreadMeters } from "../meters/thread-meters";
+import { BackgroundPace } from "./background-pace";
 import { KeyCounting } from "./key-counting";
 
 const PAUSE_MS = 10;
@@ -22,7 +23,11 @@ function build(keys: number) {
   };
   const options = { stepWork: 5, stepPauseMs: PAUSE_MS };
   const meters = new ThreadMeters();
-  const counting = new KeyCounting(options, { state: { stateMachine }, clock: time, meters });
+  const background = new BackgroundPace(options, {
+    clock: time,
+    scheduler: { post: (step) => void time.setTimer(PAUSE_MS, step) },
+  });
+  const counting = new KeyCounting(options, { state: { stateMachine }, background, meters });
   return { counting, stateMachine, time, meters };
 }
 

@@ -1,6 +1,6 @@
-import type { Clock } from "@quorate/base";
 import type { StateMachine } from "@quorate/state-machine";
 import type { CountedKeys, ThreadMeters } from "../meters/thread-meters";
+import type { BackgroundPace } from "./background-pace";
 
 /**
  * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction that counts a
@@ -11,11 +11,11 @@ export class KeyCounting {
   #isPaused = false;
 
   constructor(
-    private readonly options: { readonly stepWork: number; readonly stepPauseMs: number },
+    private readonly options: { readonly stepWork: number },
     private readonly dependencies: {
       /** Read again at each step, because a snapshot replaces the state machine. */
       readonly state: { readonly stateMachine: Pick<StateMachine, "isCounted" | "countAhead"> & CountedKeys };
-      readonly clock: Clock;
+      readonly background: BackgroundPace;
       readonly meters: Pick<ThreadMeters, "keysCounted">;
     },
   ) {
@@ -26,7 +26,7 @@ export class KeyCounting {
   goOn(): void {
     if (this.#isScheduled || this.#isPaused || this.dependencies.state.stateMachine.isCounted) return;
     this.#isScheduled = true;
-    this.dependencies.clock.setTimer(this.options.stepPauseMs, () => this.#step());
+    this.dependencies.background.afterRest(() => this.#step());
   }
 
   /** Called before a snapshot replaces the state. */

@@ -38,11 +38,16 @@ export class RelayServer {
     return id;
   }
 
-  /** @param bytes `undefined`: the request ends without an answer. */
-  answer(id: number, bytes: Uint8Array | undefined): void {
+  /**
+   * @param bytes `undefined`: the request ends without an answer.
+   * @param more Is added to the headers that `admit` was given.
+   */
+  answer(id: number, bytes: Uint8Array | undefined, more?: Headers): void {
     const request = this.#replies.get(id);
     this.#replies.delete(id);
     if (request !== undefined && bytes !== undefined)
-      this.transport.publish(request.reply, bytes, { headers: request.headers?.() });
+      this.transport.publish(request.reply, bytes, {
+        headers: request.headers && { ...request.headers(), ...more },
+      });
   }
 }

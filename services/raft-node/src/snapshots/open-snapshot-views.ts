@@ -1,5 +1,6 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import { answerFailed } from "../answers/answer-failure";
+import type { BackgroundPace } from "../apply/background-pace";
 import type { AppliedState } from "../disk/applied-state";
 import type { AnswerFailedReport } from "../messages/applier-messages";
 import type { ChunkRowsOptions } from "./chunk-rows";
@@ -36,6 +37,7 @@ export class OpenSnapshotViews<Reader> {
       readonly state: AppliedState;
       readonly reports: ActorRef<AnswerFailedReport>;
       readonly clock: Clock;
+      readonly background?: BackgroundPace;
     },
     private readonly gaveUp?: (reader: Reader, transfer: number) => void,
   ) {}
@@ -49,7 +51,7 @@ export class OpenSnapshotViews<Reader> {
   open(reader: Reader, transfer: number, rows: () => Omit<ChunkRowsOptions, "chunkBytesMax">): boolean {
     this.#drop(reader);
     if (this.#held.size >= VIEWS_MAX) return false;
-    const { state, reports } = this.dependencies;
+    const { state, reports, background } = this.dependencies;
     const { purpose } = this.options;
     const failed = (error: unknown): void => {
       answerFailed(reports, `a chunk of a ${purpose}`, error);
@@ -58,7 +60,7 @@ export class OpenSnapshotViews<Reader> {
     try {
       const view = new SnapshotView(
         { ...this.options, ...rows(), transfer },
-        { store: state.store, position: state.stateMachine.position, failed },
+        { store: state.store, position: state.stateMachine.position, failed, background },
       );
       this.#held.set(reader, { transfer, view, timer: this.#idleTimer(reader) });
       return true;

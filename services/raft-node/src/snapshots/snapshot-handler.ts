@@ -10,6 +10,7 @@ import {
   withoutTokenKey,
 } from "@quorate/state-machine";
 import type { AnswerFailedReport } from "../messages/applier-messages";
+import type { BackgroundPace } from "../apply/background-pace";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotStaging } from "./snapshot-staging";
@@ -35,6 +36,8 @@ export class SnapshotHandler {
       readonly state: AppliedState;
       readonly reports: ActorRef<SnapshotReport | AnswerFailedReport>;
       readonly clock: Clock;
+      /** Default: chunks are made as fast as they are requested. */
+      readonly background?: BackgroundPace;
     },
   ) {
     this.#snapshots = new OpenSnapshotViews(
@@ -99,8 +102,9 @@ export class SnapshotHandler {
   }
 
   #readSnapshot({ id, to, transfer, sequence, part }: Message<"snapshot-read">): void {
+    const { reports, background } = this.dependencies;
     const answer = (chunk: Uint8Array | undefined): void =>
-      this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
+      reports.tell({ kind: "snapshot-chunk", id, chunk, isIdle: background?.isIdle === true });
     const view = this.#snapshots.use(to, transfer);
     if (view === undefined) return answer(encodeSnapshotGone(transfer, sequence));
     const read = (chunk: Uint8Array | undefined): void => {

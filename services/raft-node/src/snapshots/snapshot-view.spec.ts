@@ -1,11 +1,12 @@
-import { utf8 } from "@quorate/base";
+import { utf8, VirtualTime } from "@quorate/base";
 import { loadPosition, STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { decodeSnapshotChunk, decodeSnapshotRows } from "@quorate/wire";
+import { BackgroundPace } from "../apply/background-pace";
 import { SnapshotView } from "./snapshot-view";
 
 /** A view of ten rows in chunks of three. With `isSlow`, each row must be loaded first. */
-function build(isSlow: boolean) {
+function build(isSlow: boolean, background?: BackgroundPace) {
   const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
   const batch = store.batch();
   for (let at = 0; at < 10; at += 1) batch.put(at < 4 ? "latest" : "event", utf8(`${at}`), new Uint8Array(9));
@@ -35,7 +36,7 @@ function build(isSlow: boolean) {
   const failed = jest.fn(() => view[Symbol.dispose]());
   const view: SnapshotView = new SnapshotView(
     { transfer: 1, columns: ["latest", "history", "event"], chunkBytesMax: 30, windowChunks: 4 },
-    { store, position, failed },
+    { store, position, failed, background },
   );
   const answers: ReturnType<typeof decodeSnapshotChunk>[] = [];
   const request = (...sequences: number[]): void => {
@@ -61,6 +62,23 @@ describe("SnapshotView", () => {
     const sizes = chunks.map(({ rows }) => decodeSnapshotRows(rows).flatMap(({ keys }) => keys).length);
     expect(sizes).toEqual([3, 3, 3, 3, 1]);
     expect(chunks.at(-1)!.summary).toMatchObject({ rows: 10, bytes: 100 });
+  });
+
+  it("rests after each chunk while the member has clients, also with rows that must be loaded", () => {
+    const time = new VirtualTime();
+    const pace = new BackgroundPace({ stepPauseMs: 4 }, { clock: time, scheduler: time });
+    const { view, disk, answers, request } = build(true, pace);
+    const answersAfter = (ms: number): number => {
+      time.advance(ms);
+      while (disk.loads.length > 0) disk.loads.pop()!();
+      return answers.length;
+    };
+    pace.requested();
+    request(0, 1, 2, 3);
+
+    expect([0, 3, 1, 3, 1].map(answersAfter)).toEqual([1, 1, 2, 2, 3]);
+    view[Symbol.dispose]();
+    expect([answersAfter(100), answers.at(-1)]).toEqual([4, "gone"]);
   });
 
   it("tells waiting requests that it is gone when it is closed", () => {

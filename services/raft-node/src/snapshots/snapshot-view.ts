@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "@quorate/base";
+import { EMPTY_BYTES, type Timer } from "@quorate/base";
 import type { AppliedPosition, StateColumn } from "@quorate/state-machine";
 import type { KeyValueStore } from "@quorate/storage";
 import {
@@ -10,6 +10,7 @@ import {
   type ColumnRows,
   type PartRange,
 } from "@quorate/wire";
+import type { BackgroundPace } from "../apply/background-pace";
 import { ChunkRows, type ChunkRowsOptions } from "./chunk-rows";
 
 export interface SnapshotViewOptions extends ChunkRowsOptions {
@@ -33,16 +34,18 @@ export class SnapshotView implements Disposable {
   readonly #source: ChunkRows;
   /** The last chunk of `#window` has the sequence `#produced - 1`. */
   readonly #window: Uint8Array[] = [];
-  /** The first one waits for the disk. */
+  /** The first one waits for the disk, or for the end of a rest. */
   readonly #requests: Request[] = [];
   #produced = 0;
   #chain = EMPTY_BYTES;
+  #rest: Timer | undefined;
 
   constructor(
     private readonly options: SnapshotViewOptions,
     private readonly dependencies: {
       readonly store: KeyValueStore<StateColumn>;
       readonly position: AppliedPosition;
+      readonly background?: BackgroundPace | undefined;
       /** The state can't be read. The owner must dispose of the view. */
       readonly failed: (error: unknown) => void;
     },
@@ -65,6 +68,7 @@ export class SnapshotView implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#rest?.cancel();
     this.#source[Symbol.dispose]();
     for (const { sequence, answer } of this.#requests.splice(0))
       answer(encodeSnapshotGone(this.options.transfer, sequence));
@@ -85,12 +89,12 @@ export class SnapshotView implements Disposable {
     }
   }
 
-  /** @returns False while rows are being loaded. */
+  /** @returns False while rows are being loaded, and during a rest. */
   #produceUpTo(sequence: number): boolean {
     // Requests may arrive out of order, but never by more than a window.
     if (sequence >= this.#produced + this.options.windowChunks) return true;
     while (sequence >= this.#produced && this.#source.total === undefined) {
-      const columns = this.#source.next();
+      const columns = this.#rest === undefined ? this.#source.next() : undefined;
       if (columns === undefined) return false;
       this.#produce(columns);
     }
@@ -108,5 +112,9 @@ export class SnapshotView implements Disposable {
     );
     if (this.#window.length > windowChunks) this.#window.shift();
     this.#produced += 1;
+    this.#rest = this.dependencies.background?.afterRest(() => {
+      this.#rest = undefined;
+      this.#answerRequests();
+    });
   }
 }

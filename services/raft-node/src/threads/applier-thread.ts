@@ -1,8 +1,9 @@
-import { type ActorRef, systemClock } from "@quorate/base";
+import { type ActorRef, systemClock, systemScheduler } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
 import { FileApplyCrashes } from "../apply/apply-crashes";
+import { BackgroundPace } from "../apply/background-pace";
 import { mayHaveAppliedUpTo } from "../apply/boot-mark";
 import { FileHoldMarks } from "../apply/hold-mark";
 import { ThreadMeters } from "../meters/thread-meters";
@@ -41,7 +42,11 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
     share,
     ...data.memory,
   });
-  const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock });
+  const background = new BackgroundPace(options.background, {
+    clock: systemClock,
+    scheduler: systemScheduler,
+  });
+  const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock, background });
   const actor = new ApplierActor(
     { ...options, mayHaveAppliedUpTo: mayHaveAppliedUpTo(directory, logEnd) },
     {
@@ -51,6 +56,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
       crashes: new FileApplyCrashes(directory, state.stateMachine.position.index),
       reports,
       clock: systemClock,
+      background,
       meters: new ThreadMeters(data.meters),
       written: () => keeper?.look(),
     },

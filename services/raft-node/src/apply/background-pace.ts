@@ -1,0 +1,45 @@
+import type { Clock, Scheduler, Timer } from "@quorate/base";
+
+/** Each request keeps the member busy for so long. So from 50 requests a second on it is never idle. */
+const BUSY_MS = 20;
+/** The member is idle at the latest so long after its last request. That is longer than a follower holds entries back: see `ApplyBatcher`. */
+const BUSY_MS_MAX = 200;
+
+/**
+ * The rule for the applier's background work: hashes, scans, compaction, and the chunks of snapshots and backups.
+ *
+ * Each job works in steps of a millisecond or two, so a client never waits long for the thread. While the member is busy, a job also
+ * rests after each step, which leaves most of the CPU to the clients. While it is idle, the job goes on at once. So a few health checks
+ * slow a job down only a little.
+ */
+export class BackgroundPace {
+  #busyUntil = -Infinity;
+
+  constructor(
+    private readonly options: { readonly stepPauseMs: number },
+    private readonly dependencies: { readonly clock: Clock; readonly scheduler: Scheduler },
+  ) {}
+
+  /** Called for the writes and reads that reach the applier. */
+  requested(count = 1): void {
+    const now = this.dependencies.clock.now();
+    this.#busyUntil = Math.min(Math.max(this.#busyUntil, now) + count * BUSY_MS, now + BUSY_MS_MAX);
+  }
+
+  get isIdle(): boolean {
+    return this.dependencies.clock.now() >= this.#busyUntil;
+  }
+
+  get restMs(): number {
+    return this.isIdle ? 0 : this.options.stepPauseMs;
+  }
+
+  /** Runs the next step of a job, in a turn of its own. */
+  afterRest(step: () => void, restMs = this.restMs): Timer {
+    if (restMs > 0) return this.dependencies.clock.setTimer(restMs, step);
+    // A timer would take at least a millisecond, as long as the step itself.
+    let isCancelled = false;
+    this.dependencies.scheduler.post(() => isCancelled || step());
+    return { cancel: () => void (isCancelled = true) };
+  }
+}
