@@ -86,10 +86,14 @@ export class StateSource {
    * @param appliedIndex Members that have not applied this entry come last.
    * @throws {NoSourceError} No member can be read, or all are busy with other backups.
    */
-  async open(members: readonly NodeStatus[], wanted: WantedRows, appliedIndex = 0): Promise<HeldState> {
+  async open(
+    members: readonly NodeStatus[],
+    wanted: WantedRows,
+    appliedIndex = 0,
+    bytesPerSecondMax = this.options.bytesPerSecondMax,
+  ): Promise<HeldState> {
     const why: string[] = [];
     for (const member of readableMembers(members, appliedIndex)) {
-      const { bytesPerSecondMax } = this.options;
       const transfer = this.dependencies.drawTransfer();
       const options = { ...CHUNKS, bytesPerSecondMax, member: member.memberId, transfer, ...wanted };
       const chunks = new StateChunks(options, this.dependencies);

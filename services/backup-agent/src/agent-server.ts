@@ -30,7 +30,11 @@ interface Receiver {
 const INVALID_ARGUMENT = 3;
 const UNIMPLEMENTED = 12;
 const REQUEST_BYTES_MAX = 1024;
-const requestSchema = z.strictObject({ full: z.boolean().default(false) });
+const requestSchema = z.strictObject({
+  full: z.boolean().default(false),
+  /** 0: no limit. */
+  bytesPerSecond: z.union([z.literal(0), z.number().min(1024)]).optional(),
+});
 
 /**
  * Serves `quorate.<cluster>.backup.now` and `.status` in JSON. Only the active agent does so, because a standby agent has no list of
@@ -91,9 +95,14 @@ export class AgentServer {
     if (method === "status") return this.#answer(to, this.dependencies.status());
     if (method !== "now") return refuse(UNIMPLEMENTED, "unknown method", ` backup.${method}`);
     const request = requestIn(payload);
-    if (request === undefined) return refuse(INVALID_ARGUMENT, 'backup.now takes {"full": true} or {}');
+    if (request === undefined)
+      return refuse(
+        INVALID_ARGUMENT,
+        'backup.now takes {"full": true} or {}, and perhaps "bytesPerSecond": 1024 or more, or 0 for no limit',
+      );
     this.dependencies.request({
       kind: request.full ? "full" : "incremental",
+      bytesPerSecond: request.bytesPerSecond === 0 ? Infinity : request.bytesPerSecond,
       trace: parseTraceContext(headerOf(message.headers, "traceparent")),
       notify: (notice) => this.#answer(to, notice),
     });

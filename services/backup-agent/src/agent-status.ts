@@ -41,6 +41,8 @@ export interface AgentStatus extends Pick<
   /** The files with which this agent opens the store, on its machine. Missing from earlier builds. */
   readonly encryptionKeyFile?: string | undefined;
   readonly s3Files?: S3Files | undefined;
+  /** Its `--bytes-per-second`, if that was given. */
+  readonly bytesPerSecondMax?: number | undefined;
   readonly running: string | undefined;
   readonly late: boolean;
   /** Missing from earlier builds, like `lagMs`. */

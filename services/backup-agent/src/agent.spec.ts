@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, utf8 } from "@quorate/base";
+import { BytePacer, EMPTY_BYTES, utf8 } from "@quorate/base";
 import {
   BackupRepository,
   BlobStoreError,
@@ -497,6 +497,36 @@ describe("BackupAgent", () => {
     expect(again.at(-1)).toMatchObject({ kind: "nothing-new" });
   });
 });
+
+it.each([
+  ["at the default rate", undefined, undefined, 8 << 20],
+  ["without a limit, if that is asked for", undefined, 0, Infinity],
+  ["at a lower rate, if that is asked for", 1 << 30, 1 << 20, 1 << 20],
+  ["no faster than the user has allowed the agent", 8 << 20, 0, 8 << 20],
+])(
+  "a requested backup runs %s, and scheduled ones keep theirs",
+  async (_what, bytesPerSecondMax, wanted, rate) => {
+    let last: unknown;
+    const counting = jest.spyOn(BytePacer.prototype, "count").mockImplementation(function (this: object) {
+      last = Reflect.get(this, "bytesPerSecond");
+    });
+    const lastRateIn = async (ms: number): Promise<unknown> => {
+      last = undefined;
+      await bed.pass(ms);
+      return last;
+    };
+    const bed = new TestBed();
+    bed.start("a", { bytesPerSecondMax });
+    await bed.pass(30 * SECOND);
+    bed.requestBackup(true, undefined, wanted);
+    const requested = await lastRateIn(5 * SECOND);
+    bed.cluster.revision += 1;
+    const scheduled = await lastRateIn(6 * MINUTE);
+    counting.mockRestore();
+
+    expect([requested, scheduled]).toEqual([rate, bytesPerSecondMax ?? 8 << 20]);
+  },
+);
 
 it("an agent with a replaced key makes a full backup, and keeps those of the old key", async () => {
   const bed = new TestBed();

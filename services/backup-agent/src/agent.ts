@@ -47,7 +47,8 @@ export interface AgentOptions {
   readonly schedules: Pick<DueRunsOptions, "full" | "incremental" | "verify">;
   readonly retention: RetentionPolicy;
   readonly lateAfterMs: number;
-  readonly bytesPerSecondMax: number;
+  /** See {@link MemberSource}. */
+  readonly bytesPerSecondMax: number | undefined;
   /** Holds the temporary state of a verification. */
   readonly scratchDirectory: string;
 }
@@ -346,6 +347,7 @@ export class BackupAgent {
       target: this.dependencies.store.place,
       targetAddress: this.options.targetAddress,
       ...this.options.files,
+      bytesPerSecondMax: this.options.bytesPerSecondMax,
       running,
       late: lateness !== undefined,
       continuous: this.#continuous !== undefined,

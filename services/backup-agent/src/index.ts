@@ -7,5 +7,5 @@ export {
 } from "./agent-status";
 export { cronFault } from "./cron-schedule";
 export { makeBackup } from "./one-backup";
-export { BYTES_PER_SECOND_DEFAULT, parseAgentOptions, RETENTION_DEFAULT } from "./options";
+export { parseAgentOptions, RETENTION_DEFAULT } from "./options";
 export { startAgent } from "./wiring";

@@ -25,7 +25,8 @@ export interface OneBackupOptions {
   readonly cluster: string;
   readonly kind: BackupKind;
   readonly key: BackupKey | undefined;
-  readonly bytesPerSecondMax: number;
+  /** Default: that of the agent. */
+  readonly bytesPerSecondMax: number | undefined;
 }
 
 /** Makes one backup without an agent, for `quorate backup now --target`. @throws As {@link BackupRun} does. */

@@ -15,7 +15,6 @@ import { cronFault, NEVER } from "./cron-schedule";
 
 const KEPT_MAX = 100_000;
 /** Reads 8 GiB, the default quota, in 17 minutes. A higher rate raises the p99 latency of writes. */
-export const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 export const RETENTION_DEFAULT: RetentionPolicy = {
   last: 300,
   hourly: 48,
@@ -105,10 +104,10 @@ export const parseAgentOptions = defineOptions({
       default: 3600,
     },
     bytesPerSecond: {
-      schema: integer(1024, Number.MAX_SAFE_INTEGER),
-      description: "Highest rate at which state is read from a member",
+      schema: integer(1024, Number.MAX_SAFE_INTEGER).optional(),
+      description:
+        "Highest rate at which state is read from a member. Unless given, it is 8388608 (8 MiB), which only `quorate backup now --rate` may exceed",
       unit: "bytes per second",
-      default: BYTES_PER_SECOND_DEFAULT,
     },
   },
   check: ({ fullSchedule, incrementalSchedule, verifySchedule, timeZone, ...others }) => [

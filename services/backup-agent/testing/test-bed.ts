@@ -127,12 +127,12 @@ export class TestBed {
   }
 
   /** Requests a backup. @returns The notices received so far; it grows. */
-  requestBackup(full: boolean, headers?: Record<string, string>): BackupNotice[] {
+  requestBackup(full: boolean, headers?: Record<string, string>, bytesPerSecond?: number): BackupNotice[] {
     const notices: BackupNotice[] = [];
     this.client.subscribe("_INBOX.x.r.0", ({ payload }) =>
       notices.push(JSON.parse(textOf(payload)) as BackupNotice),
     );
-    const request = utf8(JSON.stringify({ full }));
+    const request = utf8(JSON.stringify({ full, bytesPerSecond }));
     this.client.publish(SUBJECTS.api("backup", "now"), request, { reply: "_INBOX.x.r.0", headers });
     return notices;
   }

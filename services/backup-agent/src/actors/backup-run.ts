@@ -104,7 +104,7 @@ export class BackupRun {
           return { kind: "nothing-new", since: last, hasLeader };
         const parent = needed === "incremental" ? last : undefined;
         using reading = await this.#step("open", trace, () =>
-          source.open(view, parent, parent?.stream && parent.appliedIndex),
+          source.open(view, parent, parent?.stream && parent.appliedIndex, control.bytesPerSecond),
         );
         const usable = parent === undefined || reading.compactRevision <= parent.revision;
         if (!usable) {

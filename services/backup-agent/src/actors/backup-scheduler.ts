@@ -62,6 +62,8 @@ export interface BackupRequest {
   readonly notify: (notice: BackupNotice) => void;
   /** The trace context of the client, whose sampling decision holds. */
   readonly trace?: TraceContext | undefined;
+  /** Default: that of scheduled backups. */
+  readonly bytesPerSecond?: number | undefined;
 }
 
 /** Largest number of requests that wait for the running backup. Further ones are refused. */
@@ -280,7 +282,7 @@ export class BackupScheduler {
     }
   }
 
-  async #backUp({ kind, notify, trace }: BackupRequest, isRequested = false): Promise<void> {
+  async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
     const { run, watch, due, marks, health, abort, clock, wall, logger, metrics, publish } =
       this.dependencies;
     const startedAt = clock.now();
@@ -295,7 +297,12 @@ export class BackupScheduler {
       };
       // Whoever asks relies on the answer at once, so the last listing is too old.
       if (isRequested) await watch.list();
-      const outcome = await run.run(kind, { signal: abort.signal, progress, trace: span?.context });
+      const outcome = await run.run(kind, {
+        signal: abort.signal,
+        progress,
+        trace: span?.context,
+        bytesPerSecond,
+      });
       span?.setAttribute("backup.outcome", outcome.kind);
       const doubt = outcome.hasLeader ? {} : ({ hasLeader: false } as const);
       if (outcome.hasLeader) health.succeeded(clock.now() - startedAt);

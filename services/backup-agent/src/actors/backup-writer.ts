@@ -49,6 +49,8 @@ export interface RunControl {
   readonly progress: (progress: RepositoryProgress) => void;
   /** The parent of the spans for calls to the cluster. */
   readonly trace?: TraceContext | undefined;
+  /** The rate that the user has asked for. */
+  readonly bytesPerSecond?: number | undefined;
 }
 
 /** A piece is a mark itself, so it leaves out the marks of so many milliseconds before it. */

@@ -11,16 +11,21 @@ const HASH_MS = 6 * 60 * 60 * 1000;
 /** Longest wait for a hash that is needed now, in milliseconds. The hash of a large state takes minutes. */
 const HASH_WAIT_MS = 300_000;
 const TELL_MS = 1000;
+const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 
 /** Reads the state of a cluster for backups. It never changes that state, and needs no quorum. */
 export class MemberSource {
   readonly #states: StateSource;
 
+  /** @param bytesPerSecondMax The user's limit, which always holds. The default holds unless a reading asks for another rate. */
   constructor(
-    bytesPerSecondMax: number,
+    private readonly bytesPerSecondMax: number | undefined,
     private readonly dependencies: ConstructorParameters<typeof StateSource>[1],
   ) {
-    this.#states = new StateSource({ clusterId: undefined, bytesPerSecondMax }, dependencies);
+    this.#states = new StateSource(
+      { clusterId: undefined, bytesPerSecondMax: bytesPerSecondMax ?? BYTES_PER_SECOND_DEFAULT },
+      dependencies,
+    );
   }
 
   /** Asks the members for their status. @throws {SourceError} No member answered. */
@@ -54,16 +59,19 @@ export class MemberSource {
    *
    * @param after Only the changes after this backup.
    * @param sinceIndex Only the leases that have changed after this entry.
+   * @param bytesPerSecond The rate that a user has asked for.
    * @throws {SourceError} No member can be read from.
    */
   async open(
     { statuses, appliedIndex }: ClusterView,
     after?: ContinuedEnd,
     sinceIndex?: number,
+    bytesPerSecond?: number,
   ): Promise<MemberReading> {
     // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for everything.
     const wanted = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
-    const { member, chunks } = await translated(this.#states.open(statuses, wanted, appliedIndex));
+    const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
+    const { member, chunks } = await translated(this.#states.open(statuses, wanted, appliedIndex, rate));
     return await MemberReading.begin(chunks, member, after);
   }
 

@@ -1,5 +1,5 @@
 import { BackupKey, openBlobStore } from "@quorate/backup";
-import { BYTES_PER_SECOND_DEFAULT, makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
+import { makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/service";
 import { Command } from "commander";
@@ -7,16 +7,18 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { printWarning } from "../../output/print-warning";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { wantsJson, jsonLine, textLine, type JsonObject } from "../../output/output-format";
+import { expectBulkData } from "../bulk-data";
 import { jumpNotes } from "../restore/point-notes";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
-import { BrokerConnection } from "./broker-connection";
+import { BrokerConnection, type WantedBackup } from "./broker-connection";
 import { renderBackups, renderStatus, summaryText } from "./backup-output";
 import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { verify } from "./verify-backups";
 import { ProgressBar } from "../../terminal/progress-line";
+import { rateOf } from "../../terminal/rate";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
 const STOP_MS = 3000;
@@ -37,12 +39,17 @@ export function backupCommand(): Command {
 function nowCommand(): Command {
   interface Flags extends OutputFlags {
     readonly full?: boolean;
+    readonly rate?: string;
     readonly target?: string;
     readonly encryptionKeyFile?: string;
   }
   return clusterCommand("now")
     .description("make an incremental backup: the changes since the last backup")
     .option("--full", "make a full backup")
+    .option(
+      "--rate <bytes>",
+      "how much is read from the member per second, such as 100MiB; 0: no limit. An agent's --bytes-per-second still holds (default: that, or 8MiB)",
+    )
     .option(
       "--target <url>",
       "make the backup without an agent and store it here: a directory, or s3://BUCKET/PREFIX?endpoint=…",
@@ -52,6 +59,7 @@ function nowCommand(): Command {
       explained(async () => {
         const isJson = wantsJson(flags);
         const { target, full = false } = flags;
+        const bytesPerSecond = flags.rate === undefined ? undefined : rateOf(flags.rate);
         if (target === undefined && flags.encryptionKeyFile !== undefined)
           throw usageError("--encryption-key-file needs --target. The agent has its own key.");
         await using connection = await BrokerConnection.open(
@@ -62,8 +70,12 @@ function nowCommand(): Command {
         const progress = (step: BackupNotice): void => showProgress(bar, step);
         const making =
           target === undefined
-            ? connection.backUp(full, progress)
-            : backUpHere(connection, { target, full, keyFile: flags.encryptionKeyFile }, progress);
+            ? connection.backUp({ full, bytesPerSecond }, progress)
+            : backUpHere(
+                connection,
+                { target, full, bytesPerSecond, keyFile: flags.encryptionKeyFile },
+                progress,
+              );
         const notice = await making.finally(() => bar.end());
         if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
         if ("hasLeader" in notice)
@@ -85,12 +97,14 @@ async function backUpHere(
   {
     target,
     full,
+    bytesPerSecond,
     keyFile,
-  }: { readonly target: string; readonly full: boolean; readonly keyFile: string | undefined },
+  }: WantedBackup & { readonly target: string; readonly keyFile: string | undefined },
   progress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   await using store = await openBlobStore(target, { create: true, warn: printWarning });
+  expectBulkData();
   const abort = new AbortController();
   const stop = (): void => {
     abort.abort();
@@ -100,7 +114,7 @@ async function backUpHere(
   process.once("SIGINT", stop);
   process.once("SIGTERM", stop);
   const making = makeBackup(
-    { cluster, key, kind: full ? "full" : "incremental", bytesPerSecondMax: BYTES_PER_SECOND_DEFAULT },
+    { cluster, key, kind: full ? "full" : "incremental", bytesPerSecondMax: bytesPerSecond },
     { transport, store, logger: SILENT_LOGGER },
     abort.signal,
     (step) => progress({ kind: "progress", ...step }),

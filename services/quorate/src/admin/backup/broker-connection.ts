@@ -1,10 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
 import type { AgentStatus, BackupNotice } from "@quorate/backup-agent";
+import { sizeText } from "@quorate/inspection";
 import { parseClusterName } from "@quorate/protocol";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry, type TransportNotice } from "@quorate/transport-nats";
 import { brokerUserOptions, Subjects, type BrokerRole } from "@quorate/wire";
+import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import type { ConnectionFlags } from "../../connection/cluster-address";
@@ -15,6 +17,12 @@ import { brokerError } from "../../connection/unreachable-broker";
 
 /** Longest wait for the next notice of a running backup, in milliseconds. The hash of a large state takes minutes. */
 const SILENCE_MS = 330_000;
+
+export interface WantedBackup {
+  readonly full: boolean;
+  /** May be `Infinity`. Default: the rate of scheduled backups. */
+  readonly bytesPerSecond: number | undefined;
+}
 
 /** The brokers answer, but no backup agent does. */
 export class NoAgentError extends CommandError {}
@@ -80,8 +88,15 @@ export class BrokerConnection implements AsyncDisposable {
   }
 
   /** Lets the active agent make a backup. @returns The result. @throws {CommandError} The agent refuses or stops answering. */
-  async backUp(full: boolean, progress: (notice: BackupNotice) => void): Promise<BackupNotice> {
-    await this.status("--target"); // fails at once if no agent is active
+  async backUp(
+    { full, bytesPerSecond }: WantedBackup,
+    progress: (notice: BackupNotice) => void,
+  ): Promise<BackupNotice> {
+    const { bytesPerSecondMax = Infinity } = await this.status("--target"); // fails at once if no agent is active
+    if ((bytesPerSecond ?? 0) > bytesPerSecondMax)
+      printWarning(
+        `The agent's --bytes-per-second limits the backup to ${sizeText(bytesPerSecondMax)} a second`,
+      );
     return await new Promise((resolve, reject) => {
       const giveUp = (): void =>
         reject(
@@ -93,14 +108,17 @@ export class BrokerConnection implements AsyncDisposable {
       const receive = ({ payload, headers }: InboundMessage): void => {
         silence.cancel();
         const refusal = headers?.["Nats-Service-Error"];
-        if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.`));
+        const advice = bytesPerSecond === undefined ? "" : " An agent of an earlier release knows no --rate.";
+        if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.${advice}`));
         const notice = JSON.parse(textOf(payload)) as BackupNotice;
         if (notice.kind !== "progress") return resolve(notice);
         silence = systemClock.setTimer(SILENCE_MS, giveUp);
         progress(notice);
       };
       this.transport.subscribe(this.inbox, receive);
-      const request = utf8(JSON.stringify({ full }));
+      const request = utf8(
+        JSON.stringify({ full, bytesPerSecond: bytesPerSecond === Infinity ? 0 : bytesPerSecond }),
+      );
       this.transport.publish(this.subjects.api("backup", "now"), request, { reply: this.inbox });
     });
   }

@@ -14,6 +14,7 @@ import { ConfigurationError, InformationRequest } from "@quorate/service";
 import { Command } from "commander";
 import { StoredMemberError } from "@quorate/member-folder";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { rateOf } from "../../terminal/rate";
 import { interruptible } from "../../terminal/interruption";
 import { ProgressBar } from "../../terminal/progress-line";
 import { exitCodeOf, formatOf, renderFindings } from "../check/check-output";
@@ -22,7 +23,6 @@ const SAME_OPTIONS = "It takes the flags, ETCD_* variables or --config-file of t
 /** etcd gets the processor first. With a lower priority, a starting member would wait for this process on a busy machine. */
 const NICENESS = 5;
 const FOLDER_FLAGS = ["name", "data-dir", "wal-dir"];
-const UNITS: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
 interface FolderFlags {
   readonly dataDir?: string;
@@ -183,14 +183,4 @@ function withUsage<T>(parse: () => T): T {
     if (error instanceof InformationRequest) throw usageError(error.text.split("\n"));
     throw error;
   }
-}
-
-function rateOf(text: string): number {
-  const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
-  if (number === undefined)
-    throw usageError(`--rate "${text}" is no number of bytes, such as 500KiB or 100MiB.`);
-  const rate = Number(number) * UNITS[unit.toLowerCase()]!;
-  if (rate > 0 && rate < UNITS["k"]!)
-    throw usageError(`--rate "${text}" is less than 1KiB. Did you mean ${number}MiB?`);
-  return rate || Infinity;
 }

@@ -1,0 +1,14 @@
+import { usageError } from "./command-error";
+
+const UNITS: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
+
+/** Reads the value of `--rate`, in bytes per second. "0" means no limit. @throws {CommandError} */
+export function rateOf(text: string): number {
+  const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
+  if (number === undefined)
+    throw usageError(`--rate "${text}" is no number of bytes, such as 500KiB or 100MiB.`);
+  const rate = Number(number) * UNITS[unit.toLowerCase()]!;
+  if (rate > 0 && rate < UNITS["k"]!)
+    throw usageError(`--rate "${text}" is less than 1KiB. Did you mean ${number}MiB?`);
+  return rate || Infinity;
+}
