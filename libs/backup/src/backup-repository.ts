@@ -72,6 +72,7 @@ interface Loaded {
 
 /** An urgent backup of more stored bytes is read back all the same: it is late anyway. */
 const URGENT_BYTES_MAX = 16 * 1024 * 1024;
+/** A backup tells its progress after so many bytes of rows. */
 const NOTICE_BYTES = 1024 * 1024;
 /** Unfinished data is deleted after this many milliseconds. */
 const ORPHAN_MS = 24 * 60 * 60 * 1000;

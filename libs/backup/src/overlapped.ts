@@ -10,21 +10,24 @@ export async function* overlapped<Item, Result>(
   aheadMax: number,
 ): AsyncGenerator<Result> {
   const begun: Promise<Result>[] = [];
-  for await (const { result } of beginEach(items, work)) {
-    result.catch(() => undefined); // the reader gets the error in its turn, unless it has left
+  for await (const { result } of beginEach(items, work))
     if (begun.push(result) > aheadMax) yield await begun.shift()!;
-  }
   for (const result of begun) yield await result;
 }
 
-/** The promises are wrapped, because a generator would wait for them. */
 async function* beginEach<Item, Result>(
   items: AsyncIterable<Item>,
   work: (item: Item) => Promise<Result>,
 ): AsyncGenerator<{ readonly result: Promise<Result> }> {
   try {
-    for await (const item of items) yield { result: work(item) };
+    for await (const item of items) yield wrapped(work(item));
   } catch (error) {
-    yield { result: Promise.reject(error as Error) };
+    yield wrapped(Promise.reject(error as Error));
   }
+}
+
+/** Keeps a generator from waiting for the result. */
+function wrapped<Result>(result: Promise<Result>): { readonly result: Promise<Result> } {
+  result.catch(() => undefined); // the reader gets the error in its turn, unless it has left
+  return { result };
 }

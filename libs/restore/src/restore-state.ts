@@ -73,7 +73,7 @@ export class HashMismatchError extends Error {
  * of the event loop, and each waits for one step.
  */
 const HASH_WORK = 250;
-/** For a restore that has its thread to itself: 8 MiB at most. */
+/** For a restore that has its thread to itself: 16 MiB at most. */
 const COMPACTION_WORK = 4000;
 
 /**

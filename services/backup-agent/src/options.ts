@@ -14,7 +14,6 @@ import {
 import { cronFault, NEVER } from "./cron-schedule";
 
 const KEPT_MAX = 100_000;
-/** Reads 8 GiB, the default quota, in 17 minutes. A higher rate raises the p99 latency of writes. */
 export const RETENTION_DEFAULT: RetentionPolicy = {
   last: 300,
   hourly: 48,
@@ -106,7 +105,7 @@ export const parseAgentOptions = defineOptions({
     bytesPerSecond: {
       schema: integer(1024, Number.MAX_SAFE_INTEGER).optional(),
       description:
-        "Highest rate at which state is read from a member. Unless given, it is 8388608 (8 MiB), which only `quorate backup now --rate` may exceed",
+        "Highest rate at which state is read from a member. Unless given, it is 8388608 (8 MiB), which only quorate backup now --rate may exceed",
       unit: "bytes per second",
     },
   },

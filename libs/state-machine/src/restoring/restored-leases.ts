@@ -21,7 +21,7 @@ export function* repairLeases(store: RestoringStore, sequence: number): Generato
   const missing = { ttlSeconds: RESTORED_LEASE_TTL_SECONDS, sequence, remainingSeconds: 0 };
   let batch = store.batch();
   let rowsInBatch = 0;
-  using rows = store.scan("latest", EMPTY_BYTES, undefined);
+  using rows = store.scan("latest", EMPTY_BYTES, undefined, { expect: Infinity });
   for (let row = rows.next(), read = 1; row !== undefined; row = rows.next(), read += 1) {
     if (read % STEP_ROWS === 0) yield;
     const lease = leaseOfLatest(row.value);

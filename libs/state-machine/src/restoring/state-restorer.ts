@@ -25,7 +25,7 @@ import {
   valueLayoutOf,
 } from "../meta-rows";
 import { StateMachine } from "../state-machine";
-import { COLUMN_USES, isStateColumn } from "../columns";
+import { COLUMN_USES, DATA_COLUMNS, isStateColumn, type StateColumn } from "../columns";
 import type { AppliedPosition } from "../types";
 import { countStoredBytesInSteps } from "../stored-bytes";
 import { foundedMembership, type Founding } from "./founding";
@@ -34,8 +34,12 @@ import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
 import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
 
-/** Bytes of replayed rows in memory before they are written. A single transaction may be larger. */
-const REPLAY_BYTES = 4 * 1024 * 1024;
+/** So many changes are replayed at once, in some milliseconds. A single transaction may be larger. */
+const REPLAY = { changes: 2000, bytes: 4 * 1024 * 1024 };
+
+/** `finish` rewrites them, so their size is counted afterwards. */
+const REPAIRED_COLUMNS: readonly StateColumn[] = ["lease"];
+const COUNTED_ON_THE_WAY = DATA_COLUMNS.filter((column) => !REPAIRED_COLUMNS.includes(column));
 
 /** The backups don't make up the requested state. */
 export class RestoreError extends Error {
@@ -78,8 +82,8 @@ export class StateRestorer {
   #changedBytes = 0;
   /** The revision that the store has, without `#changes`. */
   #storedRevision = 0 as Revision;
-  /** The size of the columns of MVCC, counted on the way to save a pass over all rows. `undefined`: unknown. */
-  #mvccBytes: number | undefined = 0;
+  /** The size of {@link COUNTED_ON_THE_WAY}, which saves a pass over all rows. `undefined`: unknown. */
+  #countedBytes: number | undefined = 0;
 
   /** @param store Must be empty. */
   constructor(
@@ -119,7 +123,7 @@ export class StateRestorer {
         batch.put(column, key, withoutTokenKey(column, key, values[at]!));
       batch.write({ sync: false });
       if (column === "meta") this.#useFormat(loadFormat(this.#store));
-      else if (column !== "lease") this.#grown(bytesOf(keys) + bytesOf(values));
+      if (COUNTED_ON_THE_WAY.includes(column)) this.#grown(bytesOf(keys) + bytesOf(values));
       return;
     }
     if (inIncrementalBackups === "all") {
@@ -211,12 +215,12 @@ export class StateRestorer {
   }
 
   *#storedBytes(): Generator<undefined, number> {
-    if (this.#mvccBytes === undefined) return yield* countStoredBytesInSteps(this.#store, STEP_ROWS);
-    return this.#mvccBytes + (yield* countStoredBytesInSteps(this.#store, STEP_ROWS, ["lease"]));
+    if (this.#countedBytes === undefined) return yield* countStoredBytesInSteps(this.#store, STEP_ROWS);
+    return this.#countedBytes + (yield* countStoredBytesInSteps(this.#store, STEP_ROWS, REPAIRED_COLUMNS));
   }
 
   #grown(bytes: number): void {
-    if (this.#mvccBytes !== undefined) this.#mvccBytes += bytes;
+    if (this.#countedBytes !== undefined) this.#countedBytes += bytes;
   }
 
   #endFull({ revision, compactRevision }: AppliedPosition): void {
@@ -227,7 +231,7 @@ export class StateRestorer {
         `Revision ${this.#target} is compacted in the full backup: the oldest one left is ${compactRevision}`,
       );
     rollbackTo(this.#store, this.#target, (fill) => this.#write(fill));
-    if (revision > this.#target) this.#mvccBytes = undefined;
+    if (revision > this.#target) this.#countedBytes = undefined;
   }
 
   #endIncremental({ revision }: AppliedPosition): void {
@@ -239,9 +243,11 @@ export class StateRestorer {
   }
 
   #addChanges(key: Uint8Array, row: Uint8Array): void {
-    for (const event of decodeEventRow(key, row)) {
+    // Copied, because a view would keep the whole chunk in memory.
+    for (const event of decodeEventRow(key, copyOf(row))) {
       if (event.main <= this.#since || event.main > this.#target) continue;
-      if (event.sub === 0 && this.#changedBytes >= REPLAY_BYTES) this.#replay();
+      const isFull = this.#changes.length >= REPLAY.changes || this.#changedBytes >= REPLAY.bytes;
+      if (event.sub === 0 && isFull) this.#replay();
       this.#changes.push(event);
       this.#revision = event.main;
     }

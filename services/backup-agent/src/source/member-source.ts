@@ -11,6 +11,7 @@ const HASH_MS = 6 * 60 * 60 * 1000;
 /** Longest wait for a hash that is needed now, in milliseconds. The hash of a large state takes minutes. */
 const HASH_WAIT_MS = 300_000;
 const TELL_MS = 1000;
+/** Reads 8 GiB, the default quota, in 17 minutes. A higher rate raises the p99 latency of writes. */
 const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 
 /** Reads the state of a cluster for backups. It never changes that state, and needs no quorum. */

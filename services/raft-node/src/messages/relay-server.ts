@@ -47,7 +47,7 @@ export class RelayServer {
     this.#replies.delete(id);
     if (request !== undefined && bytes !== undefined)
       this.transport.publish(request.reply, bytes, {
-        headers: request.headers && { ...request.headers(), ...more },
+        headers: request.headers === undefined ? more : { ...request.headers(), ...more },
       });
   }
 }

@@ -10,6 +10,7 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { selectionOf, type BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
+import { expectBulkData } from "../bulk-data";
 import { RowProgress } from "../restore/row-progress";
 import { isInPast, ownPastIn, type OwnPast } from "./own-past";
 
@@ -55,6 +56,7 @@ export async function* backupPages(
         );
       printWarning(`${doubt}. They may have another cluster's keys`);
     };
+    expectBulkData();
     const request = { ...opened.state, scratchDirectory: tmpdir(), check, progress: rows.progress };
     for await (const page of scratchRange(request, { key: range.start, rangeEnd: range.end }))
       yield {
