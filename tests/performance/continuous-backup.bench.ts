@@ -1,25 +1,14 @@
 import { randomBytes } from "node:crypto";
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
-import {
-  BackupRepository,
-  chainOf,
-  chainTo,
-  openBlobStore,
-  type BackupChain,
-  type Manifest,
-} from "@quorate/backup";
+import { BackupRepository, chainTo, openBlobStore, type Manifest } from "@quorate/backup";
 
 import { WriteLoad } from "../e2e/write-load";
-import { run } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
 import { forgetPeakMemory, peakMemoryMib } from "../harness/process-memory";
 import { processTree } from "../harness/process-tree";
-import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { threadUsage, usedSince } from "../harness/thread-usage";
 import { BenchAgent, targetAt, worstRpoSeconds } from "./backup-agent";
@@ -28,7 +17,7 @@ import { ClusterTraffic } from "./cluster-traffic";
 import { percentile } from "./load";
 import { textTable } from "./text-table";
 
-const usage = `Measures a continuous backup to MinIO under the traffic of a Kubernetes: its cost, its RPO and its RTO.
+const usage = `Measures a continuous backup to MinIO under the traffic of a Kubernetes: its cost and its RPO.
 
   --nodes N       nodes of the Kubernetes (1000)
   --megabytes N   size of the store (1000)
@@ -246,27 +235,6 @@ async function main(): Promise<void> {
   await traffic.run(60);
   await bench.measureLoss(120, proxy);
 
-  const backups = await bench.backups();
-  const newest = chainTo(backups, "newest");
-  const restore = async (point: BackupChain): Promise<number> => {
-    const [dataDir, startedAt] = [join(folder.path, "restored"), performance.now()];
-    const flags = ["--from", targetAt(minio.endpoint), "--backup", point.id, "--data-dir", dataDir];
-    const { exitCode, stderr } = await run(nodeExecutable, [serviceMain("quorate"), "restore", ...flags], {
-      timeoutMs: LONG.withinMs,
-    });
-    if (exitCode !== 0) throw new Error(stderr);
-    const seconds = (performance.now() - startedAt) / 1000;
-    await rm(dataDir, { recursive: true });
-    return seconds;
-  };
-  const [base, ...pieces] = newest.chain as [Manifest, ...Manifest[]];
-  const [fullSeconds, seconds] = [await restore(chainOf(backups, base.id)), await restore(newest)];
-  bench.note(`restore of the full backup, ${mb(base.rowBytes)}, s`, fullSeconds.toFixed(1));
-  bench.note(`restore with ${mb(bytesOf(pieces))} of changes, s`, seconds.toFixed(1));
-  bench.note(
-    "time for each byte, against the full backup",
-    (seconds / bytesOf(newest.chain) / (fullSeconds / base.rowBytes)).toFixed(2),
-  );
   console.log(
     `${nodes} nodes, 3 members; arrows lead from a paused agent to a running one, medians of ${rounds} rounds\n`,
   );
