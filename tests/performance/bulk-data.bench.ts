@@ -27,7 +27,10 @@ const SETTLE_MS = 15_000;
 const WARM_UP = { seconds: 10, speed: 4 };
 const UNDISTURBED_MS = 5000;
 
-const [SAVE, RESTORE] = ["etcdctl snapshot save", "restore a snapshot, to the first write"];
+const SAVE = "etcdctl snapshot save";
+const CATCH_UP = "a new member catches up";
+const RESTORE = "restore a snapshot, to the first write";
+const FAST_CATCH_UP = ["--snapshot-bytes-per-second", `${2 ** 30}`];
 
 interface Operation {
   readonly name: string;
@@ -40,7 +43,12 @@ const OPERATIONS: readonly Operation[] = [
   { name: "etcdctl endpoint hashkv", run: (store) => store.hash() },
   { name: SAVE, run: (store) => store.saveSnapshot() },
   { name: "quorate backup now --full --rate 0", run: (store) => store.backUp(), inEtcd: SAVE },
-  { name: "a new member catches up", run: (store) => store.catchUp() },
+  { name: CATCH_UP, run: (store) => store.catchUp() },
+  {
+    name: "the same with a limit of 1 GiB/s",
+    run: (store) => store.catchUp(FAST_CATCH_UP),
+    inEtcd: CATCH_UP,
+  },
   { name: RESTORE, run: (store) => store.restoreSnapshot() },
   { name: "restore a backup, to the first write", run: (store) => store.restoreBackup(), inEtcd: RESTORE },
   { name: "restart after kill -9", run: (store) => store.restart() },
@@ -115,7 +123,7 @@ async function latencyTable(stores: readonly BulkStore[], rounds: number): Promi
       await during("nothing", pause(UNDISTURBED_MS));
       await during("a hash", store.hash());
       await during("a snapshot", store.saveSnapshot());
-      await store.catchUp((work) => during("a catch-up", work));
+      await store.catchUp([], (work) => during("a catch-up", work));
       console.error(store.options.name, sample);
       samples.push(sample);
     }

@@ -105,8 +105,14 @@ export class BulkStore implements AsyncDisposable {
     return this.#costAtSource(() => this.#quorate("backup", "now", "--full", "--rate", "0", ...place));
   }
 
-  /** @param around Gets the catch-up itself, without the changes of membership. */
-  async catchUp(around = (work: Promise<Cost>): Promise<Cost> => work): Promise<Cost> {
+  /**
+   * @param flags For the new member of Quorate.
+   * @param around Gets the catch-up itself, without the changes of membership.
+   */
+  async catchUp(
+    flags: readonly string[] = [],
+    around = (work: Promise<Cost>): Promise<Cost> => work,
+  ): Promise<Cost> {
     const { source } = this;
     const { peerUrl } = source.plans.planOf("m2");
     const added = await eventually("a new member", LONG, () =>
@@ -117,7 +123,7 @@ export class BulkStore implements AsyncDisposable {
     const wanted = await applied("m1");
     const cost = await around(
       this.#costAtSource(async () => {
-        source.start("m2");
+        source.start("m2", flags);
         await eventually("the new member", LONG, async () => (await applied("m2")) >= wanted);
         this.#note(source.peakMib("m2"));
       }),
@@ -225,8 +231,9 @@ class Members implements AsyncDisposable {
     return new Members(plans, program === undefined ? new EtcdMembers(plans, ETCD_FLAGS) : undefined);
   }
 
-  start(name: string): void {
-    (this.etcd ?? this.plans).start(name);
+  start(name: string, flags: readonly string[] = []): void {
+    if (this.etcd === undefined) this.plans.start(name, ...flags);
+    else this.etcd.start(name);
   }
 
   kill(name: string): Promise<void> {

@@ -5,7 +5,6 @@ import {
   decodeChunkPart,
   decodeSnapshotChunk,
   readingMsOf,
-  saysIdle,
   type ChunkPart,
   type PartRange,
   type SnapshotChunk,
@@ -66,17 +65,11 @@ export class ChunkFetcher {
   #hasAnswered = false;
   #progressAt: Instant = 0;
   #roundTripMs = 0;
-  #isSenderIdle = false;
 
   constructor(
     private readonly options: ChunkFetcherOptions,
     private readonly dependencies: { readonly transport: Pick<Transport, "request">; readonly clock: Clock },
   ) {}
-
-  /** As of the last answer. */
-  get isSenderIdle(): boolean {
-    return this.#isSenderIdle;
-  }
 
   /**
    * Chunks must be fetched in the order of their sequences.
@@ -153,7 +146,6 @@ export class ChunkFetcher {
     this.#hasAnswered = true;
     this.#progressAt = this.dependencies.clock.now();
     this.#roundTripMs = tookMs;
-    this.#isSenderIdle = saysIdle(headers);
     this.#window.arrived(payload.length, Math.max(0, tookMs - readingMsOf(headers)));
     const received = tryDecode(decodeChunkPart, payload);
     // A copy, because the transport reuses its buffer.

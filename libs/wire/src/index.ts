@@ -62,10 +62,8 @@ export { isHistoryToBlame, reserveBytesOf, type Room } from "./node/room";
 export {
   decodeChunkPart,
   encodeChunkPart,
-  idleHeaders,
   readingHeaders,
   readingMsOf,
-  saysIdle,
   type ChunkPart,
   type PartRange,
 } from "./peers/chunk-parts";

@@ -99,7 +99,7 @@ export interface GivenNodeOptions extends BrokerSettings, LogSettings, TlsSettin
   readonly logKeepBytes: number;
   /** "strict": the anchor is written before each acknowledgement. */
   readonly anchor: "lagging" | "strict";
-  readonly snapshotBytesPerSecond: number | undefined;
+  readonly snapshotBytesPerSecond: number;
   /** See Ballast. 0: none. */
   readonly ballastBytes: number;
   /** `undefined`: never. */
@@ -250,10 +250,10 @@ export const NODE_SETTINGS = {
     default: "lagging",
   },
   snapshotBytesPerSecond: {
-    schema: integer(1024, 2 ** 40).optional(),
-    description:
-      "Highest rate at which this member fetches a snapshot. Unless given, it is 67108864 (64 MiB), and there is no limit while the sender has no clients",
+    schema: integer(1024, 2 ** 40),
+    description: "Highest rate at which this member fetches a snapshot",
     unit: "bytes per second",
+    default: 64 * 1024 * 1024,
   },
   ballastBytes: {
     schema: integer(0, 2 ** 40),

@@ -4,7 +4,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
-import { idleHeaders, type NodeStatus, type Note } from "@quorate/wire";
+import type { NodeStatus, Note } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
 import { ApplyFailures } from "./integrity/apply-failures";
 import { SiteOrders, type SiteOrdersDependencies } from "./sites/site-orders";
@@ -48,8 +48,8 @@ import { NodeWitness, type NodeWitnessDependencies } from "./witness/node-witnes
 import { NodeParts, type NodePart, type NodeReport, type HearingAllReports } from "./node-parts";
 
 export interface RaftNodeOptions extends ConsensusOptions {
-  /** See `SnapshotFetcherOptions`. */
-  readonly snapshotBytesPerSecondMax: number | undefined;
+  /** How fast a snapshot is fetched. */
+  readonly snapshotBytesPerSecondMax: number;
   readonly snapshotWindowChunks: number;
   readonly quota: QuotaOptions;
   /** How often the remaining TTL of a long lease is written to the log; by default once a minute. */
@@ -600,9 +600,7 @@ export class RaftNode {
       {
         start: () => this.#snapshots.open(),
         stop: () => this.#snapshots.close(),
-        reports: {
-          "snapshot-chunk": ({ id, chunk, isIdle }) => this.#snapshots.answer(id, chunk, idleHeaders(isIdle)),
-        },
+        reports: { "snapshot-chunk": ({ id, chunk }) => this.#snapshots.answer(id, chunk) },
       },
       {
         stop: () => this.#fetcher.close(),

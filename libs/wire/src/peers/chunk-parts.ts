@@ -18,7 +18,6 @@ export interface ChunkPart {
 /** No row is nearly as large. */
 const CHUNK_BYTES_MAX = 2 ** 30;
 const READING_HEADER = "Quorate-Reading-Ms";
-const IDLE_HEADER = "Quorate-Idle";
 
 /** Returns the answer to a request for `range`. That is the chunk itself if the range covers it, or if the request names none. */
 export function encodeChunkPart(
@@ -56,13 +55,4 @@ export function readingHeaders(ms: number): Record<string, string> {
 
 export function readingMsOf(headers: Readonly<Record<string, string>> | undefined): number {
   return Number(headers?.[READING_HEADER]) || 0;
-}
-
-/** Tells whether the sender has no clients whom a fast transfer could disturb. Earlier builds never say so. */
-export function idleHeaders(isIdle: boolean): Record<string, string> {
-  return isIdle ? { [IDLE_HEADER]: "1" } : {};
-}
-
-export function saysIdle(headers: Readonly<Record<string, string>> | undefined): boolean {
-  return headers?.[IDLE_HEADER] === "1";
 }

@@ -26,12 +26,8 @@ export class BackgroundPace {
     this.#busyUntil = Math.min(Math.max(this.#busyUntil, now) + count * BUSY_MS, now + BUSY_MS_MAX);
   }
 
-  get isIdle(): boolean {
-    return this.dependencies.clock.now() >= this.#busyUntil;
-  }
-
   get restMs(): number {
-    return this.isIdle ? 0 : this.options.stepPauseMs;
+    return this.dependencies.clock.now() < this.#busyUntil ? this.options.stepPauseMs : 0;
   }
 
   /** Runs the next step of a job, in a turn of its own. */

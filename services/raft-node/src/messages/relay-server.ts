@@ -38,16 +38,11 @@ export class RelayServer {
     return id;
   }
 
-  /**
-   * @param bytes `undefined`: the request ends without an answer.
-   * @param more Is added to the headers that `admit` was given.
-   */
-  answer(id: number, bytes: Uint8Array | undefined, more?: Headers): void {
+  /** @param bytes `undefined`: the request ends without an answer. */
+  answer(id: number, bytes: Uint8Array | undefined): void {
     const request = this.#replies.get(id);
     this.#replies.delete(id);
     if (request !== undefined && bytes !== undefined)
-      this.transport.publish(request.reply, bytes, {
-        headers: request.headers === undefined ? more : { ...request.headers(), ...more },
-      });
+      this.transport.publish(request.reply, bytes, { headers: request.headers?.() });
   }
 }

@@ -45,13 +45,8 @@ export type SnapshotReport =
       readonly membership: Membership;
     }
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
-  /** An encoded SnapshotChunk. `undefined` if there is none to send. `isIdle`: this member has no clients at present. */
-  | {
-      readonly kind: "snapshot-chunk";
-      readonly id: number;
-      readonly chunk: Uint8Array | undefined;
-      readonly isIdle: boolean;
-    }
+  /** An encoded SnapshotChunk. `undefined` if there is none to send. */
+  | { readonly kind: "snapshot-chunk"; readonly id: number; readonly chunk: Uint8Array | undefined }
   /** An encoded SnapshotChunk of a backup, or a message that there is none. */
   | { readonly kind: "backup-chunk"; readonly id: number; readonly chunk: Uint8Array }
   /** The first `chunks` chunks are in the staging database. */

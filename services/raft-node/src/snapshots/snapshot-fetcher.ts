@@ -11,15 +11,12 @@ export interface SnapshotFetcherOptions {
   readonly memberId: MemberId;
   /** Chunks that may be requested or not written yet, at once. */
   readonly windowChunks: number;
-  /** The user's limit, which always holds. Default: {@link BUSY_BYTES_PER_SECOND}, and none while the sender is idle. */
-  readonly bytesPerSecondMax: number | undefined;
+  /** Limits the speed, so that Raft's own messages go first. */
+  readonly bytesPerSecondMax: number;
   /** See {@link ChunkFetcher}. */
   readonly answerMs: number;
   readonly giveUpMs: number;
 }
-
-/** Leaves room for Raft's own messages, and for clients. */
-const BUSY_BYTES_PER_SECOND = 64 * 1024 * 1024;
 
 type Fetch = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
 
@@ -85,7 +82,7 @@ export class SnapshotFetcher {
       total: Infinity,
       early: new Map(),
       bytes: 0,
-      pacer: new BytePacer(this.options.bytesPerSecondMax ?? BUSY_BYTES_PER_SECOND, now),
+      pacer: new BytePacer(this.options.bytesPerSecondMax, now),
       chunkBytes: 0,
       timer: undefined,
     };
@@ -128,11 +125,10 @@ export class SnapshotFetcher {
 
   /** Requests as many chunks as the window and the speed allow. */
   #ask(transfer: Transfer): void {
-    const { windowChunks, bytesPerSecondMax } = this.options;
-    const isLimited = bytesPerSecondMax !== undefined || !transfer.chunks.isSenderIdle;
+    const { windowChunks } = this.options;
     const now = this.dependencies.clock.now();
     while (transfer.asked < Math.min(transfer.written + windowChunks, transfer.total)) {
-      const waitMs = isLimited ? transfer.pacer.waitMs(now) : 0;
+      const waitMs = transfer.pacer.waitMs(now);
       if (waitMs > 0) {
         transfer.timer ??= this.dependencies.clock.setTimer(waitMs, () => {
           transfer.timer = undefined;
@@ -144,7 +140,7 @@ export class SnapshotFetcher {
       transfer.asked += 1;
       // A request counts at once. Otherwise a whole window would be asked for together, and hold up the sender's writes.
       transfer.pacer.count(0, now); // the time of a stall gives no credit
-      if (isLimited) transfer.pacer.count(transfer.chunkBytes, now);
+      transfer.pacer.count(transfer.chunkBytes, now);
       const expectedBytes = transfer.chunkBytes;
       transfer.chunks.fetch(sequence, (outcome) => this.#fetched(transfer, outcome, expectedBytes));
     }

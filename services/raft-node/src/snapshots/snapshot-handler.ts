@@ -102,9 +102,8 @@ export class SnapshotHandler {
   }
 
   #readSnapshot({ id, to, transfer, sequence, part }: Message<"snapshot-read">): void {
-    const { reports, background } = this.dependencies;
     const answer = (chunk: Uint8Array | undefined): void =>
-      reports.tell({ kind: "snapshot-chunk", id, chunk, isIdle: background?.isIdle === true });
+      this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
     const view = this.#snapshots.use(to, transfer);
     if (view === undefined) return answer(encodeSnapshotGone(transfer, sequence));
     const read = (chunk: Uint8Array | undefined): void => {

@@ -11,7 +11,6 @@ import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network
 import {
   decodeSnapshotChunk,
   encodeSnapshotChunk,
-  idleHeaders,
   Subjects,
   decodeCommandBatch,
   encodeCommandBatch,
@@ -29,11 +28,7 @@ const TRANSFER = 7;
 const CHUNK_BYTES_MAX = 100;
 
 /** Two members with a network between them. The receiver is told of a snapshot at `index`. */
-function build(options: {
-  readonly rows: number;
-  readonly limit?: { readonly bytesPerSecondMax: number | undefined; readonly isIdle: boolean };
-  readonly tamper?: (chunk: Uint8Array) => Uint8Array;
-}) {
+function build(options: { readonly rows: number; readonly tamper?: (chunk: Uint8Array) => Uint8Array }) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
@@ -56,11 +51,7 @@ function build(options: {
     sent.push(report);
     if (report.kind !== "snapshot-chunk") return;
     const { chunk } = report;
-    server.answer(
-      report.id,
-      chunk && options.tamper ? options.tamper(chunk) : chunk,
-      idleHeaders(options.limit?.isIdle === true),
-    );
+    server.answer(report.id, chunk && options.tamper ? options.tamper(chunk) : chunk);
   });
   const identity = { clusterId: CLUSTER };
   const server = snapshotServer(
@@ -83,7 +74,7 @@ function build(options: {
       clusterId: CLUSTER,
       memberId: RECEIVER,
       windowChunks: 8,
-      bytesPerSecondMax: options.limit ? options.limit.bytesPerSecondMax : 100_000,
+      bytesPerSecondMax: 100_000,
       answerMs: 200,
       giveUpMs: 3000,
     },
@@ -258,24 +249,6 @@ describe("a snapshot on its way", () => {
     time.advance((bytes / 100_000) * 1000 * 0.5);
     expect(outcomes).toEqual([]);
     time.advance(60_000);
-    expect(outcomes).toEqual(["snapshot-staged"]);
-  });
-
-  it.each([
-    ["the default limit while the sender has clients", undefined, false, true],
-    ["no limit by default while the sender is idle", undefined, true, false],
-    ["the user's limit although the sender is idle", 64 << 20, true, true],
-  ])("has %s", (_what, bytesPerSecondMax, isIdle, isLimited) => {
-    const { time, sender, fetch, outcomes } = build({ rows: 1, limit: { bytesPerSecondMax, isIdle } });
-    putAll(
-      sender.state,
-      2,
-      Array.from({ length: 16 }, (_, at) => ({ key: utf8(`${at}`), value: new Uint8Array(200_000) })),
-    );
-    fetch();
-    time.advance(40); // 64 MiB a second allow 2.7 MB
-    expect(outcomes).toEqual(isLimited ? [] : ["snapshot-staged"]);
-    time.advance(1000);
     expect(outcomes).toEqual(["snapshot-staged"]);
   });
 
