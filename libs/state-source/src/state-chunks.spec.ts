@@ -27,6 +27,8 @@ interface Reading {
   readonly answerMs?: number;
   /** The time that the reader needs for each chunk, in milliseconds. */
   readonly storeMs?: number;
+  /** The reader closes the transfer after the first chunk. */
+  readonly leaves?: boolean;
 }
 
 /** Reads the whole state of a member. Returns when each chunk was first requested, in milliseconds. */
@@ -34,6 +36,7 @@ async function timesAsked({
   bytesPerSecondMax = Infinity,
   answerMs = 0,
   storeMs = 0,
+  leaves = false,
 }: Reading): Promise<readonly number[]> {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
@@ -67,6 +70,7 @@ async function timesAsked({
   let isDone = false;
   const reading = (async () => {
     expect(await chunks.open()).toBe("open");
+    if (leaves) return void (await chunks.chunks().next());
     for await (const _chunk of chunks.chunks())
       if (storeMs > 0) await new Promise<void>((resolve) => void time.setTimer(storeMs, resolve));
   })().finally(() => (isDone = true));
@@ -75,6 +79,9 @@ async function timesAsked({
     for (let turns = 0; turns < 20; turns += 1) await Promise.resolve();
   }
   await reading;
+  chunks[Symbol.dispose]();
+  time.advance(options.giveUpMs);
+  expect({ hasTimers: leaves && time.step() }).toEqual({ hasTimers: false });
   return asked;
 }
 
@@ -96,6 +103,10 @@ describe("StateChunks", () => {
 
   it("keeps the member's view open if the reader needs longer than the member waits", async () => {
     expect(await timesAsked({ storeMs: 40_000 })).toHaveLength(CHUNKS);
+  });
+
+  it("leaves no timer that would keep a command from ending if the reader stops early", async () => {
+    expect(await timesAsked({ leaves: true })).toHaveLength(5);
   });
 
   it("uses late answers", async () => {

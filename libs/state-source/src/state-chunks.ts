@@ -54,6 +54,7 @@ export class StateChunks implements Disposable {
   readonly #fetcher: ChunkFetcher;
   #first: Promise<ChunkOutcome> | undefined;
   #closed = false;
+  #keeping: Timer | undefined;
   #summary: SnapshotSummary | undefined;
 
   constructor(
@@ -115,7 +116,7 @@ export class StateChunks implements Disposable {
       const isWhole = chunk.summary === undefined || chunk.summary.rows === rows;
       if (!isWhole) throw new StateLostError(this.options.member, "not complete");
       this.#summary = chunk.summary;
-      const keeping = this.#keep();
+      this.#keeping = this.#keep();
       try {
         yield { encoded: chunk.rows, columns }; // the reader may take any time
         if (chunk.summary !== undefined) return;
@@ -124,7 +125,7 @@ export class StateChunks implements Disposable {
         const waitMs = pacer.waitMs(clock.now());
         if (waitMs >= PAUSE_MS_MIN) await pause(waitMs, clock);
       } finally {
-        keeping.cancel();
+        this.#keeping.cancel();
       }
     }
   }
@@ -149,6 +150,7 @@ export class StateChunks implements Disposable {
   [Symbol.dispose](): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#keeping?.cancel();
     this.#fetcher.giveUp();
     const { transport } = this.dependencies;
     const request = encodeBackupRequest({ kind: "close", transfer: this.options.transfer });
