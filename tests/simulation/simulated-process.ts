@@ -3,7 +3,7 @@ import { RAFT_DEFAULTS } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { BackgroundPace } from "../../services/raft-node/src/apply/background-pace";
+import { BackgroundPace } from "../../services/raft-node/src/disk/background-pace";
 import { ApplierActor } from "../../services/raft-node/src/apply/applier-actor";
 import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
 import type {

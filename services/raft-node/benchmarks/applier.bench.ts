@@ -10,7 +10,7 @@ import { STATE_FORMAT } from "@quorate/state-machine";
 import { encodeCommandBatch, encodeReadRequest, type RawCommand } from "@quorate/wire";
 import { ApplierActor } from "../src/apply/applier-actor";
 import { NO_CRASHES } from "../testing/applier-stand-ins";
-import { BackgroundPace } from "../src/apply/background-pace";
+import { BackgroundPace } from "../src/disk/background-pace";
 import { BACKGROUND_WORK_DEFAULTS } from "../src/apply/background-work";
 import { FileHoldMarks } from "../src/apply/hold-mark";
 import { AppliedState } from "../src/disk/applied-state";

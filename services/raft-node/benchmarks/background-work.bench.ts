@@ -9,7 +9,7 @@ import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import { ResponseEncoder } from "@quorate/wire";
 import { QueueCensus } from "../src/disk/queue-census";
 import { ThreadMeters } from "../src/meters/thread-meters";
-import { BackgroundPace } from "../src/apply/background-pace";
+import { BackgroundPace } from "../src/disk/background-pace";
 import { BACKGROUND_WORK_DEFAULTS, BackgroundWork } from "../src/apply/background-work";
 
 /**

@@ -28,7 +28,7 @@ import { SnapshotHandler } from "../snapshots/snapshot-handler";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { MemoryHoldMarks, NO_CRASHES } from "../../testing/applier-stand-ins";
 import { BATCH_COST_MAX } from "./entry-applier";
-import { BackgroundPace } from "./background-pace";
+import { BackgroundPace } from "../disk/background-pace";
 import { ApplierActor } from "./applier-actor";
 
 const TERM = 3 as Term;

@@ -10,7 +10,7 @@ import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
 import type { HoldMarks } from "./hold-mark";
 import { AnswerEncoder, type AnswerFor } from "../answers/answer-encoder";
 import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
-import type { BackgroundPace } from "./background-pace";
+import type { BackgroundPace } from "../disk/background-pace";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
 import { FeedSource } from "../watch-feed/feed-source";
 import { revisionTraces } from "../watch-feed/revision-traces";

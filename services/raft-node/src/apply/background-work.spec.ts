@@ -7,7 +7,7 @@ import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
 import { decodeCommand, decodeNodeAnswer, ResponseEncoder, type MaintenanceQuery } from "@quorate/wire";
 import { QueueCensus } from "../disk/queue-census";
 import { ThreadMeters } from "../meters/thread-meters";
-import { BackgroundPace } from "./background-pace";
+import { BackgroundPace } from "../disk/background-pace";
 import { BackgroundWork, type BackgroundWorkDependencies } from "./background-work";
 
 const TERM = 3 as Term;

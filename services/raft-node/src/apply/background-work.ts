@@ -9,7 +9,7 @@ import type {
   CompactionReport,
   MaintenanceReport,
 } from "../messages/applier-messages";
-import type { BackgroundPace } from "./background-pace";
+import type { BackgroundPace } from "../disk/background-pace";
 import { CompactionPace, type CompactionPaceOptions } from "./compaction-pace";
 import { UsageQueries } from "./usage-queries";
 import type { ThreadMeters } from "../meters/thread-meters";

@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { ThreadMeters } from "../meters/thread-meters";
-import { BackgroundPace } from "./background-pace";
+import { BackgroundPace } from "../disk/background-pace";
 import { KeyCounting } from "./key-counting";
 
 const PAUSE_MS = 10;

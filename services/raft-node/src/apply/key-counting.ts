@@ -1,6 +1,6 @@
 import type { StateMachine } from "@quorate/state-machine";
 import type { CountedKeys, ThreadMeters } from "../meters/thread-meters";
-import type { BackgroundPace } from "./background-pace";
+import type { BackgroundPace } from "../disk/background-pace";
 
 /**
  * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction that counts a

@@ -1,6 +1,6 @@
 import type { ActorRef, Clock, Timer } from "@quorate/base";
 import { answerFailed } from "../answers/answer-failure";
-import type { BackgroundPace } from "../apply/background-pace";
+import type { BackgroundPace } from "../disk/background-pace";
 import type { AppliedState } from "../disk/applied-state";
 import type { AnswerFailedReport } from "../messages/applier-messages";
 import type { ChunkRowsOptions } from "./chunk-rows";

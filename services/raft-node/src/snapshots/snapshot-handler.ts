@@ -10,7 +10,7 @@ import {
   withoutTokenKey,
 } from "@quorate/state-machine";
 import type { AnswerFailedReport } from "../messages/applier-messages";
-import type { BackgroundPace } from "../apply/background-pace";
+import type { BackgroundPace } from "../disk/background-pace";
 import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";
 import { SnapshotStaging } from "./snapshot-staging";

@@ -2,7 +2,7 @@ import { utf8, VirtualTime } from "@quorate/base";
 import { loadPosition, STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { decodeSnapshotChunk, decodeSnapshotRows } from "@quorate/wire";
-import { BackgroundPace } from "../apply/background-pace";
+import { BackgroundPace } from "../disk/background-pace";
 import { SnapshotView } from "./snapshot-view";
 
 /** A view of ten rows in chunks of three. With `isSlow`, each row must be loaded first. */

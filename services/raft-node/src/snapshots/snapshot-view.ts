@@ -10,7 +10,7 @@ import {
   type ColumnRows,
   type PartRange,
 } from "@quorate/wire";
-import type { BackgroundPace } from "../apply/background-pace";
+import type { BackgroundPace } from "../disk/background-pace";
 import { ChunkRows, type ChunkRowsOptions } from "./chunk-rows";
 
 export interface SnapshotViewOptions extends ChunkRowsOptions {

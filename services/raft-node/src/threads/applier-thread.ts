@@ -3,7 +3,7 @@ import type { LogIndex } from "@quorate/raft";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
 import { FileApplyCrashes } from "../apply/apply-crashes";
-import { BackgroundPace } from "../apply/background-pace";
+import { BackgroundPace } from "../disk/background-pace";
 import { mayHaveAppliedUpTo } from "../apply/boot-mark";
 import { FileHoldMarks } from "../apply/hold-mark";
 import { ThreadMeters } from "../meters/thread-meters";
