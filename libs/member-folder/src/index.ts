@@ -44,6 +44,7 @@ export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-m
 export { hindranceOnDisk, SCRATCH, setAsideIn, setDataAside, SOURCES_FILE } from "./node/set-aside";
 export {
   checkTarget,
+  unfinishedRestores,
   fillDirectory,
   isHalfRestored,
   markHalfRestored,

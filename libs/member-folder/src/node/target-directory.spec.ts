@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isHalfRestored, fillDirectory, RestoreTargetError } from "./target-directory";
+import { isHalfRestored, fillDirectory, RestoreTargetError, unfinishedRestores } from "./target-directory";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-target-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -20,9 +20,11 @@ describe("a directory to restore into", () => {
     const worked = await fillDirectory(place, (directory) => {
       expect(existsSync(place)).toBe(false);
       expect(isHalfRestored(directory)).toBe(true);
+      expect([place, newPlace()].map(unfinishedRestores)).toEqual([[directory], []]);
       return fill(directory);
     });
     expect(worked).not.toBe(place);
+    expect(unfinishedRestores(place)).toEqual([]);
     expect(readdirSync(place)).toEqual(["data"]);
   });
 

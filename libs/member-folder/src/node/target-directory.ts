@@ -1,11 +1,12 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 import { randomBytes } from "node:crypto";
-import { lstatSync, mkdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { namesIn } from "@quorate/service";
 
 const MARK = "restoring";
+const UNFINISHED = ".restoring-";
 
 /** The target directory of a restore can't be used. */
 export class RestoreTargetError extends Error {
@@ -24,7 +25,7 @@ export class RestoreTargetError extends Error {
 export async function fillDirectory<T>(target: string, fill: (directory: string) => Promise<T>): Promise<T> {
   const place = resolve(target);
   const isThere = checkTarget(place);
-  const directory = isThere ? place : `${place}.restoring-${randomBytes(4).toString("hex")}`;
+  const directory = isThere ? place : `${place}${UNFINISHED}${randomBytes(4).toString("hex")}`;
   try {
     if (!isThere) {
       mkdirSync(dirname(place), { recursive: true });
@@ -65,6 +66,17 @@ export function checkTarget(place: string): boolean {
       `Cannot restore into ${place}: it is not empty (${names.slice(0, 3).join(", ")}). Existing files are never overwritten: choose another directory`,
     );
   return true;
+}
+
+/** The directories beside `target` in which other restores work, or worked until they were killed. */
+export function unfinishedRestores(target: string): string[] {
+  const place = resolve(target);
+  try {
+    const names = readdirSync(dirname(place)).filter((name) => name.startsWith(basename(place) + UNFINISHED));
+    return names.map((name) => join(dirname(place), name));
+  } catch {
+    return []; // a restore needs neither an existing parent, nor the right to list it
+  }
 }
 
 /** The mark is removed last. */

@@ -70,7 +70,7 @@ function nowCommand(): Command {
         const progress = (step: BackupNotice): void => showProgress(bar, step);
         const making =
           target === undefined
-            ? connection.backUp({ full, bytesPerSecond }, progress)
+            ? backUpByAgent(connection, { full, bytesPerSecond }, progress)
             : backUpHere(
                 connection,
                 { target, full, bytesPerSecond, keyFile: flags.encryptionKeyFile },
@@ -90,6 +90,21 @@ function nowCommand(): Command {
           process.stdout.write(textLine(`Nothing has changed since ${summaryText(notice.since)}`));
       }),
     );
+}
+
+async function backUpByAgent(
+  connection: BrokerConnection,
+  wanted: WantedBackup,
+  progress: (notice: BackupNotice) => void,
+): Promise<BackupNotice> {
+  const leave = (): void => {
+    printWarning(
+      "The agent finishes a backup that it was asked for, and other backups wait for it. To stop it, restart the agent",
+    );
+    process.kill(process.pid, "SIGINT");
+  };
+  process.once("SIGINT", leave);
+  return await connection.backUp(wanted, progress).finally(() => process.off("SIGINT", leave));
 }
 
 async function backUpHere(

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
 import { restoreMembers } from "@quorate/raft-node";
 import { Command } from "commander";
-import { checkTarget, fillDirectory } from "@quorate/member-folder";
+import { checkTarget, fillDirectory, unfinishedRestores } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
 import { systemReason } from "@quorate/service";
 import { printWarning } from "../../output/print-warning";
@@ -100,6 +100,10 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
   selectionOf(given);
   const wantedBump = bumpOf(given) || (installed === undefined ? 0 : REVISION_JUMP);
   if (given.sameMembers !== true) layoutOf(given);
+  for (const directory of unfinishedRestores(given.dataDir))
+    printWarning(
+      `${directory} holds an unfinished restore. Unless that still runs, delete it to free the disk space`,
+    );
   const member = installed?.member.dataDir === given.dataDir ? installed.member : undefined;
   if (member !== undefined) expectRoom(member);
   checkTarget(given.dataDir);
