@@ -16,8 +16,8 @@ import { folderToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } from
 import { HALF_MADE, judgePrepared, type PreparedVerdict } from "../takeover/prepared-record";
 
 /**
- * Stopping, starting, the ballot and the election. With these three figures the estimate is 65 to 90 % of the downtimes in
- * tests/performance/RESULTS.md, where three members share two cores and a disk.
+ * Stopping, starting, the ballot and the election. With these three figures, the estimate without a preparation is 1.2 to 2 times
+ * the restore of an etcd snapshot in tests/performance/RESULTS.md. That leaves room for slower machines.
  */
 const SWITCH_SECONDS = 4;
 const BYTES_PER_SECOND = 60 * 1024 * 1024;
