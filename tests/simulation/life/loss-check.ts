@@ -2,6 +2,7 @@ import { lossLines, lossOf, type FoundData, type Survey } from "@quorate/lifecyc
 import { lossText } from "../../../services/quorate/src/admin/recover/witness-lines";
 import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
 import { includes, lastOf, type Holder, type Origin } from "./data";
+import { observer } from "./trace/observer";
 import { check } from "./violation";
 import type { WitnessObjects } from "./witness-objects";
 
@@ -53,6 +54,7 @@ export function checkChoice(
 ): void {
   const data = holders.get(chosen)!.disk.data!;
   const lines = lossLines(chosen, survey);
+  observer.printed?.(lines, lossLines(chosen, survey, true));
   const otherChoices = lines.findIndex((line) => line.startsWith("With --use"));
   const told = otherChoices < 0 ? lines : lines.slice(0, otherChoices);
   const isCancelled = ({ lineage }: FoundData): boolean =>
@@ -103,6 +105,7 @@ export function checkWitnessLines(
     chosen,
     members,
   );
+  observer.printed?.(text);
   check(/lost/i.test(text), () => `recover from ${chosen.name} loses writes, and says: ${text}`);
 }
 

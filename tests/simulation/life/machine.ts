@@ -27,7 +27,7 @@ import { checkFirstStart } from "./rules";
 import { Killed, StartHost } from "./start-host";
 import { check } from "./violation";
 
-const NO_LOG = { warn: (): void => undefined };
+export const NO_LOG = { warn: (..._what: unknown[]): void => undefined };
 export const CLAIMED = "another process is this member";
 /** What opening a log says if the flags name another member. */
 export const OTHER_MEMBER = "Check which data directory belongs to this member";
