@@ -62,7 +62,7 @@ async function bundlePage() {
     alias: {
       "@quorate/base": "./libs/base/src/bytes.ts",
       "@quorate/inspection": "./libs/inspection/src/index.ts",
-      "@quorate/lifecycle": "./libs/lifecycle/src/remedy.ts",
+      "@quorate/lifecycle": "./libs/lifecycle/src/advice/remedy.ts",
       "@quorate/quorum": "./libs/quorum/src/index.ts",
     },
     logLevel: "warning",

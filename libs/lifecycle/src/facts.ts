@@ -1,9 +1,8 @@
 import type { MemberRole } from "@quorate/quorum";
-import type { Copy } from "./compare-copies";
+import type { Ancestor, ClusterIdentity, Copy, Lineage, LogEnd } from "./lineage";
 import type { AskedFounder } from "./decide-founding";
-import type { Ancestor, ClusterIdentity, Lineage, LogEnd } from "./lineage";
 import type { Agreement, Identity, MemberRecord, Vacated, Voter } from "./record";
-import type { OtherCluster } from "./remedy";
+import type { OtherCluster } from "./advice/remedy";
 
 /** Everything on which the next step of a starting member depends. */
 export interface Facts {

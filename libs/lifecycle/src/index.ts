@@ -1,5 +1,4 @@
 export { reportForAwaitedVoter } from "./admission";
-export * from "./compare-copies";
 export { decide } from "./decide";
 export {
   describeCopies,
@@ -10,24 +9,16 @@ export {
 } from "./decide-founding";
 export * from "./facts";
 export * from "./lineage";
-export * from "./judge-folder";
+export * from "./data-directory";
 export { leaderAmong } from "./leaders";
-export * from "./losses";
-export { KEEP_GRACE_MS, withLossConfirmed } from "./meeting";
+export * from "./advice/folder-texts";
+export * from "./advice/recovery-texts";
 export { isCautious, isRelistedByForce, membersToCall, urlsAfterRecovery } from "./moves";
-export { FIRST_CHANGE, type RecentChanges } from "./recent-changes";
 export * from "./record";
 export * from "./recovery";
-export * from "./remedy";
+export * from "./advice/remedy";
 export * from "./review";
 export type * from "./running-facts";
 export type { Refusal, Run, Step, Wait } from "./step";
-export {
-  afterSuccession,
-  lossIndexOf,
-  obstacleTo,
-  precedesRecovery,
-  successionOf,
-  type RecoveryRequest,
-} from "./succession";
+export { afterSuccession, obstacleTo, successionOf, type RecoveryRequest } from "./succession";
 export { retirementText } from "./with-data";

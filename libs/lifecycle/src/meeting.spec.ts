@@ -9,8 +9,14 @@ import {
   RUN,
 } from "../testing/starting-member";
 import type { Claim, MeasuredCopy, Notice } from "./facts";
-import { orderedAt, supersedes, type Ancestor, type Lineage } from "./lineage";
-import { KEEP_GRACE_MS, withLossConfirmed } from "./meeting";
+import {
+  KEEP_GRACE_MS,
+  orderedAt,
+  supersedes,
+  withLossConfirmed,
+  type Ancestor,
+  type Lineage,
+} from "./lineage";
 import type { MemberRecord } from "./record";
 import { review, watchedUrls } from "./review";
 import type { RunningFacts } from "./running-facts";

@@ -17,29 +17,28 @@
  * Only clocks can tell the writes after an order from those before it. If the predecessor's clock is behind, its writes of that many
  * seconds count as confirmed. They are quarantined and reported, like all writes that the successor lacks.
  */
-import { compareCopies, compareLogEnds, type Copy } from "./compare-copies";
-import type { Claim, Facts, MeasuredCopy, Notice } from "./facts";
 import {
   ANCESTORS_MAX,
   ANY_MARK,
+  compareCopies,
+  compareLogEnds,
   continuesLog,
   hasOutlived,
   isSameCluster,
+  isSourceOf,
   orderedAt,
   type Ancestor,
+  type Copy,
   type Lineage,
-  type Successor,
+  type RecoveryId,
 } from "./lineage";
+import type { Claim, Facts, MeasuredCopy, Notice } from "./facts";
 import { leaderAmong } from "./leaders";
 import { lineageOf, splitOf, type MemberRecord, type Retirement } from "./record";
-import { withinLimit } from "./recovery";
-import type { OtherCluster } from "./remedy";
+import type { OtherCluster } from "./advice/remedy";
 import type { Review, RunningFacts } from "./running-facts";
 import { ask, type Step } from "./step";
 import { greeted, type MetSuccessor } from "./successors";
-
-/** `quorate recover --keep` also gives up what the other side writes until it hears of that. Later writes are a new split brain. */
-export const KEEP_GRACE_MS = 60_000;
 
 /** Decides for a starting member that has met successors of its cluster. `undefined`: it goes on with its data. */
 export function meetAtStart(
@@ -153,7 +152,7 @@ export function meetAsPredecessor(
   const split = splitOf(record, own.clusterId);
   const held = split?.isHeld === true ? split.rival : undefined;
   const urls = successors.map(({ url }) => url);
-  const tell = (kind: Claim["kind"], about: Successor): Pick<Review, "claim" | "claimTo"> => ({
+  const tell = (kind: Claim["kind"], about: RecoveryId): Pick<Review, "claim" | "claimTo"> => ({
     claim: { kind, from: own.clusterId, about: about.clusterId, orderedAt: about.orderedAt },
     claimTo: urls,
   });
@@ -255,16 +254,6 @@ function thirdCluster(facts: RunningFacts, fellows: readonly Notice[]): OtherClu
     .find((one) => one.isUnrelated === true && !isClaiming(one));
 }
 
-/** Returns the lineage after `quorate recover --keep`: the operator has given up all writes of the cluster `rival`. */
-export function withLossConfirmed(lineage: Lineage, rival: Ancestor, now: number): Lineage {
-  const replacedAt = Math.max(now + KEEP_GRACE_MS, orderedAt(lineage) + 1, (rival.replacedAt ?? 0) + 1);
-  const [source, ...others] = lineage.ancestors;
-  const isRival = ({ clusterId }: Ancestor): boolean => clusterId === rival.clusterId;
-  const confirmed = { ...(lineage.ancestors.find(isRival) ?? rival), replacedAt };
-  const first = isRival(source!) ? [confirmed] : [source!, confirmed];
-  return { ...lineage, ancestors: withinLimit([...first, ...others.filter((one) => !isRival(one))]) };
-}
-
 function claimsAbout({ heard: { claims = [], notices = [] }, lineage }: RunningFacts): Claim[] {
   return [...claims, ...notices.flatMap(({ claim }) => claim ?? [])].filter(
     ({ about }) => about === lineage.clusterId,
@@ -314,18 +303,7 @@ function holdsSourceOf(own: Lineage, { lineage, replaced }: MetSuccessor, lacksF
   );
 }
 
-/** Whether the successor began with data of this ancestor. A repeated failover may pass through a cluster that has added no entry. */
-function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }: Ancestor): boolean {
-  if (clusterId === source!.clusterId) return true;
-  return (
-    continuesLog(source!) &&
-    fork !== undefined &&
-    source!.fork !== undefined &&
-    compareLogEnds(fork, source!.fork) === 0
-  );
-}
-
-function outlive(own: Lineage, successor: Successor): Partial<MemberRecord> {
+function outlive(own: Lineage, successor: RecoveryId): Partial<MemberRecord> {
   const outlived = [successor, ...(own.outlived ?? [])].slice(0, ANCESTORS_MAX);
   return { lineage: { ...own, outlived }, successor: undefined };
 }
@@ -337,11 +315,11 @@ function hold(own: Lineage, rival: NonNullable<MemberRecord["split"]>["rival"]):
   return { lineage, split: { clusterId: own.clusterId, rival, isHeld: true }, successor: undefined };
 }
 
-function successorOf(lineage: Lineage): Successor {
+function successorOf(lineage: Lineage): RecoveryId {
   return { clusterId: lineage.clusterId, orderedAt: orderedAt(lineage) };
 }
 
-function rivalOf(lineage: Lineage): Successor & Pick<Ancestor, "nextRevision"> {
+function rivalOf(lineage: Lineage): RecoveryId & Pick<Ancestor, "nextRevision"> {
   return { ...successorOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision };
 }
 

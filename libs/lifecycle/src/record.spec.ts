@@ -1,4 +1,5 @@
-import { lineageMarkOf, lineageOf } from "./record";
+import { lineageMarkOf } from "./lineage";
+import { lineageOf } from "./record";
 
 it("a record's lineage counts only for its own cluster", () => {
   const lineage = { clusterId: 8n, mark: 5, ancestors: [{ clusterId: 3n }] };

@@ -1,5 +1,5 @@
-import type { Ancestor, Lineage, Fork, Successor } from "./lineage";
-import type { KeptWrites } from "./remedy";
+import type { Ancestor, Fork, Lineage, RecoveryId } from "./lineage";
+import type { KeptWrites } from "./advice/remedy";
 
 /** What a data directory says about its member. */
 export interface MemberRecord {
@@ -22,7 +22,7 @@ export interface MemberRecord {
   /** The peer URLs of the cluster that a recovery has replaced. A claim is answered there, even if the operator has removed those members. */
   readonly predecessorPeers?: readonly string[] | undefined;
   /** The recovery that was cancelled, while this member goes back to the former cluster. Brokers of that recovery don't attract it. */
-  readonly cancelled?: Successor | undefined;
+  readonly cancelled?: RecoveryId | undefined;
   /**
    * The id of this member's cluster, if it was restored on purpose although a recovery has replaced a cluster with that id. Neither of
    * them stops the other. Earlier builds also set this in a split brain.
@@ -57,7 +57,7 @@ export interface MemberRecord {
   readonly split?: Split | undefined;
 }
 
-export interface FailoverOrder extends Successor {
+export interface FailoverOrder extends RecoveryId {
   /** The end of its log at that time, and the revision that it had applied. */
   readonly held: Fork;
   /** See `proposals`. */
@@ -80,7 +80,7 @@ export interface Succession {
 export interface Split {
   /** This member's cluster. */
   readonly clusterId: bigint;
-  readonly rival: Successor & Pick<Ancestor, "nextRevision">;
+  readonly rival: RecoveryId & Pick<Ancestor, "nextRevision">;
   /** This side has stopped serving: its Raft stands still, until `quorate recover --keep` has chosen a side. */
   readonly isHeld: boolean;
 }
@@ -147,12 +147,4 @@ export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage
 
 export function splitOf({ split }: MemberRecord, clusterId: bigint): Split | undefined {
   return split?.clusterId === clusterId ? split : undefined;
-}
-
-/** Derives a cluster's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */
-export function lineageMarkOf(directories: Agreement["directories"]): number {
-  let hash = 0x811c9dc5;
-  for (const character of [...directories.values()].sort().join())
-    hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);
-  return hash >>> 0 || 1;
 }

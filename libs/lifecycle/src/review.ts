@@ -5,7 +5,7 @@ import { ancestorIn, continuesLog, isSameCluster, supersedes, type Lineage } fro
 import { mayReplace, meetAsPredecessor, meetAsSuccessor } from "./meeting";
 import { isOfCluster } from "./leaders";
 import { isCautious, originalAmong, safeUrls, stillVacated, vacatedUrls, withoutOriginals } from "./moves";
-import type { OtherCluster } from "./remedy";
+import type { OtherCluster } from "./advice/remedy";
 import { splitOf, type Agreement, type MemberRecord } from "./record";
 import type { Review, RunningFacts } from "./running-facts";
 import { refuse, type Refusal } from "./step";

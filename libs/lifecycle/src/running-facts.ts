@@ -3,7 +3,7 @@ import type { Answers, Claim, Flags } from "./facts";
 import type { Lineage, LogEnd } from "./lineage";
 import type { Places } from "./moves";
 import type { MemberRecord } from "./record";
-import type { OtherCluster } from "./remedy";
+import type { OtherCluster } from "./advice/remedy";
 import type { Refusal } from "./step";
 
 /** What a running member knows about itself and its surroundings. */

@@ -1,7 +1,7 @@
 import type { Flags, Network, Question, UnfinishedWork } from "./facts";
 import type { Lineage } from "./lineage";
 import type { Identity, MemberRecord } from "./record";
-import { remedyText, type Remedy } from "./remedy";
+import { remedyText, type Remedy } from "./advice/remedy";
 
 /** What a starting member does next. Each step may be repeated, so the next start goes on where a killed one has ended. */
 export type Step =

@@ -11,9 +11,9 @@ import {
   RUN,
   FLAGS,
 } from "../testing/starting-member";
-import { awaitedRecovery, type Ancestor } from "./lineage";
+import { awaitedRecovery, lossIndexOf, type Ancestor } from "./lineage";
 import { review } from "./review";
-import { afterSuccession, lossIndexOf, obstacleTo, successionOf } from "./succession";
+import { afterSuccession, obstacleTo, successionOf } from "./succession";
 
 const REPLACED: Ancestor = {
   clusterId: 8n,

@@ -15,11 +15,17 @@
  * Changing the data of all members together would need an agreement that survives a crash of each. Here nobody but the source decides
  * anything, and a member that was down follows whenever it returns.
  */
-import { compareLogEnds } from "./compare-copies";
+import {
+  ancestorIn,
+  ANCESTORS_MAX,
+  ancestorsOf,
+  compareLogEnds,
+  supersedes,
+  type Fork,
+  type Lineage,
+} from "./lineage";
 import type { Answers, Facts, Folder, Notice } from "./facts";
-import { ancestorIn, ANCESTORS_MAX, continuesLog, supersedes, type Fork, type Lineage } from "./lineage";
 import type { MemberRecord, Succession } from "./record";
-import { ancestorsOf } from "./recovery";
 
 /** The source of a failover that has not begun within this time drops its order, because the operator has probably gone on in another way. */
 const FAILOVER_ORDER_MS = 60_000;
@@ -93,22 +99,6 @@ export function afterSuccession(record: MemberRecord, succession: Succession): M
     predecessorPeers: identity?.peers,
     ...{ lineage, formerPeers, mayBeUnlisted, identity: identity && { ...identity, clusterId, forced } },
   };
-}
-
-/** Whether a member has still to apply the entry that has begun its cluster. @param applied The cluster that its state names. */
-export function precedesRecovery(
-  { clusterId, ancestors: [source] }: Lineage,
-  applied: Pick<Lineage, "clusterId">,
-): boolean {
-  return source !== undefined && continuesLog(source) && applied.clusterId !== clusterId;
-}
-
-/**
- * Returns the log index after which writes may have been lost, or 0. An unlock may be among them, so a lease that was granted up to this
- * index can't be renewed. The leases of a cluster that an earlier build has recovered go on, because their holders have relied on them since.
- */
-export function lossIndexOf({ restoredIndex, ancestors: [source] }: Omit<Lineage, "clusterId">): number {
-  return restoredIndex ?? (source?.nextRevision === undefined ? 0 : (source.fork?.index ?? 0));
 }
 
 /**

@@ -25,19 +25,12 @@ import { apply, askForAdmission, mustApply, requestedRoleOf, isAfterFailover } f
 import type { Facts, Network } from "./facts";
 import { findNetwork } from "./find-network";
 import { leaderAmong } from "./leaders";
-import { ancestorIn, continuesLog } from "./lineage";
+import { ancestorIn, continuesLog, lineageMarkOf } from "./lineage";
 import { goBack, keptOf, mayReplace, meetAtStart, noteLackedWrites } from "./meeting";
 import { isCautious, leftUrls, safeUrls, vacatedUrls, withMove, withoutOriginals } from "./moves";
 import { refuseOtherCluster } from "./raft-node-ids";
-import {
-  lineageOf,
-  lineageMarkOf,
-  NO_RECORD,
-  type FailoverOrder,
-  type Identity,
-  type Retirement,
-} from "./record";
-import { keptRevisionsText, remedyText, type Remedy } from "./remedy";
+import { lineageOf, NO_RECORD, type FailoverOrder, type Identity, type Retirement } from "./record";
+import { keptRevisionsText, remedyText, type Remedy } from "./advice/remedy";
 import { ask, connectTo, refuse, type Step } from "./step";
 import { successionOf } from "./succession";
 import { greeted, metAt, successorsAmong } from "./successors";

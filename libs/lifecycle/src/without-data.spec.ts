@@ -11,7 +11,8 @@ import {
 } from "../testing/starting-member";
 import { decide } from "./decide";
 import type { Facts, Flags } from "./facts";
-import { lineageMarkOf, NO_RECORD, type MemberRecord } from "./record";
+import { lineageMarkOf } from "./lineage";
+import { NO_RECORD, type MemberRecord } from "./record";
 
 const UNUSED = { contents: "empty", record: NO_RECORD } as const;
 const noting = (more: Partial<MemberRecord>) => ({ ...EMPTY, record: { ...EMPTY.record, ...more } });

@@ -4,8 +4,9 @@ import { decideFounding, describeCopies, type FoundingDecision } from "./decide-
 import type { Facts, Folder, ListedMember, MemberList } from "./facts";
 import { findNetwork } from "./find-network";
 import { isOfCluster } from "./leaders";
-import { lineageMarkOf, type Agreement, type Identity } from "./record";
-import { listedPeerUrls, type Remedy } from "./remedy";
+import { lineageMarkOf } from "./lineage";
+import type { Agreement, Identity } from "./record";
+import { listedPeerUrls, type Remedy } from "./advice/remedy";
 import { ask, clusterFlagOf, connectTo, refuse, type Step } from "./step";
 
 /** Decides for a folder in which no member has run. */

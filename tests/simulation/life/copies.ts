@@ -50,7 +50,7 @@ export function foundIn({ name, disk, kind }: Holder, sight: Sight): FoundData {
     .map(({ write }) => write.toString(2).length);
   return {
     ...{ ...found, ...recordedFacts(record, data.clusterId), revision },
-    ...(kind === undefined ? { memberId } : { setAside: { directory: name, name, cluster: "" } }),
+    ...(kind === undefined ? { memberId } : { quarantined: { directory: name, name, cluster: "" } }),
     changes: { fromRevision: revision + 1 - hashes.length, hashes },
   };
 }

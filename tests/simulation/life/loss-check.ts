@@ -1,5 +1,6 @@
-import { lossLines, lossOf, type FoundData, type Survey } from "@quorate/lifecycle";
-import { lossText } from "../../../services/quorate/src/admin/recover/witness-lines";
+import { lossLines, lossOf, reportLosses, type FoundData, type Survey } from "@quorate/lifecycle";
+import { judgeWitness } from "../../../services/quorate/src/admin/recover/witness-finding";
+import { findingText } from "../../../services/quorate/src/admin/recover/witness-lines";
 import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
 import { includes, lastOf, type Holder, type Origin } from "./data";
 import { observer } from "./trace/observer";
@@ -45,7 +46,7 @@ function checkLoss(
   }
 }
 
-/** Checks the choice of `quorate recover` among all that it has found, and the lines that it prints about that choice. */
+/** Checks the choice of `quorate recover` among all that it has found, and what it reports about that choice. */
 export function checkChoice(
   chosen: FoundData,
   survey: Survey,
@@ -53,10 +54,8 @@ export function checkChoice(
   isDefault: boolean,
 ): void {
   const data = holders.get(chosen)!.disk.data!;
-  const lines = lossLines(chosen, survey);
-  observer.printed?.(lines, lossLines(chosen, survey, true));
-  const otherChoices = lines.findIndex((line) => line.startsWith("With --use"));
-  const told = otherChoices < 0 ? lines : lines.slice(0, otherChoices);
+  const report = reportLosses(chosen, survey);
+  observer.printed?.(lossLines(report), lossLines(reportLosses(chosen, survey, true)));
   const isCancelled = ({ lineage }: FoundData): boolean =>
     chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true;
   // If the chosen cluster has outlived a failover that had replaced an earlier one, the three rank in a cycle.
@@ -75,14 +74,14 @@ export function checkChoice(
     const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;
     check(!isDefault || !origin.isSound || origin !== data.origin, loses);
     // After a disk has gone back in time, a doubt may be all that can be known.
-    const mention = origin.isSound ? `what ${name} has` : name;
+    const isDoubted = !origin.isSound && [...report.unseen, ...report.uncompared].includes(name);
+    const isTold = report.lost.some(
+      ({ copy, loss }) => copy === found && (loss.kind !== "unacknowledged" || !origin.isSound),
+    );
     const isEarlier =
       holders.get(chosen)!.kind === "backup" ? hasGivenUp(data.origin!, origin) : !isSuccessor;
     const wasGivenUp = kind === "set-aside" && origin !== data.origin && isEarlier;
-    check(
-      wasGivenUp || told.some((line) => !line.startsWith("Note") && line.includes(mention)),
-      () => `${loses()}, and doesn't say so`,
-    );
+    check(wasGivenUp || isTold || isDoubted, () => `${loses()}, and doesn't say so`);
   }
 }
 
@@ -97,16 +96,19 @@ export function checkWitnessLines(
   if (kind !== undefined || !origin.isSound || includes(lastOf(disk.data!).writes, origin.acknowledged))
     return;
   if (witnessObjects.length === 0) return;
-  const text = lossText(
+  const finding = judgeWitness(
     {
       objects: witnessObjects.map((object) => objects.read(object)),
       notes: witnessObjects.flatMap((object) => objects.notesOf(object)),
     },
     chosen,
     members,
-  );
+  )!;
+  const text = findingText(finding, chosen);
   observer.printed?.(text);
-  check(/lost/i.test(text), () => `recover from ${chosen.name} loses writes, and says: ${text}`);
+  const isCalming =
+    "areOthersMajority" in finding ? !finding.areOthersMajority : finding.kind === "stopped-without-writes";
+  check(!isCalming, () => `recover from ${chosen.name} loses writes, and says: ${text}`);
 }
 
 export function hasGivenUp({ replaces, forcedFrom }: Origin, earlier: Origin): boolean {

@@ -2,11 +2,12 @@ import { randomPick } from "@quorate/base";
 import {
   ancestorsOf,
   compareLogEnds,
-  fullestFirst,
+  findSignOfLife,
   isCautious,
   KEEP_GRACE_MS,
   lineageOf,
-  livingReason,
+  mostUpToDateFirst,
+  signOfLifeText,
   splitOf,
   successionOf,
   urlsAfterRecovery,
@@ -42,11 +43,11 @@ export function recover(machine: Machine, insists = false, rival?: Ancestor): st
   ];
   if (local.length === 0) return "there is no copy";
   const { survey, holders } = surveyFrom(machine, local);
-  const reason = rival && survey.led === undefined ? undefined : livingReason(survey);
-  if (reason !== undefined) return reason;
+  const reason = rival && survey.led === undefined ? undefined : findSignOfLife(survey);
+  if (reason !== undefined) return signOfLifeText(reason);
   const chosen = insists
     ? randomPick(world.prng, survey.copies.slice(0, local.length))
-    : fullestFirst(survey.copies)[0]!;
+    : mostUpToDateFirst(survey.copies)[0]!;
   const holder = holders.get(chosen)!;
   if (holder instanceof Machine && holder !== machine) return recover(holder, false, rival);
   checkChoice(chosen, survey, holders, !insists);

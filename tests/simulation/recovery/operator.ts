@@ -1,7 +1,8 @@
 import {
   ancestorIn,
+  findSignOfLife,
   KEEP_GRACE_MS,
-  livingReason,
+  signOfLifeText,
   withLossConfirmed,
   type Ancestor,
   type Lineage,
@@ -144,11 +145,11 @@ export class Operator {
     }
     const reader = {
       askFolder: () => Promise.resolve(this.#ask(at)),
-      readSetAside: () => Promise.resolve([]),
+      readQuarantined: () => Promise.resolve([]),
     };
     const found = await survey([folder], [], {}, keep, reader);
-    const reason = side !== undefined && found.led === undefined ? undefined : livingReason(found);
-    if (reason !== undefined) throw new CommandError(`The cluster lives (${reason}).`);
+    const reason = side !== undefined && found.led === undefined ? undefined : findSignOfLife(found);
+    if (reason !== undefined) throw new CommandError(`The cluster lives (${signOfLifeText(reason)}).`);
     const chosen = choose(found, { keep }, side !== undefined);
     const rival = keep ? (side?.rival ?? rivalAmong(found, chosen)) : undefined;
     const bump = Math.floor(world.now) % 2 === 0 ? 1e9 : undefined;

@@ -2,9 +2,10 @@
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf, hasErrorCode } from "@quorate/base";
+import { FOLDER_CHANGE_TEXTS } from "@quorate/lifecycle";
 import { explainFence, fenceOf, readMember, anchorOf } from "@quorate/member-folder";
 import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, systemReason } from "@quorate/service";
-import { verdictOn, type FolderOptions } from "../takeover/folder-facts";
+import { problemTextIn, verdictOn, type FolderOptions } from "../takeover/folder-facts";
 import type { PlannedData } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 
@@ -57,9 +58,10 @@ function changeOf(given: FolderOptions): Finding[] | undefined {
   const remedy = "See docs/troubleshooting/members.md.";
   try {
     const verdict = verdictOn(given);
-    if ("text" in verdict) return [failure(SUBJECT, { text: verdict.text, remedy })];
+    if (verdict.kind === "refused")
+      return [failure(SUBJECT, { text: problemTextIn(given.folder, verdict.problem), remedy })];
     if (verdict.kind !== "outdated") return undefined;
-    const text = `in ${given.folder}, ${verdict.why}, so the next start leaves the former data behind`;
+    const text = `in ${given.folder}, ${FOLDER_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
     return [warning(SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];
   } catch (error) {
     return [failure(SUBJECT, { text: messageOf(error), remedy })];

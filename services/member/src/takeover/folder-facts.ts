@@ -3,10 +3,12 @@ import { existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { maxOf } from "@quorate/base";
 import {
+  folderProblemText,
   judgeFolder,
   type Contents,
   type EtcdFiles,
   type FolderFlags,
+  type FolderProblem,
   type FolderVerdict,
   type MemberRecord,
   type OwnDirectory,
@@ -42,9 +44,8 @@ const COPY_OF_ONE_FILE_MS = 50;
 /** Reads what `judgeFolder` asks for, and changes nothing. @throws {StoredMemberError} A file of Quorate is damaged. */
 export function verdictOn(options: FolderOptions): FolderVerdict {
   const { folder } = options;
-  const [member, own] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
+  const member = join(folder, "member");
   const facts = onDemand({
-    paths: () => ({ folder, member, own }),
     halfRestored: () => [folder, member].find(isHalfRestored),
     contents: () => contentsOf(folder),
     isNested: () => existsSync(join(member, "member")),
@@ -58,6 +59,14 @@ export function verdictOn(options: FolderOptions): FolderVerdict {
     own: () => (hasTakenOver(folder) ? ownDirectoryOf(folder) : undefined),
   });
   return judgeFolder(facts, options);
+}
+
+export function problemTextIn(folder: string, problem: FolderProblem): string {
+  return folderProblemText(problem, {
+    folder,
+    member: join(folder, "member"),
+    own: join(folder, INSIDE_ETCD),
+  });
 }
 
 export function contentsOf(folder: string): Contents {

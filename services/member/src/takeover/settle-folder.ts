@@ -2,7 +2,7 @@
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import type { Identity } from "@quorate/lifecycle";
+import { FOLDER_CHANGE_TEXTS, type Identity } from "@quorate/lifecycle";
 import {
   hasBegun,
   LOG_DIRECTORY,
@@ -23,7 +23,7 @@ import type { Logger } from "@quorate/service";
 import { repairOverlaidData, storedIdentityOf } from "@quorate/raft-node";
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
-import { contentsOf, verdictOn, type FolderOptions } from "./folder-facts";
+import { contentsOf, problemTextIn, verdictOn, type FolderOptions } from "./folder-facts";
 import { readEtcdFolder } from "./left-by-etcd";
 import { takeoverMarkOf, marksIn, markTakeover, removeMarks } from "./takeover-mark";
 
@@ -47,11 +47,14 @@ export async function settleFolder(
   for (const directory of [folder, dataDir]) mustBeFree(directory);
   if (options.autoHeal === true && !hasTakenOver(folder)) setDamagedIdentityAside(folder, { logger });
   const verdict = verdictOn(options);
-  // Whoever moves `member` away after this refusal has chosen the data of Quorate.
-  if (verdict.kind === "diverged") removeMarks(dataDir);
-  if ("text" in verdict) throw new StoredMemberError(verdict.text);
+  if (verdict.kind === "refused") {
+    // Whoever moves `member` away after this refusal has chosen the data of Quorate.
+    if (verdict.problem.kind === "diverged") removeMarks(dataDir);
+    throw new StoredMemberError(problemTextIn(folder, verdict.problem));
+  }
   if (verdict.kind === "ignored") setIgnoredAside(folder, { logger });
-  if (verdict.kind === "outdated") await setFormerAside(options, verdict.why, { logger });
+  if (verdict.kind === "outdated")
+    await setFormerAside(options, FOLDER_CHANGE_TEXTS[verdict.change], { logger });
   const isBack = !hasTakenOver(folder) && bringBack(folder, { logger });
   // etcd may have run on that `member` meanwhile.
   if (isBack) return settleFolder(options, { logger });

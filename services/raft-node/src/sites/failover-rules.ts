@@ -4,7 +4,7 @@
  * A failover goes against Raft, because no majority agrees to it. No member can tell a lost site from a broken link, so that judgement is
  * the operator's. The rules refuse only if the members that answer show that the cluster lives.
  */
-import { AFTERMATH, ageText, compareLogEnds, fullestFirst, keptRevisionsText } from "@quorate/lifecycle";
+import { AFTERMATH, ageText, compareLogEnds, mostUpToDateFirst, keptRevisionsText } from "@quorate/lifecycle";
 import { isQuorum } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import {
@@ -109,7 +109,7 @@ function newestOf(
 ): SiteReport {
   const fit = candidates.flatMap(({ id }) => reports.filter((one) => one.id === id && one.isSound));
   const lineage = { clusterId, ancestors: [] };
-  const [newest] = fullestFirst(
+  const [newest] = mostUpToDateFirst(
     fit.map(({ id, last, revision }) => ({ name: "", where: "", memberId: id, lineage, last, revision })),
   );
   return fit.find(({ id }) => id === newest!.memberId)!;

@@ -34,7 +34,7 @@ export interface Choice {
 
 /** Whether the chosen copy's log can go on where it is. Otherwise its state is restored as a new member. */
 export function isInPlace({ place, chosen, found, rival }: Choice): boolean {
-  if (chosen.folder === undefined || chosen.setAside !== undefined || chosen.isLogShort === true)
+  if (chosen.folder === undefined || chosen.quarantined !== undefined || chosen.isLogShort === true)
     return false;
   // Members of an earlier build can join only a restored cluster. On shared brokers they would take no notice of that one either.
   return found.canFollow === true || rival !== undefined || memberLogin(place.folder) === undefined;
@@ -47,9 +47,12 @@ export function memberOf({ place, chosen, found: { members }, name: given }: Cho
     throw new CommandError(
       `${place.folder} has the data of etcd. Start its member with --force-new-cluster instead.`,
     );
-  const id = anchorOf(place.nodeDir)?.memberId ?? identity?.memberId ?? chosen.setAside?.memberId;
+  const id = anchorOf(place.nodeDir)?.memberId ?? identity?.memberId ?? chosen.quarantined?.memberId;
   const name =
-    identity?.name ?? chosen.setAside?.name ?? given ?? (members.length === 1 ? members[0]!.name : undefined);
+    identity?.name ??
+    chosen.quarantined?.name ??
+    given ??
+    (members.length === 1 ? members[0]!.name : undefined);
   const member = members.find((each) => each.id === id) ?? members.find((each) => each.name === name);
   if (member === undefined)
     throw usageError(
@@ -105,7 +108,7 @@ export function restoreOrderFor(choice: Choice, revision: number): RecoveryOrder
   const lineages = replacedBy(choice).map(({ lineage }) => lineage);
   return {
     ...{ name, revision, ...urlsOf(choice), aside: freeFormerName(place.folder), isStaged: false },
-    cluster: identity?.cluster ?? chosen.setAside?.cluster ?? choice.cluster!,
+    cluster: identity?.cluster ?? chosen.quarantined?.cluster ?? choice.cluster!,
     memberId: hexId(id),
     clusterId: hexId(drawClusterId(true)),
     formerIds: [
@@ -119,7 +122,7 @@ export function restoreOrderFor(choice: Choice, revision: number): RecoveryOrder
 
 /** Other data that were set aside are of clusters that ended earlier. A restore may have brought such an id back on purpose. */
 function replacedBy({ chosen, found }: Choice): FoundData[] {
-  return found.copies.filter((copy) => copy === chosen || copy.setAside === undefined);
+  return found.copies.filter((copy) => copy === chosen || copy.quarantined === undefined);
 }
 
 function urlsOf(choice: Choice): ReturnType<typeof urlsAfterRecovery> {

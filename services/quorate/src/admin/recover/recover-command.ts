@@ -1,19 +1,22 @@
 import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { useS3Files, type S3Files } from "@quorate/backup";
 import { hasErrorCode, hexId, maxOf, parseHexId, pause, printable } from "@quorate/base";
 import {
   AFTERMATH,
   BACKUP,
-  fullestFirst,
+  findSignOfLife,
   isCautious,
   isSameCluster,
   KEEP_GRACE_MS,
   lineageOf,
-  livingReason,
   lossLines,
+  mostUpToDateFirst,
   orderedAt,
   remedyText,
+  reportLosses,
+  signOfLifeText,
   splitOf,
   withLossConfirmed,
   type Ancestor,
@@ -49,7 +52,8 @@ import {
   type Choice,
 } from "./plan-recovery";
 import { holderOf, survey, surveyLines } from "./survey";
-import { deleteWitnessObjects, harmlessStops, witnessLines } from "./witness-lines";
+import { harmlessStops, judgeWitness, provesLoss } from "./witness-finding";
+import { deleteWitnessObjects, witnessLines } from "./witness-lines";
 import {
   awaitNextNote,
   mayBeAlive,
@@ -190,12 +194,12 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const mayBeCopy = isCautious(place.read());
   using _files = await useS3Files(witnessFilesOf(place));
   const reading = await watchWitness(found, mayBeCopy);
-  const witness = witnessLines(chosen, found, reading);
+  const finding = judgeWitness(reading, chosen, found.members);
   const stops = harmlessStops(reading, chosen, found.members);
   const gaps = found.gaps.filter(({ memberId }) => !stops.some(({ member }) => member === memberId));
   say(
-    ...planLines({ ...choice, found: { ...found, gaps } }, revision, witness.length > 0 && !mayBeCopy),
-    ...witness,
+    ...planLines({ ...choice, found: { ...found, gaps } }, revision, finding !== undefined && !mayBeCopy),
+    ...witnessLines(finding, chosen),
   );
   if (mayBeCopy)
     say(
@@ -217,10 +221,8 @@ async function recover(flags: RecoverFlags): Promise<void> {
       );
     const latest = await readWitness(found);
     if (!mayBeCopy) refuseAfterNewNote(reading, latest, found);
-    if (
-      !mayBeCopy &&
-      witnessLines(chosen, found, latest).some((line) => line.startsWith("LOST") && !witness.includes(line))
-    )
+    const news = judgeWitness(latest, chosen, found.members);
+    if (!mayBeCopy && provesLoss(news) && !isDeepStrictEqual(news, finding))
       throw new CommandError(
         "The other half has claimed the witness meanwhile. Nothing was changed. Run the command again.",
       );
@@ -275,7 +277,7 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
     `The other members ${staysInPlace ? "join it, and set their data aside if it lacks any of their writes" : "set their data aside and join it"}. ` +
       `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
     rival !== undefined && rivalLossText(rival, revisionsOfRival(rival, chosen.lineage, found.copies)),
-    ...lossLines(chosen, found, rival !== undefined),
+    ...lossLines(reportLosses(chosen, found, rival !== undefined)),
     hasStandbys &&
       !staysInPlace &&
       "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
@@ -336,8 +338,8 @@ async function orderRestore(
   if (chosen.folder === undefined) {
     using rows = new RowProgress(backup!.point);
     await stage(folder, order, { ...backup!.state, progress: rows.progress }, source).catch(unchanged);
-  } else if (chosen.setAside === undefined) writeOrder(folder, order);
-  else await stageFrom(chosen.setAside.directory, folder, order, chosen.lineage).catch(unchanged);
+  } else if (chosen.quarantined === undefined) writeOrder(folder, order);
+  else await stageFrom(chosen.quarantined.directory, folder, order, chosen.lineage).catch(unchanged);
   return { expected: { clusterId: parseHexId(order.clusterId), at: 0 }, aside: join(folder, order.aside) };
 }
 
@@ -431,12 +433,13 @@ function witnessFilesOf({ folder }: DataPlace): S3Files | undefined {
 async function lookAround(ask: () => Promise<Survey>, isHeld: boolean, keep: boolean): Promise<Survey> {
   let found = await ask();
   if (isHeld && found.led === undefined) return found;
-  if (found.led !== undefined && livingReason({ ...found, led: undefined }) === undefined) {
+  if (found.led !== undefined && findSignOfLife({ ...found, led: undefined }) === undefined) {
     await pause(LEADER_LOSS_MS);
     found = await ask();
   }
-  const reason = livingReason(found);
-  if (reason === undefined) return found;
+  const sign = findSignOfLife(found);
+  if (sign === undefined) return found;
+  const reason = signOfLifeText(sign);
   say(...surveyLines(found));
   if (keep)
     throw new CommandError(
@@ -458,10 +461,10 @@ export function choose(
 ): FoundData {
   const own =
     keep === true
-      ? copies.find(({ folder, setAside }) => folder !== undefined && setAside === undefined)
+      ? copies.find(({ folder, quarantined }) => folder !== undefined && quarantined === undefined)
       : undefined;
   const side = copies.filter(({ lineage }) => own === undefined || isSameCluster(lineage, own.lineage));
-  const chosen = fullestFirst(side).find(({ name }) => use === undefined || name === use);
+  const chosen = mostUpToDateFirst(side).find(({ name }) => use === undefined || name === use);
   if (chosen === undefined)
     throw new CommandError(
       use === undefined

@@ -55,7 +55,7 @@ export function answerOfCopy(
 }
 
 /** Reads the data that members have given up in this folder. They are all that is left if their replacement is lost too early. */
-export async function readSetAside(folder: string): Promise<SurveyAnswer[]> {
+export async function readQuarantined(folder: string): Promise<SurveyAnswer[]> {
   const nodeDirs = [
     dataPlaceAt(folder).nodeDir,
     ...formerNodeDirectories(folder),
@@ -71,8 +71,11 @@ export async function readSetAside(folder: string): Promise<SurveyAnswer[]> {
         folder,
         readRecord(directory),
       );
-      const [name, setAside] = [`${copy.name}/${place}`, { directory, name: copy.name, cluster, memberId }];
-      answers.push({ ...found, copy: { ...copy, name, where: `set aside in ${directory}`, setAside } });
+      const [name, quarantined] = [
+        `${copy.name}/${place}`,
+        { directory, name: copy.name, cluster, memberId },
+      ];
+      answers.push({ ...found, copy: { ...copy, name, where: `set aside in ${directory}`, quarantined } });
     } catch (error) {
       answers.push({
         gap: { name: `${basename(folder)}/${place}`, why: `it can't be used: ${messageOf(error)}` },

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
 import {
   ageText,
-  fullestFirst,
+  mostUpToDateFirst,
   isSameCluster,
   lineageOf,
   recordedFacts,
@@ -28,7 +28,7 @@ import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "../backup/broker-connection";
 import { timeText } from "../restore/point-notes";
 import { runningCopy } from "../running-copy";
-import { readSetAside, readStopped } from "./stopped-copies";
+import { readQuarantined, readStopped } from "./stopped-copies";
 import { named, type SurveyAnswer } from "./survey-answer";
 
 const ANSWER_MS = 2000;
@@ -46,7 +46,7 @@ export async function survey(
   backups: readonly SurveyAnswer[],
   flags: ConnectionFlags,
   ignoresOthers = false,
-  reader = { askFolder, readSetAside },
+  reader = { askFolder, readQuarantined },
 ): Promise<Survey> {
   const found: SurveyAnswer[] = [];
   const empty: Gap[] = [];
@@ -65,14 +65,14 @@ export async function survey(
       `These folders belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
         "recovered already, start the other members: they join it.",
     );
-  const setAside: SurveyAnswer[] = [];
-  for (const folder of folders) pushAll(setAside, await reader.readSetAside(folder));
+  const quarantined: SurveyAnswer[] = [];
+  for (const folder of folders) pushAll(quarantined, await reader.readQuarantined(folder));
   // The newest list of members is that of data in use.
   const {
     members = [],
     joint,
     witnessObjects,
-  } = fullestWithMembers(found) ?? fullestWithMembers(backups) ?? fullestWithMembers(setAside) ?? {};
+  } = fullestWithMembers(found) ?? fullestWithMembers(backups) ?? fullestWithMembers(quarantined) ?? {};
   // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
   const isFound = (member: KnownMember): boolean =>
     found.some((finding) => idOf(finding) === member.id) ||
@@ -88,7 +88,7 @@ export async function survey(
   const isOther = ({ copy }: SurveyAnswer): boolean =>
     own !== undefined && copy !== undefined && !isSameCluster(copy.lineage, own.lineage);
   const alive = found.filter((answer) => !(ignoresOthers && isOther(answer)));
-  const answers = [...eachOnce(found), ...backups, ...setAside];
+  const answers = [...eachOnce(found), ...backups, ...quarantined];
   const replaced = members
     .filter(({ id }) => !found.some((finding) => idOf(finding) === id))
     .map(({ id, name }) => ({ name, memberId: id, why: `its data as member ${hexId(id)} were not found` }));
@@ -115,7 +115,7 @@ function eachOnce(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
 
 /** Numbers the copies that share a name, so that `--use` can choose each. The fullest of them keeps the plain name. */
 function withOwnNames(copies: readonly FoundData[]): FoundData[] {
-  const ranked = fullestFirst(copies);
+  const ranked = mostUpToDateFirst(copies);
   return copies.map((copy) => {
     const rank = ranked.filter(({ name }) => name === copy.name).indexOf(copy);
     return rank === 0 ? copy : { ...copy, name: `${copy.name}:${rank + 1}` };
@@ -132,7 +132,7 @@ function unlessBlank(answer: SurveyAnswer): SurveyAnswer {
 }
 
 function fullestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | undefined {
-  const [fullest] = fullestFirst(
+  const [fullest] = mostUpToDateFirst(
     answers.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])),
   );
   return fullest && answers.find(({ copy }) => copy === fullest);
@@ -147,7 +147,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
     ...(copies.length > 0 ? ["Copies, the fullest first:"] : []),
-    ...fullestFirst(copies).map((copy) => line(copy.name, `${reach(copy)} (${copy.where})`)),
+    ...mostUpToDateFirst(copies).map((copy) => line(copy.name, `${reach(copy)} (${copy.where})`)),
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
     ...gaps.map(({ name, why }) => line(name, why)),
   ];

@@ -1,5 +1,6 @@
 import type { Survey } from "@quorate/lifecycle";
-import { lossText } from "./witness-lines";
+import { judgeWitness, provesLoss } from "./witness-finding";
+import { findingText } from "./witness-lines";
 import type { WitnessReading } from "./witness-reading";
 
 const votersOf = (...ids: bigint[]) =>
@@ -12,6 +13,14 @@ const M2 = {
   lineage: { clusterId: 7n, ancestors: [] },
 };
 const without = (objects: WitnessReading["objects"]): WitnessReading => ({ objects, notes: [] });
+
+/** The command asks again after new proof of a loss, so that must be exactly what it prints as lost. */
+function lossText(...given: Parameters<typeof judgeWitness>): string {
+  const finding = judgeWitness(...given)!;
+  const text = findingText(finding, given[1]);
+  expect(provesLoss(finding)).toBe(text.startsWith("LOST"));
+  return text;
+}
 
 describe("what the witness says about a recovery from m2", () => {
   it.each<[string, WitnessReading["objects"][number], RegExp]>([

@@ -1,11 +1,7 @@
 import { randomPick, seededPrng } from "@quorate/base";
-import {
-  judgeFolder,
-  type EtcdFiles,
-  type FolderFacts,
-  type FolderFlags,
-  type OwnDirectory,
-} from "./judge-folder";
+import { FOLDER_CHANGE_TEXTS, folderProblemText } from "../advice/folder-texts";
+import type { EtcdFiles, FolderFacts, OwnDirectory } from "./folder-facts";
+import { judgeFolder, type FolderFlags } from "./judge-folder";
 
 interface Scene extends Partial<Omit<FolderFacts, "etcd" | "own"> & FolderFlags> {
   readonly etcd?: Partial<EtcdFiles>;
@@ -25,7 +21,6 @@ const [TOOK_OVER_AT, RAN_AT] = [10_000, 20_000];
 function judged({ etcd, own, ...scene }: Scene): string {
   const facts = {
     ...{
-      paths: { folder: "f", member: "f/member", own: "f/quorate" },
       halfRestored: undefined,
       isNested: false,
     },
@@ -51,7 +46,11 @@ function judged({ etcd, own, ...scene }: Scene): string {
       ...{ hasPromised: true, isChosen: true, markedLogs: [], ranAt: RAN_AT, hasTrueTimes: true, ...own },
     },
   };
-  return Object.values(judgeFolder(facts, facts)).join(": ");
+  const verdict = judgeFolder(facts, facts);
+  if (verdict.kind === "outdated") return `outdated: ${FOLDER_CHANGE_TEXTS[verdict.change]}`;
+  if (verdict.kind !== "refused") return verdict.kind;
+  const text = folderProblemText(verdict.problem, { folder: "f", member: "f/member", own: "f/quorate" });
+  return `${verdict.problem.kind === "diverged" ? "diverged" : "refused"}: ${text}`;
 }
 
 const [UNCHANGED, REMOVED, REPLACED] = [/^unchanged$/, /^outdated: .*removed$/, /^outdated: .*replaced$/];

@@ -17,7 +17,7 @@ export interface LogEnd {
   readonly index: number;
 }
 
-/** The end of the copy from which a new cluster was made. */
+/** Where a successor branches off its ancestor: the last log entry of the copy from which it was made. */
 export interface Fork extends LogEnd {
   /** The newest revision that this copy knew to be committed. */
   readonly revision: number;
@@ -40,8 +40,9 @@ export interface Ancestor extends ClusterIdentity {
   readonly nextRevision?: number | undefined;
 }
 
-/** A successor of a cluster, as it was at one order of the operator. */
-export interface Successor {
+/** Names one order of the operator. A later `quorate recover --keep` is another order for the same cluster. */
+export interface RecoveryId {
+  /** The cluster that the recovery has made. */
   readonly clusterId: bigint;
   /** See {@link orderedAt}. */
   readonly orderedAt: number;
@@ -57,10 +58,10 @@ export interface Origin extends ClusterIdentity {
 
 /** A cluster with those that it replaces. */
 export interface Lineage extends ClusterIdentity {
-  /** The source of its data comes first. */
+  /** The first one is the *source*: the cluster from which its data came. */
   readonly ancestors: readonly Ancestor[];
-  /** The successors that this cluster has outlived: it has taken writes after they were ordered, so they don't replace it. */
-  readonly outlived?: readonly Successor[] | undefined;
+  /** The recoveries that this cluster has outlived: it took writes after they were ordered, so they don't replace it. */
+  readonly outlived?: readonly RecoveryId[] | undefined;
   /** Set if a restore or `--force-new-cluster` has made it from a copy that may lack writes: the last log index of that copy. */
   readonly restoredIndex?: number | undefined;
   /** Only backups need it, to tell the cluster's past from the backups of strangers. Earlier builds note none. */
@@ -101,11 +102,16 @@ export function ancestorIn(
     : found;
 }
 
+/** Whether the successor has kept the Raft log of this ancestor. Otherwise it was restored, and its terms began anew. */
 export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
   return isInPlace === true || isFailover === true;
 }
 
-/** Returns where a log that ends at `last` must get to before its member takes part, if it lacks the entry that has begun its cluster. */
+/**
+ * A member that follows a recovery must not take part before it has the log entry of that recovery.
+ *
+ * @returns The position that its log must reach. `undefined`: a log that ends at `last` has that entry, or needs none.
+ */
 export function awaitedRecovery(
   { ancestors: [source] }: Pick<Lineage, "ancestors">,
   last: LogEnd,
@@ -120,52 +126,30 @@ export function orderedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
   return ancestors.reduce((latest, { replacedAt = 0 }) => Math.max(latest, replacedAt), 0);
 }
 
-/**
- * Returns the entry by which the operator's orders put `successor` in the place of `own`, if they do.
- *
- * Two recoveries of one cluster may know nothing of each other, or may each name the other. Then the later order counts. If it doesn't name
- * the earlier cluster, nobody has confirmed the loss of any write there.
- */
-export function replacementOf(successor: Lineage, own: Lineage): Ancestor | undefined {
-  const [named, reverse] = [ancestorIn(successor, own), ancestorIn(own, successor)];
-  if (isSameCluster(successor, own)) return undefined;
-  if ((named === undefined) !== (reverse === undefined)) return named;
-  const order = orderedAt(successor) - orderedAt(own) || Number(successor.clusterId - own.clusterId);
-  if (order < 0) return undefined;
-  return (
-    named ??
-    (areRivals(successor, own) ? { clusterId: own.clusterId, mark: own.mark, replacedAt: 0 } : undefined)
-  );
+export function recoveryIdOf(lineage: Lineage): RecoveryId {
+  return { clusterId: lineage.clusterId, orderedAt: orderedAt(lineage) };
 }
 
-/** Whether two recoveries have a common ancestor. A forced cluster only inherits its ancestors, so it is nobody's rival. */
-function areRivals(one: Lineage, other: Lineage): boolean {
-  return (
-    [one, other].every(({ ancestors }) => ancestors[0]?.nextRevision !== undefined) &&
-    one.ancestors.some((ancestor) => ancestorIn(other, ancestor) !== undefined)
-  );
-}
-
-export function hasOutlived({ outlived = [] }: Lineage, successor: Lineage): boolean {
-  return outlived.some(
-    (one) => one.clusterId === successor.clusterId && one.orderedAt >= orderedAt(successor),
-  );
+/** Whether a member has yet to apply the log entry of the recovery that has made its cluster. @param applied The cluster that its state names. */
+export function precedesRecovery(
+  { clusterId, ancestors: [source] }: Lineage,
+  applied: Pick<Lineage, "clusterId">,
+): boolean {
+  return source !== undefined && continuesLog(source) && applied.clusterId !== clusterId;
 }
 
 /**
- * Whether `one` is the cluster that counts, and `other` one that it has replaced or outlived. This is the ranking of clusters for members,
- * gateways, `quorate recover` and backups. It is a partial order: unrelated clusters supersede each other in neither direction.
+ * Returns the log index after which writes may have been lost, or 0. An unlock may be among them, so a lease that was granted up to this
+ * index can't be renewed. The leases of a cluster that an earlier build has recovered go on, because their holders have relied on them since.
  */
-export function supersedes(one: Lineage, other: Lineage): boolean {
-  if (hasOutlived(other, one)) return false;
-  return hasOutlived(one, other) || replacementOf(one, other) !== undefined;
+export function lossIndexOf({ restoredIndex, ancestors: [source] }: Omit<Lineage, "clusterId">): number {
+  return restoredIndex ?? (source?.nextRevision === undefined ? 0 : (source.fork?.index ?? 0));
 }
 
-/** Sorts by a partial order such as {@link supersedes}, which `sort` can't use. Where it gives no order, that of `items` stays. */
-export function rankedBy<T>(items: readonly T[], precedes: (one: T, other: T) => boolean): T[] {
-  const left = [...items];
-  return items.map(() => {
-    const best = left.findIndex((item) => !left.some((other) => precedes(other, item)));
-    return left.splice(Math.max(0, best), 1)[0]!;
-  });
+/** Derives a cluster's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */
+export function lineageMarkOf(directories: ReadonlyMap<bigint, string>): number {
+  let hash = 0x811c9dc5;
+  for (const character of [...directories.values()].sort().join())
+    hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);
+  return hash >>> 0 || 1;
 }

@@ -1,17 +1,13 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
-import { ANY_MARK } from "./lineage";
-import { lossLines, lossOf, type Loss } from "./losses";
-import type { Retirement } from "./record";
-import {
-  ancestorsOf,
-  fullestFirst,
-  livingReason,
-  mayPrecedeRestore,
-  recordedFacts,
-  type FoundData,
-  type Survey,
-} from "./recovery";
+import { lossLines, signOfLifeText } from "../advice/recovery-texts";
+import { ancestorsOf, ANY_MARK } from "../lineage";
+import type { Retirement } from "../record";
+import { reportLosses } from "./loss-report";
+import { lossOf, type Loss } from "./losses";
+import { mayPrecedeRestore, mostUpToDateFirst } from "./rank-copies";
+import { findSignOfLife, recordedFacts, type FoundData, type Survey } from "./survey";
 
+const printed = (chosen: FoundData, survey: Survey): string[] => lossLines(reportLosses(chosen, survey));
 const members = ["m1", "m2", "m3", "m3"].map((name, at) => ({
   ...{ id: BigInt(at + 1), name, peerUrls: [], clientUrls: [], role: roleOfLearnerFlag(at === 3) },
 }));
@@ -20,7 +16,7 @@ const copy = (name: string, term: number, index: number, more: Partial<FoundData
   ...{ lineage: { clusterId: 1n, ancestors: [] }, revision: index, last: { term, index } },
   ...more,
 });
-const setAside = { directory: "former-1", name: "m2", cluster: "prod" };
+const quarantined = { directory: "former-1", name: "m2", cluster: "prod" };
 const recovered = {
   clusterId: 2n,
   ancestors: [{ clusterId: 1n, fork: { term: 2, index: 10, revision: 10 } }],
@@ -52,31 +48,34 @@ describe("the copies of a cluster", () => {
     ],
     [
       "data that were set aside before a backup that they contain",
-      copy("a", 2, 11, { setAside }),
+      copy("a", 2, 11, { quarantined }),
       copy("b", 2, 10, { madeAt: 0 }),
     ],
     [
       "a member before data that its restore may have set aside",
       copy("a", 2, 10, { lineage: { clusterId: 1n, mark: 5, ancestors: [] } }),
-      copy("b", 7, 99, { setAside }),
+      copy("b", 7, 99, { quarantined }),
     ],
     [
       "a backup with a raised revision before data of its cluster id that were set aside",
       copy("a", 2, 10, { madeAt: 0, revision: 1e9 }),
-      copy("b", 7, 99, { setAside }),
+      copy("b", 7, 99, { quarantined }),
     ],
     [
       "a member before diverged data that were set aside",
       folder("a", 2, "abc"),
-      folder("b", 3, "axyz", { setAside }),
+      folder("b", 3, "axyz", { quarantined }),
     ],
     [
       "a backup before data of another cluster that were set aside",
       copy("a", 1, 1, { madeAt: 0, lineage: { clusterId: 2n, ancestors: [] } }),
-      copy("b", 9, 99, { setAside }),
+      copy("b", 9, 99, { quarantined }),
     ],
   ])("puts %s", (_rule, fuller, other) => {
-    expect([fullestFirst([other, fuller])[0], fullestFirst([fuller, other])[0]]).toEqual([fuller, fuller]);
+    expect([mostUpToDateFirst([other, fuller])[0], mostUpToDateFirst([fuller, other])[0]]).toEqual([
+      fuller,
+      fuller,
+    ]);
   });
 
   it.each<[string, Partial<Survey>, string | undefined]>([
@@ -94,13 +93,14 @@ describe("the copies of a cluster", () => {
     ],
     ["there is a leader", { led: "m1" }, "m1 has a leader"],
   ])("tell whether the cluster lives if %s", (_scene, found, reason) => {
-    expect(livingReason({ ...left, ...found })).toBe(reason);
+    const sign = findSignOfLife({ ...left, ...found });
+    expect(sign && signOfLifeText(sign)).toBe(reason);
   });
 
   it("name what is lost, what may be, a better choice, and a way that loses nothing", () => {
     const copies = [copy("m1", 2, 10), copy("m2", 2, 12)];
     expect(
-      lossLines(copies[0]!, { ...left, copies, gaps: [{ name: "m3", memberId: 3n, why: "down" }] }),
+      printed(copies[0]!, { ...left, copies, gaps: [{ name: "m3", memberId: 3n, why: "down" }] }),
     ).toEqual([
       "LOST: what m2 has beyond this copy: revisions 11 to 12.",
       expect.stringMatching(/after revision 10 that only m3/),
@@ -111,7 +111,7 @@ describe("the copies of a cluster", () => {
 
   it("name the loss of each choice, and advise no restart, if both sides have acknowledged writes", () => {
     const copies = [folder("m3", 5, "abcdef"), folder("m1", 3, "abxy")];
-    expect(lossLines(copies[0]!, { ...left, copies })).toEqual([
+    expect(printed(copies[0]!, { ...left, copies })).toEqual([
       "LOST: what m1 has beyond this copy: revisions 4 to 5.",
       "With --use m1 instead:",
       "  LOST: what m3 has beyond this copy: revisions 4 to 7.",
@@ -157,28 +157,28 @@ describe("the copies of a cluster", () => {
     ],
     [
       "a restore that may have come after the chosen data",
-      copy("a", 7, 99, { setAside, lineage: { clusterId: 1n, mark: 5, ancestors: [] } }),
+      copy("a", 7, 99, { quarantined, lineage: { clusterId: 1n, mark: 5, ancestors: [] } }),
       copy("b", 2, 10, { madeAt: 0 }),
       /^LOST: what b has/,
     ],
     [
       "a recovered cluster of which nothing is left",
-      copy("a", 2, 10, { setAside, retiredAs: "replaced" }),
-      copy("b", 2, 10, { setAside }),
+      copy("a", 2, 10, { quarantined, retiredAs: "replaced" }),
+      copy("b", 2, 10, { quarantined }),
       /^May be lost: all writes since an earlier/,
     ],
   ])("account for %s", (_scene, chosen, other, line) => {
-    expect(lossLines(chosen, { ...left, copies: [chosen, other] })[0]).toMatch(line);
+    expect(printed(chosen, { ...left, copies: [chosen, other] })[0]).toMatch(line);
   });
 
   it("count no retired member for a majority", () => {
     const copies = [folder("m1", 2, "ab"), folder("m2", 2, "ab", { retiredAs: "rolled-back" })];
-    expect(lossLines(copies[0]!, { ...left, copies })).toEqual([]);
+    expect(printed(copies[0]!, { ...left, copies })).toEqual([]);
   });
 
   it("name the copies of which only the end of the log is known", () => {
     const copies = [folder("m1", 5, "abcd"), copy("m2", 3, 3), folder("m3", 5, "ab"), copy("backup", 2, 2)];
-    expect(lossLines(copies[0]!, { ...left, copies })).toEqual([
+    expect(printed(copies[0]!, { ...left, copies })).toEqual([
       expect.stringMatching(/^Not compared: the writes of m2, backup\. /),
       expect.stringMatching(/loses nothing, unless a disk has gone back in time/),
     ]);
@@ -186,14 +186,14 @@ describe("the copies of a cluster", () => {
 
   it("name the members' writes if a backup of an earlier cluster is chosen", () => {
     const backup = copy("backup", 9, 99, { madeAt: 0, lineage: { clusterId: 2n, ancestors: [] } });
-    expect(lossLines(backup, { ...left, copies: [backup, copy("m1", 2, 10)] })[0]).toMatch(
+    expect(printed(backup, { ...left, copies: [backup, copy("m1", 2, 10)] })[0]).toMatch(
       /^LOST: what m1 has/,
     );
   });
 
   it("name the committed entries of an older term that the fullest copy lacks", () => {
     const copies = [copy("m1", 3, 10), copy("m2", 2, 12, { committed: { index: 12 } })];
-    expect(lossLines(copies[0]!, { ...left, copies })[0]).toMatch(/^LOST: what m2 has/);
+    expect(printed(copies[0]!, { ...left, copies })[0]).toMatch(/^LOST: what m2 has/);
   });
 });
 
@@ -246,19 +246,19 @@ describe("data that were set aside", () => {
   const marked = { lineage: { clusterId: 1n, mark: 5, ancestors: [] } };
 
   it.each<[string, Partial<FoundData>, Partial<FoundData>, boolean]>([
-    ["a higher revision without marks", { setAside }, { revision: 11 }, true],
-    ["the same revision without marks", { setAside }, {}, false],
-    ["a higher revision with the same mark", { setAside, ...marked }, { revision: 11, ...marked }, false],
-    ["other data that were set aside", { setAside }, { revision: 11, setAside }, false],
-    ["another cluster", { setAside }, { revision: 11, lineage: recovered }, false],
+    ["a higher revision without marks", { quarantined }, { revision: 11 }, true],
+    ["the same revision without marks", { quarantined }, {}, false],
+    ["a higher revision with the same mark", { quarantined, ...marked }, { revision: 11, ...marked }, false],
+    ["other data that were set aside", { quarantined }, { revision: 11, quarantined }, false],
+    ["another cluster", { quarantined }, { revision: 11, lineage: recovered }, false],
     ["anything while they are in use", {}, { revision: 11 }, false],
   ])("are compared for a restore with %s", (_, one, other, mayPrecede) => {
     expect(mayPrecedeRestore(copy("a", 2, 10, one), copy("b", 2, 10, other))).toBe(mayPrecede);
   });
 
   it("are not denied when another choice is offered", () => {
-    const copies = [copy("a", 2, 12, { setAside }), copy("b", 1, 1, { lineage: recovered })];
-    expect(lossLines(copies[0]!, { ...left, copies })).toContain(
+    const copies = [copy("a", 2, 12, { quarantined }), copy("b", 1, 1, { lineage: recovered })];
+    expect(printed(copies[0]!, { ...left, copies })).toContain(
       "With --use b, no copy above has more, except what was given up earlier.",
     );
   });
@@ -266,12 +266,12 @@ describe("data that were set aside", () => {
   it("are named as lost unless an earlier recovery or restore has given them up", () => {
     const unrelated = { lineage: { clusterId: 7n, ancestors: [] } };
     const lines = (chosen: Partial<FoundData>, other: Partial<FoundData>) => {
-      const copies = [copy("a", 2, 10, chosen), copy("b", 2, 12, { setAside, ...other })];
-      return lossLines(copies[0]!, { ...left, copies }).filter((line) => line.startsWith("LOST")).length;
+      const copies = [copy("a", 2, 10, chosen), copy("b", 2, 12, { quarantined, ...other })];
+      return printed(copies[0]!, { ...left, copies }).filter((line) => line.startsWith("LOST")).length;
     };
     expect([lines({}, unrelated), lines({ lineage: recovered }, {})]).toEqual([0, 0]);
     expect([lines({ madeAt: 0 }, unrelated), lines({ madeAt: 0, lineage: recovered }, {})]).toEqual([1, 0]);
-    expect([lines({}, {}), lines({}, { lineage: recovered }), lines({ setAside }, unrelated)]).toEqual([
+    expect([lines({}, {}), lines({}, { lineage: recovered }), lines({ quarantined }, unrelated)]).toEqual([
       1, 1, 1,
     ]);
   });
@@ -306,13 +306,13 @@ describe("the loss of a choice", () => {
     ],
     [
       "anything of a restore with an equal end",
-      copy("a", 2, 10, { setAside }),
+      copy("a", 2, 10, { quarantined }),
       copy("b", 2, 10, restored),
       from(undefined),
     ],
     [
       "the rest of a restore with a longer log",
-      copy("a", 2, 10, { setAside }),
+      copy("a", 2, 10, { quarantined }),
       copy("b", 2, 12, restored),
       from(11, true),
     ],
@@ -398,14 +398,14 @@ describe("the loss of a choice", () => {
     ],
   ])("names %s", (_, other, text) => {
     const copies = [copy("a", 2, 10, committing(8)), copy("b", 2, 12, other)];
-    expect(lossLines(copies[0]!, { ...left, copies }).join("|")).toMatch(text);
+    expect(printed(copies[0]!, { ...left, copies }).join("|")).toMatch(text);
   });
 
   it("names no doubt about the chosen copy itself, a missing backup, or a successor that was found", () => {
     const copies = [copy("a", 2, 10, { mayHaveMore: true })];
-    expect(lossLines(copies[0]!, { ...left, copies, gaps: [{ name: "backup", why: "" }] })).toEqual([]);
+    expect(printed(copies[0]!, { ...left, copies, gaps: [{ name: "backup", why: "" }] })).toEqual([]);
     const replaced = copy("b", 2, 10, { retiredAs: "replaced" });
-    expect(lossLines(replaced, { ...left, copies: [replaced, successor] }).join()).not.toMatch(
+    expect(printed(replaced, { ...left, copies: [replaced, successor] }).join()).not.toMatch(
       /No copy is known/,
     );
   });

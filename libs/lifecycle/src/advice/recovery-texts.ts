@@ -1,0 +1,82 @@
+// What `quorate recover` and `quorate site failover` say.
+import { hexId } from "@quorate/base";
+import type { Alternative, LossReport, LostWrites, SignOfLife } from "../recovery";
+import { keptRevisionsText } from "./remedy";
+
+/** Says how old a copy's data are. The last heartbeat doesn't tell that, because a member that lags still hears its leader. */
+export function ageText(writtenAt: number | undefined, now: number): string {
+  if (writtenAt === undefined) return "the time of its newest write is unknown";
+  const seconds = Math.max(0, Math.round((now - writtenAt) / 1000));
+  const age =
+    seconds < 600
+      ? `${seconds} s`
+      : seconds < 36_000
+        ? `${Math.round(seconds / 60)} minutes`
+        : `${Math.round(seconds / 3600)} hours`;
+  return `its newest write is ${age} old`;
+}
+
+/** What every recovery means for applications. */
+export const AFTERMATH =
+  "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
+
+export function signOfLifeText(sign: SignOfLife): string {
+  return sign.kind === "leader"
+    ? `${sign.seenBy} has a leader`
+    : `a majority runs: ${sign.voters.join(", ")}`;
+}
+
+export function lossLines(report: LossReport): string[] {
+  const { chosen, lost, unseen, isSuccessorMissing, uncompared, alternatives, restartable } = report;
+  return [
+    ...lost.map(lostWritesText),
+    unseen.length > 0 &&
+      `May be lost: writes after revision ${chosen.revision} that only ${unseen.join(", ")} received.`,
+    isSuccessorMissing &&
+      "May be lost: all writes since an earlier `quorate recover` replaced this copy's cluster. No copy is known to have them.",
+    uncompared.length > 0 &&
+      `Not compared: the writes of ${uncompared.join(", ")}. This copy has those of them that were acknowledged, unless a disk has gone back in time.`,
+    ...alternatives.flatMap(alternativeLines),
+    restartable !== undefined &&
+      `Note: ${restartable.join(", ")} ${restartable.length > 1 ? "are" : "is"} a majority. If you can start them, do that instead: ` +
+        "it loses nothing, unless a disk has gone back in time.",
+  ].filter((line) => line !== false);
+}
+
+function alternativeLines({ chosen: { name }, lost, lacksAny }: Alternative): string[] {
+  return lost.length === 0
+    ? [`With --use ${name}, no copy above has more${lacksAny ? ", except what was given up earlier" : ""}.`]
+    : [`With --use ${name} instead:`, ...lost.map((one) => `  ${lostWritesText(one)}`)];
+}
+
+function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
+  const { name, revision: toRevision, unappliedEntries = 0, committed } = copy;
+  const more = unappliedEntries > 0 ? `, and the last ${unappliedEntries} entries of its log` : "";
+  switch (loss.kind) {
+    case "acknowledged": {
+      const { fromRevision, isExact } = loss;
+      const begins =
+        fromRevision === undefined
+          ? "It can't be known where the two part."
+          : `It can't be known which of them this copy has, too.`;
+      const known = committed?.revision ?? toRevision;
+      return [
+        `LOST: what ${name} has beyond this copy: ${keptRevisionsText({ fromRevision, toRevision })}${more}.`,
+        ...(isExact ? [] : [begins]),
+        ...(known < toRevision ? [`Those after ${known} may never have been acknowledged.`] : []),
+      ].join(" ");
+    }
+    case "unacknowledged":
+      return (
+        `Dropped: ${keptRevisionsText({ fromRevision: loss.fromRevision, toRevision })} of ${name}, which no client was told of, ` +
+        "unless a disk has gone back in time."
+      );
+    case "successor":
+      return `LOST: what ${name} has beyond this copy: all writes since its cluster replaced this one, up to revision ${toRevision}${more}.`;
+    case "unrelated":
+      return (
+        `${isSerious ? "LOST" : "May be lost"}: what ${name} has, up to revision ${toRevision}${more}. It is of another cluster ` +
+        `(${hexId(copy.lineage.clusterId)}), so it can't be known how much of that this copy has.`
+      );
+  }
+}

@@ -1,0 +1,14 @@
+// After a quorum loss: which copy becomes the cluster, what does that lose, and how is it done?
+export * from "./loss-report";
+export { lossOf, type Loss } from "./losses";
+export { mostUpToDateFirst } from "./rank-copies";
+export {
+  BACKUP,
+  findSignOfLife,
+  recordedFacts,
+  type FoundData,
+  type Gap,
+  type KnownMember,
+  type SignOfLife,
+  type Survey,
+} from "./survey";

@@ -1,0 +1,104 @@
+import { ancestorIn, isSameCluster, partingOf } from "../lineage";
+import { lossOf, type Loss } from "./losses";
+import { mostUpToDateFirst } from "./rank-copies";
+import { majorityAmong, type FoundData, type Survey } from "./survey";
+
+/** Writes that `copy` has, and that a recovery from another copy drops. */
+export interface LostWrites {
+  readonly copy: FoundData;
+  readonly loss: Loss;
+  /** False if no client was told of them, or if they are only in an old backup of another cluster. */
+  readonly isSerious: boolean;
+}
+
+/** What is lost, or may be, if `chosen` becomes the cluster. */
+export interface LossReport {
+  readonly chosen: FoundData;
+  readonly lost: readonly LostWrites[];
+  /** The members that may have later writes, because they could not be asked, or only in part. */
+  readonly unseen: readonly string[];
+  /** An earlier recovery has replaced the chosen copy's cluster, and no copy of its successor was found. */
+  readonly isSuccessorMissing: boolean;
+  /** The copies whose writes could not be compared. Their logs end earlier, which proves nothing if a disk has gone back in time. */
+  readonly uncompared: readonly string[];
+  /** The other choices, if this one has a serious loss. */
+  readonly alternatives: readonly Alternative[];
+  /** Voters that are a majority, and have all that was found. Starting them is better than a recovery. */
+  readonly restartable: readonly string[] | undefined;
+}
+
+export interface Alternative {
+  readonly chosen: FoundData;
+  readonly lost: readonly LostWrites[];
+  /** Whether any copy has more. That includes what an earlier recovery gave up, which `lost` leaves out. */
+  readonly lacksAny: boolean;
+}
+
+/** @param keepsSide The operator has chosen a side of a split brain, so neither another copy nor a plain restart is an alternative. */
+export function reportLosses(chosen: FoundData, survey: Survey, keepsSide = false): LossReport {
+  const copies = mostUpToDateFirst(survey.copies);
+  const lost = lostWith(chosen, copies);
+  const others = (all: readonly FoundData[]): FoundData[] => all.filter((copy) => copy !== chosen);
+  const addsNothing = (copy: FoundData): boolean => lossOf(copy, chosen) === undefined;
+  const unseen = [
+    ...survey.gaps.filter(({ memberId }) => memberId !== undefined),
+    ...others(survey.copies).filter((copy) => copy.mayHaveMore === true && addsNothing(copy)),
+  ];
+  const uncompared = others(copies)
+    .filter((copy) => copy.mayHaveMore !== true && addsNothing(copy))
+    .filter(({ changes }) => partingOf(changes, chosen.changes) === undefined);
+  const choices = !keepsSide && lost.some(({ isSerious }) => isSerious) ? others(copies) : [];
+  return {
+    chosen,
+    lost,
+    unseen: unseen.map(({ name }) => name),
+    isSuccessorMissing: isSuccessorMissing(chosen, copies),
+    uncompared: uncompared.map(({ name }) => name),
+    alternatives: choices.map((choice) => ({
+      chosen: choice,
+      lost: lostWith(choice, copies),
+      lacksAny: copies.some((other) => other !== choice && lossOf(other, choice) !== undefined),
+    })),
+    restartable: keepsSide ? undefined : findRestartable(survey),
+  };
+}
+
+function lostWith(chosen: FoundData, copies: readonly FoundData[]): LostWrites[] {
+  return copies.flatMap((copy) => {
+    const loss = copy === chosen ? undefined : lossOf(copy, chosen);
+    if (loss === undefined || wasGivenUp(copy, chosen, loss)) return [];
+    // A backup of an earlier build doesn't name the clusters before its own. An old one of an earlier cluster is no reason for alarm.
+    const isOldBackup =
+      loss.kind === "unrelated" && copy.madeAt !== undefined && copy.revision <= chosen.revision;
+    return [{ copy, loss, isSerious: loss.kind !== "unacknowledged" && !isOldBackup }];
+  });
+}
+
+/** An earlier recovery or restore has left these data behind, and this choice changes nothing about that. */
+function wasGivenUp(other: FoundData, chosen: FoundData, { kind }: Loss): boolean {
+  if (other.quarantined === undefined || chosen.quarantined !== undefined) return false;
+  // A backup may be older than the data.
+  if (chosen.madeAt !== undefined) return ancestorIn(chosen.lineage, other.lineage) !== undefined;
+  return kind !== "successor" && !isSameCluster(other.lineage, chosen.lineage);
+}
+
+function isSuccessorMissing(chosen: FoundData, copies: readonly FoundData[]): boolean {
+  const isReplaced = copies.some(
+    ({ retiredAs, lineage }) => retiredAs === "replaced" && isSameCluster(lineage, chosen.lineage),
+  );
+  return isReplaced && !copies.some(({ lineage }) => ancestorIn(lineage, chosen.lineage));
+}
+
+/** A majority that can still vote needs no recovery, if the leader that it would elect has all that was found. */
+function findRestartable(survey: Survey): string[] | undefined {
+  const voting = survey.copies.filter(
+    ({ memberId, retiredAs }) => memberId !== undefined && retiredAs === undefined,
+  );
+  const majority = majorityAmong(
+    voting.map(({ memberId }) => memberId),
+    survey,
+  );
+  if (majority === undefined) return undefined;
+  const lost = lostWith(mostUpToDateFirst(voting)[0]!, survey.copies);
+  return lost.some(({ isSerious }) => isSerious) ? undefined : majority;
+}
