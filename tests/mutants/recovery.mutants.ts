@@ -10,9 +10,9 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: "unused-failover-wipes-production",
     breaks: "a cluster that has served on keeps the writes that it took after the order",
-    file: "libs/lifecycle/src/successors.ts",
-    find: "[{ ...one, replaced }]",
-    replace: "[{ ...one, replaced: { ...replaced, replacedAt: Infinity } }]",
+    file: "libs/lifecycle/src/observations/successors.ts",
+    find: "confirmedUntil: replaced.replacedAt",
+    replace: "confirmedUntil: Infinity",
     ...SEEDS,
   },
   {
@@ -42,7 +42,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: "follower-waits-for-a-lost-source",
     breaks: "a member that has followed a lost recovery joins the next one",
-    file: "libs/lifecycle/src/with-data.ts",
+    file: "libs/lifecycle/src/start/with-data.ts",
     find: "facts.elapsedMs >= SOURCE_WAIT_MS",
     replace: "false",
     ...SEEDS,
@@ -50,9 +50,9 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: "repeated-recovery-leaves-two-clusters",
     breaks: "of two recoveries of one cluster, only one goes on",
-    file: "libs/lifecycle/src/lineage.ts",
-    find: "(areRivals(successor, own) ?",
-    replace: "(false ?",
+    file: "libs/lifecycle/src/lineage/rank-clusters.ts",
+    find: "return areSiblings(successor, own)",
+    replace: "return false",
     ...SEEDS,
   },
   {

@@ -131,8 +131,8 @@ const VARIANTS: readonly Mutant[] = [
   {
     name: "empty-half-keeps-its-id",
     breaks: "a member without its data doesn't come back under its id, which a claim may name",
-    file: "libs/lifecycle/src/without-data.ts",
-    find: "self === undefined || self.clientUrls.length > 0) return",
+    file: "libs/lifecycle/src/join/listed-member.ts",
+    find: "self === undefined || hasRun(self)) return",
     replace: "self === undefined) return",
     suites: ["lives"],
     unsimulated: "only the seeds of life.spec.ts have an operator with accidents",

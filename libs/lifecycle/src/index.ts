@@ -1,24 +1,14 @@
-export { reportForAwaitedVoter } from "./admission";
-export { decide } from "./decide";
-export {
-  describeCopies,
-  founderAnswer,
-  type AskedFounder,
-  type CopyStatus,
-  type FounderAnswer,
-} from "./decide-founding";
-export * from "./facts";
-export * from "./lineage";
+export { isRelistedByForce, membersToCall, urlsAfterRecovery, watchedUrls } from "./addresses";
+export * from "./advice";
+export { founderAnswer } from "./bootstrap";
 export * from "./data-directory";
-export { leaderAmong } from "./leaders";
-export * from "./advice/folder-texts";
-export * from "./advice/recovery-texts";
-export { isCautious, isRelistedByForce, membersToCall, urlsAfterRecovery } from "./moves";
+export * from "./facts";
+export { reportForAwaitedVoter } from "./join";
+export * from "./lineage";
+export { advertisedPeerUrls, findLeader, hearsPredecessor, observeVoters } from "./observations";
 export * from "./record";
 export * from "./recovery";
-export * from "./advice/remedy";
-export * from "./review";
-export type * from "./running-facts";
-export type { Refusal, Run, Step, Wait } from "./step";
-export { afterSuccession, obstacleTo, successionOf, type RecoveryRequest } from "./succession";
-export { retirementText } from "./with-data";
+export * from "./running";
+export { knowsNoWrite } from "./split-brain";
+export { decide } from "./start";
+export type { QuarantinedPart, Refusal, Run, Step, Wait } from "./step";

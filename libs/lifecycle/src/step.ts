@@ -1,7 +1,7 @@
-import type { Flags, Network, Question, UnfinishedWork } from "./facts";
+import type { Note, RefusalReason, WaitReason } from "./advice";
+import type { Network, Question, UnfinishedWork } from "./facts";
 import type { Lineage } from "./lineage";
 import type { Identity, MemberRecord } from "./record";
-import { remedyText, type Remedy } from "./advice/remedy";
 
 /** What a starting member does next. Each step may be repeated, so the next start goes on where a killed one has ended. */
 export type Step =
@@ -9,22 +9,24 @@ export type Step =
   | { readonly kind: "finish"; readonly work: UnfinishedWork }
   | { readonly kind: "connect"; readonly network: Network }
   /** `note` is logged once the record is on disk. */
-  | { readonly kind: "write"; readonly record: MemberRecord; readonly note?: string }
-  /** Moves the applied state, all data of the raft-node, or the whole member of the folder. Nothing is deleted. */
-  | { readonly kind: "set-aside"; readonly part: "state" | "data" | "member"; readonly note: string }
+  | { readonly kind: "write"; readonly record: MemberRecord; readonly note?: Note | undefined }
+  | { readonly kind: "quarantine"; readonly part: QuarantinedPart; readonly note: Note }
   | { readonly kind: "take-over"; readonly identity: Identity; readonly gaveUpPreferredName: boolean }
   | Wait
   | Refusal
   | Run;
 
+/**
+ * A *quarantine* moves data to another directory, and deletes nothing. It takes the applied state, all data of the raft-node, or the whole
+ * member with its identity.
+ */
+export type QuarantinedPart = "state" | "data" | "member";
+
 /** The answers of other members are forgotten after a wait, and asked for again. */
 export interface Wait {
   readonly kind: "wait";
   /** `undefined`: nothing is logged. */
-  readonly text?: string | undefined;
-  readonly remedy?: Remedy | undefined;
-  /** The wait is usual at first, as for founders, which rarely start at the same moment. */
-  readonly isUsual?: boolean;
+  readonly reason?: WaitReason | undefined;
   /** Default: a moment. */
   readonly ms?: number;
 }
@@ -32,43 +34,33 @@ export interface Wait {
 /** The process ends, because only a person can help. */
 export interface Refusal {
   readonly kind: "refuse";
-  readonly code: "member-identity" | "member-claimed" | "fenced" | "join-refused" | "join-unanswered";
-  /** Ends with the remedy, if there is one. */
-  readonly text: string;
-  readonly remedy?: Remedy | undefined;
+  readonly reason: RefusalReason;
   /** Is written before the end. */
   readonly record?: MemberRecord;
 }
 
-/** The member may open its data and vote. */
+/** The member may open its data and vote. If its record says that it is fenced, `RivalClusterMonitor` keeps its Raft stopped. */
 export interface Run {
   readonly kind: "run";
   readonly identity: Identity;
   readonly lineage: Lineage;
   /** "force": the data become those of a new cluster first. */
   readonly data: "create" | "open" | "force";
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Note[];
 }
 
 export function ask(question: Question): Step {
   return { kind: "ask", question };
 }
 
-export function refuse(code: Refusal["code"], text: string, remedy?: Remedy): Refusal {
-  return {
-    kind: "refuse",
-    code,
-    text: remedy === undefined ? text : `${text} ${remedyText(remedy)}`,
-    remedy,
-  };
+export function write(record: MemberRecord, note?: Note): Step {
+  return { kind: "write", record, note };
 }
 
-/** Returns the step that connects to `wanted`, unless the process is connected there. */
-export function connectTo(wanted: Network, present: Network | undefined): Step | undefined {
-  return wanted.brokerCluster === present?.brokerCluster ? undefined : { kind: "connect", network: wanted };
+export function wait(reason?: WaitReason): Wait {
+  return { kind: "wait", reason };
 }
 
-/** Returns the flag that names the cluster, for texts. */
-export function clusterFlagOf({ isApart }: Flags): string {
-  return isApart ? "--cluster" : "--initial-cluster-token";
+export function refuse(reason: RefusalReason): Refusal {
+  return { kind: "refuse", reason };
 }

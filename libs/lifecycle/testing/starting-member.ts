@@ -1,89 +1,134 @@
-import { decide } from "../src/decide";
-import type { Answers, Facts, Flags, Folder, Greeting, MeasuredCopy, Notice } from "../src/facts";
-import type { Identity, MemberRecord } from "../src/record";
+import { describeRefusal, describeWait, noteText } from "../src/advice";
+import type { Answers, Facts, Flags, Folder, Greeting, Notice, OwnData } from "../src/facts";
+import { ACTIVE_RECORD, NO_RECORD, type Identity, type MemberRecord, type Retired } from "../src/record";
+import { decide } from "../src/start";
 import type { Step } from "../src/step";
+
+/** Answers to a starting member's questions. Each needs only the fields that the test depends on. */
+export type Heard = Partial<Record<keyof Answers, unknown>>;
 
 export const FLAGS: Flags = {
   ...{ name: "m1", peerUrls: ["http://m1"], cluster: "c", givenCluster: undefined, givenIds: undefined },
   ...{ whenEmpty: "found", founders: [{ id: 1n, name: "m1" }], without: [], givenPeers: [], mustJoin: false },
-  ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false, hasOwnBroker: true, isApart: false },
+  ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false },
+  ...{ hasOwnBroker: true, isSeparateNode: false },
   ...{ loneWaitMs: 0, joinWaitMs: 0, clusterIdOf: () => 8n, brokersOf: (cluster) => cluster },
 };
+export const RAFT_NODE = {
+  givenIds: { memberId: 1n, clusterId: 8n },
+  isSeparateNode: true,
+  hasOwnBroker: false,
+  peerUrls: [],
+};
+export const NODE_WITHOUT_IDS = { ...RAFT_NODE, givenIds: undefined, givenCluster: "c" };
+
 export const IDENTITY: Identity = {
   ...{ name: "m1", memberId: 1n, clusterId: 8n, cluster: "c" },
   ...{ origin: "founder", hasRun: true, peers: ["http://m2"] },
 };
 export const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
-export const RUN: MemberRecord = { hasBegun: true, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
-export const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
-export const FORK = { term: 2, index: 10, revision: 6 };
-export const REPLACED_AT = 5000;
-export const FENCE = {
+export const AGREEMENT = { clusterId: 8n, directories: new Map([[1n, "d"]]) };
+/** The record of a member that has run. */
+export const RUN: MemberRecord = { ...ACTIVE_RECORD, directoryId: "d", identity: IDENTITY, lineage: LINEAGE };
+export const JOINING = { state: "joining", memberId: 7n } as const;
+export const ADMITTED = { state: "admitted", memberId: 7n } as const;
+export const CORRUPTION = {
   part: "log",
   why: "",
   isOnlyCopy: false,
   memberId: 1n,
   explanation: "damaged",
 } as const;
-export const RAFT_NODE = {
-  givenIds: { memberId: 1n, clusterId: 8n },
-  isApart: true,
-  hasOwnBroker: false,
-  peerUrls: [],
-};
-export const EMPTY = { contents: "empty", record: { hasBegun: false, directoryId: "d" } } as const;
+
+/** A directory before its first start. */
+export const UNUSED = { contents: "empty", record: NO_RECORD } as const;
+/** A directory that has nothing but its id. */
+export const EMPTY = { contents: "empty", record: { ...NO_RECORD, directoryId: "d" } } as const;
+
+export const LEADER: Notice = { sender: 2n, name: "m2", term: 3, leader: 2n, lineage: LINEAGE };
+export const FOLLOWER = { ...LEADER, sender: 3n, leader: undefined };
+/** The leader would admit the member. */
+export const GRANTED = { notices: [LEADER], dryRun: { kind: "granted", clusterId: 8n } };
+export const FORK = { term: 2, index: 10, revision: 6 };
+export const REPLACED_AT = 5000;
 export const OFFLINE = { network: undefined };
+
+/** Matches the step in which a member draws a new id, to ask the leader for admission. */
+export const DRAWS_NEW_ID = { kind: "write", record: { membership: { state: "joining", memberId: 77n } } };
+
 const SILENCE: Partial<Answers> = {
-  ...{
-    greetings: [],
-    callers: [],
-    founders: [],
-    notices: [],
-    members: "unconfirmed",
-    reports: [],
-    voters: [],
-  },
-  ...{ room: { hindrance: undefined }, copy: copyUpTo(10) },
+  ...{ greetings: [], callers: [], founders: [], notices: [], members: "unconfirmed" },
+  ...{ reports: [], voters: [], room: { hindrance: undefined }, ownData: dataUpTo(10) },
 };
 
-export function copyUpTo(index: number): MeasuredCopy {
+export function dataUpTo(index: number): OwnData {
   const last = { term: 2, index };
   return { last, committed: last, revision: index - 4, fromRevision: undefined, fork: FORK };
+}
+
+/** Returns the folder of a member that has run, with these changes in its record. */
+export function usedWith(more: Partial<MemberRecord>): Pick<Folder, "record"> {
+  return { record: { ...RUN, ...more } };
+}
+
+export function usedBy(more: Partial<Identity>): Pick<Folder, "record"> {
+  return usedWith({ identity: { ...IDENTITY, ...more } });
+}
+
+export function retired(
+  state: Retired["state"],
+  more: Pick<Retired, "extraWrites"> & { readonly fromIndex?: number } = {},
+): Pick<Folder, "record"> {
+  return usedWith({ retirement: { state, clusterId: 8n, ...more } });
+}
+
+export function emptyWith(more: Partial<MemberRecord>): Pick<Folder, "contents" | "record"> {
+  return { ...EMPTY, record: { ...EMPTY.record, ...more } };
 }
 
 export function greeting(name: string, more: Partial<Greeting> = {}): Greeting {
   return { name, url: `http://${name}`, cluster: "c", brokerCluster: "c", ancestors: [], ...more };
 }
 
+/** Returns the greeting of a cluster that has replaced the cluster 8 with this mark. */
+export function successor(mark: number): Greeting {
+  const ancestors = [{ clusterId: 8n, mark, fork: FORK, replacedAt: REPLACED_AT }];
+  return greeting("m2", { brokerCluster: "c~9", ancestors });
+}
+
+export function listed(id: bigint, name: string, hasRun: boolean): object {
+  return { id, peerUrls: [`http://${name}`], role: "voter", clientUrls: hasRun ? ["http://client"] : [] };
+}
+
+/** Returns a list of m2 and these members. */
+export function list(...members: object[]): object {
+  return { clusterId: 8n, members: [listed(2n, "m2", true), ...members] };
+}
+
 export function asks(about: string, more: object = {}): object {
   return { kind: "ask", question: { about, ...more } };
 }
 
-export function says(text: RegExp): { readonly text: unknown } {
-  return { text: expect.stringMatching(text) };
+export function joinsAs(memberId: bigint): object {
+  return { kind: "write", record: { identity: { memberId, origin: "joined" } } };
 }
 
-export function successor(mark: number): Greeting {
-  return {
-    url: "http://m2",
-    name: "m2",
-    cluster: "c",
-    brokerCluster: "c~9",
-    ancestors: [{ clusterId: 8n, mark, fork: FORK, replacedAt: REPLACED_AT }],
-  };
+/** Matches the text that {@link withAdvice} adds. */
+export function says(text: RegExp): { readonly text: unknown } {
+  return { text: expect.stringMatching(text) };
 }
 
 /** A member that has run, hears nobody, and is connected, unless the arguments say otherwise. */
 export function factsOf(
   flags: Partial<Flags>,
   folder: Partial<Folder> = {},
-  heard: object = {},
+  heard: Heard = {},
   more: Partial<Facts> = {},
 ): Facts {
   return {
     flags: { ...FLAGS, ...flags },
     folder: { path: "dir", contents: "member", record: RUN, ...folder },
-    heard: { ...SILENCE, ...heard },
+    heard: { ...SILENCE, ...(heard as Partial<Answers>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
     ...{ met: [], takeover: undefined, elapsedMs: 0, ...more },
@@ -92,4 +137,18 @@ export function factsOf(
 
 export function next(...given: Parameters<typeof factsOf>): Step {
   return decide(factsOf(...given));
+}
+
+/** Like {@link next}, with what the operator is told. */
+export function advised(...given: Parameters<typeof factsOf>): object {
+  return withAdvice(next(...given), given[0]);
+}
+
+/** Adds to a step the description of its reason, the `text` of its note, or the `texts` of its warnings. */
+export function withAdvice(step: Step | undefined, flags: Partial<Flags> = {}): object {
+  if (step?.kind === "refuse")
+    return { ...step, ...describeRefusal(step.reason, { ...FLAGS, ...flags }, "dir") };
+  if (step?.kind === "wait") return { ...step, ...(step.reason && describeWait(step.reason)) };
+  if (step?.kind === "run") return { ...step, texts: step.warnings.map(noteText) };
+  return { ...step, ...(step && "note" in step && step.note && { text: noteText(step.note) }) };
 }

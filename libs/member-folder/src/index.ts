@@ -41,7 +41,7 @@ export {
   putFence,
 } from "./node/fence-mark";
 export { BOOT_FILE, recoverMember, RecoveryRefusedError } from "./node/recover-member";
-export { hindranceOnDisk, SCRATCH, setAsideIn, setDataAside, SOURCES_FILE } from "./node/set-aside";
+export { hindranceOnDisk, SCRATCH, quarantinedIn, quarantineData, SOURCES_FILE } from "./node/quarantine";
 export {
   checkTarget,
   unfinishedRestores,
@@ -62,6 +62,7 @@ export {
   RECORD_FORMAT,
   writeRecord,
 } from "./record/record-file";
+export { decodeRecord, encodeRecord, type StoredRecord } from "./record/record-codec";
 export { AGREEMENT, RECORD } from "./record/record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";
 export { isPlacingData, placeStagedData, STAGED_DATA } from "./node/first-data";

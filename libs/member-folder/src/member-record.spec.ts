@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Identity } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, NO_RECORD, type Identity } from "@quorate/lifecycle";
 import { drawClusterId } from "./ids/cluster-id";
 import { writeMember } from "./record/member-file";
 import { readMemberRecord, writeMemberRecord } from "./member-record";
@@ -21,14 +21,14 @@ describe("the record of a recovered member", () => {
       clusterId: 2n,
       ancestors: [{ clusterId: 0xa1n, fork: { term: 2, index: 9, revision: 4 } }],
     };
-    await writeMemberRecord(folder, { hasBegun: true, identity: identityIn(2n), lineage });
+    await writeMemberRecord(folder, { ...ACTIVE_RECORD, identity: identityIn(2n), lineage });
     expect(JSON.parse(readFileSync(path(), "utf8"))).toEqual({ format: 1, formerIds: ["a1"] });
     expect(readMemberRecord(folder).lineage).toEqual(lineage);
   });
 
   it("creates the folder of a reinstalled machine", async () => {
-    await writeMemberRecord(join(folder, "new"), { hasBegun: false, rejoin: ["http://m1:2380"] });
-    expect(readMemberRecord(join(folder, "new")).rejoin).toEqual(["http://m1:2380"]);
+    await writeMemberRecord(join(folder, "new"), { ...NO_RECORD, addresses: { rejoin: ["http://m1:2380"] } });
+    expect(readMemberRecord(join(folder, "new")).addresses.rejoin).toEqual(["http://m1:2380"]);
   });
 
   it("is read from the files of an earlier build", async () => {

@@ -1,16 +1,17 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import type { MemberRecord } from "@quorate/lifecycle";
+import { NO_RECORD, NONE, type MemberRecord } from "@quorate/lifecycle";
 import { directoryIdOf, readRecord, writeRecord } from "./record/record-file";
 import { readNodeFolder } from "./node-folder";
 
-const UNUSED: MemberRecord = { directoryId: "d1", hasBegun: false };
+const UNUSED: MemberRecord = { ...NO_RECORD, directoryId: "d1" };
 const BEGUN: MemberRecord = {
-  ...{ directoryId: "d1", hasBegun: true, admission: { memberId: 0xa1n, isGranted: true } },
+  ...UNUSED,
+  membership: { state: "active", admittedId: 0xa1n },
   agreement: { clusterId: 0xc1n, directories: new Map([[0xa1n, "d1"]]) },
   lineage: { clusterId: 0xc1n, mark: 7, ancestors: [] },
-  retirement: { cause: "diverged", clusterId: 0xc1n, kept: { fromRevision: 3, toRevision: 5 } },
+  retirement: { state: "diverged", clusterId: 0xc1n, extraWrites: { fromRevision: 3, toRevision: 5 } },
 };
 
 let dataDir: string;
@@ -59,13 +60,13 @@ describe("a member's record", () => {
       ...{ format: 1, directoryId: "d1", hasBegun: true, clusterId: "c1", directories: { a1: "d1" } },
     });
     rmSync(join(dataDir, "lifecycle.json"));
-    expect(readRecord(dataDir)).toEqual({ ...BEGUN, lineage: undefined, retirement: undefined });
+    expect(readRecord(dataDir)).toEqual({ ...BEGUN, lineage: undefined, retirement: NONE });
   });
 
   it("follows an earlier build that has begun with the directory", () => {
     writeRecord(dataDir, UNUSED);
     put("founding.json", '{"format":1,"directoryId":"d1","hasBegun":true}');
-    expect(readRecord(dataDir).hasBegun).toBe(true);
+    expect(readRecord(dataDir).membership.state).toBe("active");
   });
 
   it("is refused if a newer build has written it", () => {

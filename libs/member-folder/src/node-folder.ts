@@ -1,16 +1,16 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { Fence, Folder, MemberRecord } from "@quorate/lifecycle";
+import type { Corruption, Folder, MemberRecord } from "@quorate/lifecycle";
 import { namesIn } from "@quorate/service";
 import { ID } from "@quorate/storage";
 import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 import { explainFence, fenceOf } from "./node/fence-mark";
 import { isPlacingData } from "./node/first-data";
-import { hasSuccessionOrder } from "./record/order-file";
+import { hasInPlaceOrder } from "./record/order-file";
 import { readRecord, RECORD_FILE } from "./record/record-file";
 import { isHalfRestored } from "./node/target-directory";
-import { isSettingAside, setAsideIn } from "./node/set-aside";
+import { isQuarantining, quarantinedIn } from "./node/quarantine";
 
 /** Returns what a raft-node's directory holds. @throws {StorageFormatError} A newer build wrote its record. */
 export function readNodeFolder(path: string): Folder {
@@ -20,21 +20,21 @@ export function readNodeFolder(path: string): Folder {
     record,
     unfinished: unfinishedIn(path, record),
     contents: contentsOf(path, record),
-    hasSetAside: setAsideIn(path).length > 0,
-    fence: fenceIn(path),
+    hasQuarantined: quarantinedIn(path).length > 0,
+    corruption: corruptionIn(path),
   };
 }
 
-function unfinishedIn(path: string, { succession }: MemberRecord): Folder["unfinished"] {
-  if (isSettingAside(path)) return "set-aside";
+function unfinishedIn(path: string, { recovery }: MemberRecord): Folder["unfinished"] {
+  if (isQuarantining(path)) return "quarantine";
   if (isPlacingData(path)) return "initial-backup";
-  return succession !== undefined || hasSuccessionOrder(path) ? "succession" : undefined;
+  return recovery.state === "applying" || hasInPlaceOrder(path) ? "recovery-in-place" : undefined;
 }
 
-function contentsOf(path: string, { hasBegun, directoryId }: MemberRecord): Folder["contents"] {
+function contentsOf(path: string, { membership, directoryId }: MemberRecord): Folder["contents"] {
   const has = (...names: string[]): boolean => existsSync(join(path, ...names));
   if (isHalfRestored(path)) return "half-restored";
-  if (hasBegun) return has(LOG_DIRECTORY) ? "member" : "log-lost";
+  if (membership.state === "active") return has(LOG_DIRECTORY) ? "member" : "log-lost";
   if (directoryId === undefined) {
     if (has(ANCHOR_FILE) || has("state")) return "log-lost";
     return has() && namesIn(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
@@ -46,7 +46,7 @@ function contentsOf(path: string, { hasBegun, directoryId }: MemberRecord): Fold
   return (anchorOf(path)?.term ?? 0) > 0 ? "member" : "unused-log";
 }
 
-function fenceIn(path: string): Fence | undefined {
+function corruptionIn(path: string): Corruption | undefined {
   const mark = fenceOf(path);
   return (
     mark && { ...mark, memberId: ID.safeParse(mark.memberId).data, explanation: explainFence(path, mark) }

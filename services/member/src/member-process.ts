@@ -114,7 +114,7 @@ export class MemberProcess {
       tracing,
       shortWay,
       decided: { host, run },
-      setAside: host.setAsideDirectories,
+      quarantined: host.quarantinedDirectories,
       above: (node) => this.#startClientServices(run, node, { tracer: tracing.tracer, shortWay, failed }),
       ...(host.broker !== undefined && { below: host.broker }),
     });
@@ -136,7 +136,7 @@ export class MemberProcess {
       new PeerKeeper(running, {
         peerUrls,
         members: () => node.status().members,
-        connect: (urls) => this.#host.call(node.isCautious() ? [] : urls),
+        connect: (urls) => this.#host.call(node.mayBeClone() ? [] : urls),
         store,
         clock: systemClock,
         logger: this.#logger,

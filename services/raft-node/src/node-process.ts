@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { hexId, isDiskFull, asError, pause, systemClock } from "@quorate/base";
-import { retirementText, type Retirement, type Run } from "@quorate/lifecycle";
+import { markRetired, retirementText, type RetirementCause, type Run } from "@quorate/lifecycle";
 import { explainFence, type FenceMark, fenceOf, putFence, changeRecord } from "@quorate/member-folder";
 import { DivergedError } from "@quorate/raft";
 import {
@@ -48,7 +48,7 @@ interface Decided {
   readonly run: Run;
 }
 
-export interface NodeProcessDependencies extends Pick<NodeEnvironment, "setAside"> {
+export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quarantined"> {
   /** `quorate member` has run the lifecycle already, to start its broker. Default: this process runs it now. */
   readonly decided?: Decided;
   readonly logger: Logger;
@@ -89,7 +89,7 @@ export class NodeProcess {
 
   async run(): Promise<void> {
     const { options } = this;
-    const { logger, tracing, above, shortWay, setAside } = this.dependencies;
+    const { logger, tracing, above, shortWay, quarantined } = this.dependencies;
     keepMemoryLimit(options.memoryLimit, logger);
     const bug = "a bug, or unforeseen damage";
     onUnexpectedError((error) => this.#die(bug, error));
@@ -120,7 +120,7 @@ export class NodeProcess {
         tracer: tracing.tracer,
         shortWay,
         host,
-        setAside,
+        quarantined,
         failed: (what, error) => {
           if (isDamage(error))
             this.#damaged({ part: what === "applier" ? "state" : "log", why: error.message });
@@ -132,13 +132,13 @@ export class NodeProcess {
         damaged: (damage) => this.#damaged(damage),
         removed: (why) => void this.#leaveRemoved(why),
         outdated: (why) => this.#leaveOutdated(why),
-        rolledBack: () => void this.#retire({ cause: "rolled-back" }),
+        rolledBack: () => void this.#retire({ state: "rolled-back" }),
         restart: () => {
           if (this.#isStopping) return;
           logger.warn("this member starts again, because of quorate recover or a failover");
           void this.#restart();
         },
-        refused: ({ text }) => {
+        refused: (text) => {
           logger.error(`ending: ${text}`);
           void this.#end(EXIT.dataDirectory);
         },
@@ -251,18 +251,18 @@ export class NodeProcess {
     const { memberId, clusterId, requestedRole, dataDir, autoHeal } = this.#decided!;
     // A leader of an older build never answers.
     const withinMs = (this.#running?.status().clusterVersion ?? 0) >= SINCE.healing ? Infinity : VERDICT_MS;
-    const application = {
+    const request = {
       id: randomBytes(8).readBigUInt64BE() | 1n,
       formerId: memberId,
       clusterId,
       requestedRole,
     };
-    const applicant = applicantOf(this.options, application);
+    const applicant = applicantOf(this.options, request);
     const verdict = autoHeal
       ? await this.#running?.ask({ kind: "admit", applicant, isTrial: true }, withinMs)
       : undefined;
     if (this.#isStopping) return;
-    if (verdict?.kind === "granted") return await this.#retire({ cause: "removed" });
+    if (verdict?.kind === "granted") return await this.#retire({ state: "removed" });
     if (verdict !== undefined)
       this.dependencies.logger.error(`this member does not come back: ${verdict.why}`);
     this.dependencies.logger.error(
@@ -274,16 +274,15 @@ export class NodeProcess {
   }
 
   /** Gives up data that are whole, but that this member must not vote with. The next start heals, or tells the operator what to do. */
-  async #retire(found: Omit<Retirement, "clusterId">): Promise<void> {
+  async #retire(cause: RetirementCause): Promise<void> {
     if (this.#isFencing) return;
     this.#isFencing = this.#isStopping = true;
     const { dataDir, clusterId } = this.#decided!;
     const { logger } = this.dependencies;
-    const retirement = { ...found, clusterId };
-    logger.warn(`this member stops voting: ${retirementText(retirement)}`);
-    const told = this.#running?.retire(found.cause === "diverged").catch(() => undefined);
+    logger.warn(`this member stops voting: ${retirementText(cause)}`);
+    const told = this.#running?.retire(cause.state === "diverged").catch(() => undefined);
     try {
-      changeRecord(dataDir, { retirement });
+      changeRecord(dataDir, (record) => markRetired(record, cause, clusterId));
     } catch (error) {
       logger.error("ending: the record of this member could not be written", { error: asError(error) });
       process.exit(EXIT.storageFailed);
@@ -384,7 +383,7 @@ export class NodeProcess {
   #die(what: string, error: Error): void {
     if (this.#isFencing) return; // the process is ending, and must still tell the other members
     if (error instanceof DivergedError)
-      return void this.#retire({ cause: "diverged", fromIndex: error.fromIndex });
+      return void this.#retire({ state: "diverged", fromIndex: error.fromIndex });
     if (isDamage(error)) return this.#damaged({ part: "state", why: error.message });
     const { logger } = this.dependencies;
     if (isTooOld(error)) {

@@ -112,7 +112,7 @@ export interface RaftNodeDependencies
   /** Default: none is kept, as in earlier builds. */
   readonly timeline?: Timeline;
   /** Raft stands still until {@link RaftNode.release}: this member neither votes nor leads, and stores nothing. Default: no. */
-  readonly isHeld?: boolean;
+  readonly isFenced?: boolean;
   /** The state differs from that of the other members: this member must fence itself. Called again until it does. */
   readonly damaged: (why: string) => void;
 }
@@ -181,7 +181,7 @@ export class RaftNode {
   #isLeaving = false;
   #statusOpen = false;
   #ticksWithoutSource = 0;
-  #isHeld: boolean;
+  #isFenced: boolean;
   #membership: Membership;
 
   /** The log writer and the applier report here. */
@@ -249,7 +249,7 @@ export class RaftNode {
     this.#applyFailures = new ApplyFailures({ memberId }, { raft, view, clock, logger });
     const retire = (why: string): void => scheduler.post(() => removed(why));
     this.#membership = membership;
-    this.#isHeld = dependencies.isHeld === true;
+    this.#isFenced = dependencies.isFenced === true;
     this.#removalHandshake = new RemovalHandshake(
       { memberId },
       { ask: (member) => peers.askRemoved(member), retire },
@@ -391,10 +391,10 @@ export class RaftNode {
     );
   }
 
-  /** Lets a member that has started as held take part in Raft. */
+  /** Lets a member that has started fenced take part in Raft. */
   release(): void {
-    if (!this.#isHeld) return;
-    this.#isHeld = false;
+    if (!this.#isFenced) return;
+    this.#isFenced = false;
     this.#consensus.peers.start();
     this.#consensus.startTicking();
   }
@@ -560,7 +560,7 @@ export class RaftNode {
       { stop: () => this.#applier.stop() },
       {
         start: () => {
-          if (!this.#isHeld) consensus.peers.start();
+          if (!this.#isFenced) consensus.peers.start();
           consensus.leaderNotices.start();
         },
         stop: () => consensus.stop(),
@@ -678,7 +678,7 @@ export class RaftNode {
         },
       },
       {
-        start: () => void (this.#isHeld || consensus.startTicking()),
+        start: () => void (this.#isFenced || consensus.startTicking()),
         reports: {
           persisted: toLoop,
           fetched: toLoop,
@@ -754,7 +754,7 @@ export class RaftNode {
         this.#hasCluster = true;
         this.#serve();
         // The source of a recovery is the only voter now, and need not wait for an election timeout.
-        if (!this.#isHeld && this.#precedesRecovery(this.dependencies.membership))
+        if (!this.#isFenced && this.#precedesRecovery(this.dependencies.membership))
           this.#consensus.tell({ kind: "campaign", term: this.raftStatus.term });
       },
     });

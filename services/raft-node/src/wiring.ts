@@ -3,15 +3,23 @@ import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
 import {
   keptRevisionsText,
-  remedyText,
   lineageOf,
+  markActive,
+  markOrdered,
   orderedAt,
   precedesRecovery,
   recoveryCommand,
+  remedyText,
   type OtherCluster,
   type Verdict,
 } from "@quorate/lifecycle";
-import { changeRecord, readRecord, setAsideIn, LOG_DIRECTORY, drawClusterId } from "@quorate/member-folder";
+import {
+  changeRecord,
+  readRecord,
+  quarantinedIn,
+  LOG_DIRECTORY,
+  drawClusterId,
+} from "@quorate/member-folder";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
 import { allCanApply, CLUSTER_VERSION_MAX, SINCE } from "@quorate/state-machine";
@@ -97,8 +105,8 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
   probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
   /** Another cluster of the same name that this member meets. */
   otherCluster(): OtherCluster | undefined;
-  /** Whether only {@link RivalClusterMonitor} may tell the broker whom to call, because these data may be a copy. */
-  isCautious(): boolean;
+  /** Whether only {@link RivalClusterMonitor} may tell the broker whom to call, because these data may be a clone. */
+  mayBeClone(): boolean;
   /** Stops voting at once. If the cluster lacks this member's writes, it tells the timeline of the others. */
   retire(hasOwnWrites: boolean): Promise<void>;
   /** See {@link RaftNode.isOnlyCopy}. */
@@ -121,8 +129,8 @@ export interface NodeEnvironment
   readonly removed: (why: string) => void;
   /** The cluster is newer than this build: the process must end. */
   readonly outdated: (why: string) => void;
-  /** Further directories with data that were set aside, outside the raft-node's own. */
-  readonly setAside?: readonly string[] | undefined;
+  /** Further directories with quarantined data, outside the raft-node's own. */
+  readonly quarantined?: readonly string[] | undefined;
 }
 
 const TICKS_PER_ELECTION = 10;
@@ -179,7 +187,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
   const connections = await connectAndClaimId(options, stack, { ...environment, status, handOver });
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
   const isNew = options.initialClusterState !== "existing";
-  if (isNew) changeRecord(options.dataDir, { hasBegun: true });
+  if (isNew) changeRecord(options.dataDir, markActive);
   const life = stack.use(
     new RivalClusterMonitor(
       { ...options, lineage },
@@ -213,7 +221,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
   const isFirstStart = precedesRecovery(lineage, data.membership);
   if (!isNew && !isFirstStart) await life.checkVoters();
   const isFresh = isFirstStart && Date.now() - orderedAt(lineage) < FRESH_ORDER_MS;
-  if (!isNew && !isFresh && data.repairUntil === undefined) await life.awaitClaim();
+  if (!isNew && !isFresh && data.repairUntil === undefined) await life.awaitPredecessor();
   await data.begin();
 
   const roundTrips = stack.use(
@@ -248,7 +256,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     disk,
   });
   const kept = new KeptDirectories(
-    [...setAsideIn(options.dataDir), ...(environment.setAside ?? [])],
+    [...quarantinedIn(options.dataDir), ...(environment.quarantined ?? [])],
     systemClock,
   );
   const identities = [{ clusterId: lineage.clusterId, mark: lineage.mark }, ...lineage.ancestors].map(
@@ -266,7 +274,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     waits,
     metrics: () => metrics.text(),
     surroundings: () => life.surroundings,
-    isHeld: life.isHeld,
+    isFenced: life.isFenced,
     failover: failoverAt(environment),
     machine: () => ({
       ...machineFacts(options, meters, disk.last),
@@ -321,9 +329,9 @@ function failoverAt({ host, restart }: NodeEnvironment): NonNullable<RaftNodeDep
   return {
     drawId: () => drawClusterId(true),
     record: () => host.record(),
-    note: (proposals) => host.write({ ...host.record(), proposals }),
-    begin: async (succession) => {
-      await host.write({ ...host.record(), succession });
+    note: (proposedFailovers) => host.write({ ...host.record(), proposedFailovers }),
+    begin: async (order) => {
+      await host.write(markOrdered(host.record(), order));
       systemClock.setTimer(FAILOVER_ANSWER_MS, restart);
     },
   };
@@ -442,7 +450,7 @@ function runningNode(
     unreached: () => dependencies.roundTrips.unreached,
     probe: (member, settled) => node.probe(member, ROUND_TRIPS.answerMs, settled),
     otherCluster: () => life.otherCluster,
-    isCautious: () => life.isCautious,
+    mayBeClone: () => life.mayBeClone,
     retire: async (hasOwnWrites) => {
       life[Symbol.dispose]();
       node.stop();
@@ -478,7 +486,7 @@ function createNode(
       | "historyAges"
       | "timeline"
       | "failover"
-      | "isHeld"
+      | "isFenced"
     >,
 ): RaftNode {
   return new RaftNode(raftNodeOptions(options, data.bootNonce), {

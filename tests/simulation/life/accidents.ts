@@ -1,6 +1,7 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
+import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { doctor, mayUpdate } from "./commands";
-import { backupOf, hasCopy, setAsideAt, settingAside } from "./copies";
+import { backupOf, hasCopy, quarantinedAt, quarantining } from "./copies";
 import { copyOf, emptyDisk, firstEntry, type Disk } from "./data";
 import {
   addedFlags,
@@ -58,7 +59,7 @@ export class Accidents {
     world.nodes.forEach(mayUpdate);
     checkLosses([
       ...this.machines.filter(hasCopy),
-      ...setAsideAt(machine),
+      ...quarantinedAt(machine),
       ...(world.backup ? [world.backup] : []),
     ]);
     this.all[kind](machine);
@@ -122,7 +123,7 @@ export class Accidents {
     },
     swapVolumes: (machine: Machine) => {
       const other = machine.node?.peers()[0]?.machine as Machine | undefined;
-      if (other === undefined || this.world.isApart || !this.machines.includes(other)) return;
+      if (other === undefined || this.world.isSeparateNode || !this.machines.includes(other)) return;
       const [one, another] = [machine.disk, other.disk];
       this.#swap(machine, another);
       this.#swap(other, one);
@@ -142,7 +143,7 @@ export class Accidents {
       if (node === undefined || node.membership.configuration.incoming.length < 2) return;
       const part = randomPick(this.world.prng, ["log", "state"] as const);
       const explanation = "its data are damaged, and must be replaced; --auto-heal does that by itself.";
-      disk.fence = { part, why: "damage", explanation, isOnlyCopy: false, memberId: node.id };
+      disk.corruption = { part, why: "damage", explanation, isOnlyCopy: false, memberId: node.id };
       machine.restart();
     },
     stall: ({ node }: Machine) => void (node && (node.isStalled = !node.isStalled)),
@@ -166,10 +167,10 @@ export class Accidents {
     update: (machine: Machine) => {
       if (machine.node !== undefined && mayUpdate(machine.node)) machine.restart();
     },
-    restartGateway: () => void (this.world.isApart && this.world.gateways.restart()),
+    restartGateway: () => void (this.world.isSeparateNode && this.world.gateways.restart()),
     // As the manual says, a raft-node that has run gets `--initial-cluster-state existing`.
     sayExisting: (machine: Machine) => {
-      if (this.world.isApart && machine.node)
+      if (this.world.isSeparateNode && machine.node)
         machine.flags = { ...machine.flags, whenEmpty: this.world.givesIds ? "lost" : "added" };
     },
     // The operator stops a member that has no leader, loses the leader, and recovers the stopped one.
@@ -185,7 +186,7 @@ export class Accidents {
     join: (machine: Machine) => this.#join(machine),
     joinOnAddress: (machine: Machine) => {
       const other = this.machines.find((one) => one !== machine);
-      if (other === undefined || this.world.isApart) return;
+      if (other === undefined || this.world.isSeparateNode) return;
       this.world.lose(machine);
       this.#join(other, machine.url);
     },
@@ -228,11 +229,11 @@ export class Accidents {
       this.all.killAll();
       this.all.recover(machine);
       for (const other of this.world.machines)
-        if ((other.disk.order ?? other.disk.succession) === undefined) other.start();
+        if ((other.disk.restoreOrder ?? other.disk.inPlaceOrder) === undefined) other.start();
     },
     backUp: () => {
       const leader = this.machines.findLast(({ node }) => node?.leads)?.node;
-      if (leader !== undefined && !this.world.isApart) this.world.backup = backupOf(leader);
+      if (leader !== undefined && !this.world.isSeparateNode) this.world.backup = backupOf(leader);
     },
     // The recovered cluster is backed up and lost.
     backUpAndLose: () => {
@@ -278,7 +279,7 @@ export class Accidents {
   #unsound(disk: Disk): Disk {
     for (const origin of this.world.origins) origin.isSound = false;
     this.world.hasCopiedEmptyDisk ||= disk.data === undefined && disk.record.directoryId !== undefined;
-    return copyOf({ ...disk, order: undefined });
+    return copyOf({ ...disk, restoreOrder: undefined });
   }
 
   #join(contact: Machine, address?: string): void {
@@ -307,19 +308,19 @@ export class Accidents {
       this.#unmounted.delete(machine);
       machine.flags = {
         ...machine.flags,
-        ...(world.isApart && (world.givesIds ? nodeFlags(member.id) : onSharedBrokers(CLUSTER))),
+        ...(world.isSeparateNode && (world.givesIds ? nodeFlags(member.id) : onSharedBrokers(CLUSTER))),
         forceNewCluster: false,
       };
       this.#swap(
         machine,
-        world.isApart
+        world.isSeparateNode
           ? {
-              record: { hasBegun: true, lineage: { clusterId, mark, ancestors: [], restoredIndex: 1 } },
+              record: { ...ACTIVE_RECORD, lineage: { clusterId, mark, ancestors: [], restoredIndex: 1 } },
               data,
             }
           : {
               ...emptyDisk(),
-              setAside: settingAside(machine.disk),
+              quarantined: quarantining(machine.disk),
               etcd: { member: { ...ids, cluster: CLUSTER, peers }, mark, data },
             },
       );

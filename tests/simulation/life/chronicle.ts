@@ -16,7 +16,7 @@ export const FIRST_SEED_WITHOUT_IDS = 100_000;
 export class Chronicle {
   readonly prng;
   /** True: the machines run raft-nodes on shared brokers. Otherwise they run `quorate member`. */
-  readonly isApart: boolean;
+  readonly isSeparateNode: boolean;
   /** True: the flags of the raft-nodes have their ids. */
   readonly givesIds: boolean;
   readonly hasSites: boolean;
@@ -52,8 +52,8 @@ export class Chronicle {
     topology: Topology = "plain",
   ) {
     this.prng = seededPrng(seed);
-    this.isApart = randomChance(this.prng, 0.25);
-    this.givesIds = this.isApart && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
+    this.isSeparateNode = randomChance(this.prng, 0.25);
+    this.givesIds = this.isSeparateNode && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
     this.clusterVersionMax = seed % 7 === 0 ? SINCE.witness : SINCE.recovery;
     this.hasSites = topology === "sites" || topology === "both";
     this.hasWitness = topology === "witness" || topology === "both";
@@ -111,9 +111,9 @@ export class Chronicle {
 
   /** A raft-node has no peer URL, and shows that of its broker. */
   urlOf(name: string): string {
-    return this.isApart && !this.givesIds
+    return this.isSeparateNode && !this.givesIds
       ? `http://${name}:2380`
-      : `${this.isApart ? "nats" : "http"}://${name}`;
+      : `${this.isSeparateNode ? "nats" : "http"}://${name}`;
   }
 
   membersOf(founders: Flags["founders"]) {

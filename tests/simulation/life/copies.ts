@@ -1,4 +1,4 @@
-import { BACKUP, lineageOf, recordedFacts, type FoundData } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, BACKUP, lineageOf, recordedFacts, type FoundData } from "@quorate/lifecycle";
 import { appliedOf, endOf, lastOf, type Data, type Disk, type Holder } from "./data";
 import type { Node } from "./node";
 
@@ -8,11 +8,11 @@ export type Sight = (typeof SIGHTS)[number];
 const KEPT_REVISIONS = 2;
 
 export function hasCopy({ disk }: Pick<Holder, "disk">): boolean {
-  return disk.data !== undefined && disk.data.log.length > 0 && disk.fence?.part !== "log";
+  return disk.data !== undefined && disk.data.log.length > 0 && disk.corruption?.part !== "log";
 }
 
 export function backupOf({ data, lineage, machine }: Node): Holder {
-  const record = { hasBegun: true, lineage, identity: machine.disk.record.identity };
+  const record = { ...ACTIVE_RECORD, lineage, identity: machine.disk.record.identity };
   return {
     name: BACKUP,
     kind: "backup",
@@ -20,14 +20,14 @@ export function backupOf({ data, lineage, machine }: Node): Holder {
   };
 }
 
-/** Returns what a folder has set aside, once its present data are among that. */
-export function settingAside(disk: Disk): Disk[] {
-  const { setAside = [], record, data } = disk;
-  return hasCopy({ disk }) ? [...setAside, { record, data: { ...data! } }] : [...setAside];
+/** Returns what a folder has quarantined, once its present data are among that. */
+export function quarantining(disk: Disk): Disk[] {
+  const { quarantined = [], record, data } = disk;
+  return hasCopy({ disk }) ? [...quarantined, { record, data: { ...data! } }] : [...quarantined];
 }
 
-export function setAsideAt({ name, disk: { setAside = [] } }: Holder): Holder[] {
-  return setAside.map((disk, at) => ({ name: `${name}/former-${at + 1}`, kind: "set-aside", disk }));
+export function quarantinedAt({ name, disk: { quarantined = [] } }: Holder): Holder[] {
+  return quarantined.map((disk, at) => ({ name: `${name}/former-${at + 1}`, kind: "quarantined", disk }));
 }
 
 export function foundIn({ name, disk, kind }: Holder, sight: Sight): FoundData {

@@ -1,12 +1,14 @@
 import {
+  checkTransitions,
   NO_RECORD,
+  statesOf,
   type ClusterIdentity,
-  type Fence,
+  type Corruption,
   type Folder,
+  type InPlaceOrder,
+  type Lineage,
   type LogEnd,
   type MemberRecord,
-  type Lineage,
-  type Succession,
 } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
@@ -62,24 +64,32 @@ export interface Origin {
 export interface Disk {
   record: MemberRecord;
   data?: Data | undefined;
-  fence?: Fence | undefined;
-  hasSetAside?: boolean;
+  corruption?: Corruption | undefined;
+  hasQuarantined?: boolean;
   /** The copies that it has given up, as far as they can be read. */
-  setAside?: readonly Disk[];
+  quarantined?: readonly Disk[];
   /** What `quorate recover` has staged. */
-  order?: Disk | undefined;
+  restoreOrder?: Disk | undefined;
   /** What it has ordered in place. */
-  succession?: Succession | undefined;
+  inPlaceOrder?: InPlaceOrder | undefined;
   /** What etcd's restore has left. The members of one restore share `data.origin`. */
   etcd?:
     { readonly member: NonNullable<Folder["etcd"]>; readonly mark: number; readonly data: Data } | undefined;
 }
 
-/** A member's folder, a backup, or data that were set aside. */
+/** A member's folder, a backup, or quarantined data. */
 export interface Holder {
   readonly name: string;
   readonly disk: Disk;
-  readonly kind?: "backup" | "set-aside";
+  readonly kind?: "backup" | "quarantined";
+}
+
+/** Changes the record of a disk, as far as the tables allow that. @param formerId The cluster of its data, if they have just changed it. */
+export function storeRecord(disk: Disk, record: MemberRecord, formerId = disk.data?.clusterId): void {
+  const before = statesOf(disk.record, formerId ?? disk.record.identity?.clusterId);
+  const after = statesOf(record, disk.data?.clusterId ?? record.identity?.clusterId);
+  checkTransitions(before, after, record);
+  disk.record = record;
 }
 
 export function emptyDisk(): Disk {

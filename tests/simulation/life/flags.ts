@@ -25,7 +25,7 @@ export function nodeFlags(memberId: bigint, clusterId = FLAGS_CLUSTER_ID, lineag
 
 /** Returns the flags that make a machine the only member of a new cluster. A raft-node with ids in its flags needs a new id for that. */
 export function forcingFlags({ flags: { givenIds }, world }: Place): Partial<Flags> {
-  if (world.isApart && !world.givesIds && randomChance(world.prng, 0.5))
+  if (world.isSeparateNode && !world.givesIds && randomChance(world.prng, 0.5))
     return { ...onSharedBrokers(`c${world.nextId()}`), forceNewCluster: true };
   const own =
     givenIds && ({ ...nodeFlags(givenIds.memberId, 2n * world.nextId()), whenEmpty: "lost" } as const);
@@ -43,5 +43,5 @@ export function addedFlags(id: bigint, { membership, data, machine, lineage }: N
 
 /** Returns the flags by which a new member finds the cluster of `contact`. */
 export function contactFlags({ world, flags, url }: Place): Partial<Flags> {
-  return world.isApart ? onSharedBrokers(flags.cluster) : { givenPeers: [url] };
+  return world.isSeparateNode ? onSharedBrokers(flags.cluster) : { givenPeers: [url] };
 }

@@ -1,5 +1,11 @@
-import { hexId, parseHexId, randomPick } from "@quorate/base";
-import { compareLogEnds, remedyFor, type Remedy } from "@quorate/lifecycle";
+import { hexId, randomPick } from "@quorate/base";
+import {
+  compareLogEnds,
+  remedyFor,
+  type AdmissionRefusal,
+  type LeaderRefusal,
+  type Remedy,
+} from "@quorate/lifecycle";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
@@ -7,7 +13,7 @@ import { doctor } from "./commands";
 import { hasCopy } from "./copies";
 import { emptyDisk, endOf, lastOf } from "./data";
 import { addedFlags, contactFlags, forcingFlags, nodeFlags, onSharedBrokers } from "./flags";
-import { CLAIMED, OTHER_MEMBER, type Machine } from "./machine";
+import type { Ending, Machine } from "./machine";
 import type { Node, Place } from "./node";
 import { keepSide, recover } from "./recover";
 import { checkOneSideServes, checkReadiness } from "./rules";
@@ -26,8 +32,8 @@ const ADVICE_MAX = 3;
 /** What the log of a machine, or `doctor` there, tells the operator. */
 interface Advice {
   readonly machine: Machine;
-  /** A text stands for a refusal that has its advice in its own words. */
-  readonly remedy: Remedy | string;
+  /** An ending stands for one that has its advice in its own words. */
+  readonly remedy: Remedy | { readonly kind: "ending"; readonly ending: Ending; readonly text: string };
 }
 
 /** What the operator has done for one member. */
@@ -61,9 +67,7 @@ export async function followAdvice(world: World): Promise<void> {
     const first = randomPick(world.prng, [...advice.keys(), 0]);
     let done: Done | undefined;
     // Doctor names two clusters first, because all work on the one that doesn't stay is in vain.
-    const choices = advice.filter(
-      ({ remedy }) => typeof remedy !== "string" && ["choose-cluster", "keep-side"].includes(remedy.kind),
-    );
+    const choices = advice.filter(({ remedy }) => ["choose-cluster", "keep-side"].includes(remedy.kind));
     for (const one of [...choices, ...advice.slice(first), ...advice.slice(0, first)]) {
       if ((done = follow(one, world)) === undefined) continue;
       world.note(`ADVICE at ${one.machine.name}, followed for ${done.member}:`, { remedy: one.remedy });
@@ -100,19 +104,28 @@ async function settle(world: World): Promise<void> {
 
 function adviceAt(machine: Machine): Advice[] {
   const { node, wait, ending } = machine;
-  const remedies = node
+  const remedies: (Advice["remedy"] | undefined)[] = node
     ? doctor(node).map(({ action }) => action)
-    : [ending === "removed" ? ending : (ending?.remedy ?? ending?.text ?? wait?.remedy)];
+    : [
+        ending
+          ? (machine.describe(ending).remedy ?? {
+              kind: "ending",
+              ending,
+              text: machine.describe(ending).text,
+            })
+          : wait?.remedy,
+      ];
   // A member without a leader says so in its log, also before it knows the members.
-  if (node && !node.leader && !node.isHeld) remedies.push({ kind: "restore-majority" });
+  if (node && !node.leader && !node.isFenced) remedies.push({ kind: "restore-majority" });
   if (machine.otherCluster) remedies.push(remedyFor(machine.otherCluster));
   return remedies.flatMap((remedy) => (remedy === undefined ? [] : [{ machine, remedy }]));
 }
 
 /** @returns `undefined`: by its own words, the advice doesn't apply now. */
 function follow({ machine, remedy }: Advice, world: World): Done | undefined {
-  if (typeof remedy === "string") return followText(machine, remedy, world);
   switch (remedy.kind) {
+    case "ending":
+      return followEnding(machine, remedy.ending, world);
     case "start":
       // The attempt to follow other advice may have stopped this member.
       return machine.node && removeLost(machine.node, remedy.members);
@@ -206,45 +219,91 @@ function withOlderVoters(machines: readonly Machine[]): Machine[] {
   return machines.filter((machine) => votersAt(machine) !== votersAt(newest!));
 }
 
-function followText(machine: Machine, text: string, world: World): Done | undefined {
-  const { flags } = machine;
+function followEnding(machine: Machine, ending: Ending, world: World): Done | undefined {
   const [leader] = world.leaders;
-  if (text === "removed" && world.nodes.length === 0) return startWith(machine, forcingFlags(machine));
-  const [, removed] = /Run `quorate member remove (\w+)`\. To add/.exec(text) ?? [];
-  if (removed !== undefined && leader?.command({ kind: "remove", id: parseHexId(removed) as MemberId }))
-    return { member: `member ${removed}`, commands: 1 };
-  if (/^removed$|start it with an empty directory and --join/.test(text)) return startAnew(machine, leader);
-  if (text === CLAIMED || text.includes("move its data directory away first"))
-    return startAnew(machine, leader);
-  if (text === OTHER_MEMBER) {
-    const { memberId, clusterId } = machine.disk.data!;
-    return startWith(machine, nodeFlags(memberId, clusterId, machine.disk.record.lineage));
+  switch (ending.kind) {
+    case "removed":
+      return world.nodes.length === 0
+        ? startWith(machine, forcingFlags(machine))
+        : startAnew(machine, leader);
+    case "id-in-use":
+      return startAnew(machine, leader);
+    case "other-member": {
+      const { memberId, clusterId } = machine.disk.data!;
+      return startWith(machine, nodeFlags(memberId, clusterId, machine.disk.record.lineage));
+    }
+    case "other-cluster-name":
+      return world.isSeparateNode
+        ? startWith(machine, { ...onSharedBrokers(ending.stored), forceNewCluster: false })
+        : undefined;
+    case "join-unanswered":
+    case "brokers-unanswered":
+      return joinAt(machine, leader);
+    case "corrupt":
+    case "force-needs-whole-data":
+    case "force-needs-data":
+    case "empty-but-existing":
+      return startWith(machine, { autoHeal: true, forceNewCluster: false });
+    case "name-in-use":
+      return rename(machine);
+    case "rejoin-refused":
+      return removeUnnamed(causeOf(ending), leader) ?? startAnew(machine, leader);
+    case "admission-refused":
+    case "healing-refused":
+      return followLeader(machine, causeOf(ending), world);
+    default:
+      return undefined;
   }
-  const [, id, url] = /member update (\w+) --peer-urls=([^`]+)/.exec(text) ?? [];
-  if (id !== undefined) {
-    const isUpdated = leader?.command({ kind: "update", id: parseHexId(id) as MemberId, peerUrls: [url!] });
-    return isUpdated === true ? { member: `member ${id}`, commands: 1 } : undefined;
+}
+
+function causeOf({ verdict }: { readonly verdict: LeaderRefusal }): AdmissionRefusal | undefined {
+  return verdict.kind === "refused" ? verdict.cause : undefined;
+}
+
+function followLeader(machine: Machine, cause: AdmissionRefusal | undefined, world: World): Done | undefined {
+  const [leader] = world.leaders;
+  switch (cause?.kind) {
+    case "unnamed":
+    case "unknown-name":
+    case "removed-by-person":
+      return removeUnnamed(cause, leader) ?? startAnew(machine, leader);
+    case "needs-auto-heal":
+      if (leader !== undefined) machine.disk = emptyDisk();
+      return addMember(machine, leader);
+    case "name-taken":
+      return rename(machine);
+    case "url-outdated": {
+      const { id, runsAt: peerUrls } = cause.first;
+      const isUpdated = leader?.command({ kind: "update", id: id as MemberId, peerUrls });
+      return isUpdated === true ? { member: `member ${hexId(id)}`, commands: 1 } : undefined;
+    }
+    case "url-taken":
+      return freeAddress(machine, cause, world);
+    default:
+      return undefined;
   }
-  const [, cluster] = /of the cluster (\w+), not of \w+ \(--cluster\)/.exec(text) ?? [];
-  if (cluster !== undefined)
-    return startWith(machine, { ...onSharedBrokers(cluster), forceNewCluster: false });
-  if (text.includes("--force-new-cluster needs a new --cluster-id"))
-    return startWith(machine, { forceNewCluster: false });
-  if (/Give --join the peer URL|--join needs the --cluster/.test(text)) return joinAt(machine, leader);
-  if (text.includes("or use `member add` and a new data directory")) {
-    if (leader !== undefined) machine.disk = emptyDisk();
-    return addMember(machine, leader);
-  }
-  if (/--auto-heal (?:does that|it replaces itself)|add --auto-heal/.test(text))
-    return startWith(machine, { autoHeal: true, forceNewCluster: false });
-  if (text.includes("Leave the flag out")) return startWith(machine, { forceNewCluster: false });
-  if (text.includes("Choose another --name")) return startWith(machine, { name: `${flags.name}-b` });
-  if (!text.includes("has the same peer URL. Give each member its own")) return undefined;
-  const [, silent] = /gone for good, run `quorate member remove (\w+)`/.exec(text) ?? [];
-  const holder = silent === undefined ? undefined : (parseHexId(silent) as MemberId);
-  const isGone = holder !== undefined && !world.machines.some(({ disk }) => disk.data?.memberId === holder);
-  if (isGone && leader?.command({ kind: "remove", id: holder }))
-    return { member: `member ${holder}`, commands: 1 };
+}
+
+function removeUnnamed(cause: AdmissionRefusal | undefined, leader: Node | undefined): Done | undefined {
+  if (cause?.kind !== "unnamed") return undefined;
+  const id = cause.listed.id as MemberId;
+  return leader?.command({ kind: "remove", id }) ? { member: `member ${hexId(id)}`, commands: 1 } : undefined;
+}
+
+function rename(machine: Machine): Done {
+  return startWith(machine, { name: `${machine.name}-b` });
+}
+
+/** Removes the member that is listed at this machine's address if it is gone, or else gives the machine another address. */
+function freeAddress(
+  machine: Machine,
+  { holder: { id }, isSilent }: Extract<AdmissionRefusal, { kind: "url-taken" }>,
+  world: World,
+): Done {
+  const [leader] = world.leaders;
+  const isGone = isSilent && !world.machines.some(({ disk }) => disk.data?.memberId === id);
+  if (isGone && leader?.command({ kind: "remove", id: id as MemberId }))
+    return { member: `member ${id}`, commands: 1 };
   const isDisplaced = ({ id, machine: { url } }: Node): boolean =>
     url !== machine.url &&
     leader!.membership.members.some((one) => one.id === id && one.peerUrls[0] === machine.url);
@@ -329,7 +388,8 @@ function startWith(machine: Machine, flags: Partial<Machine["flags"]>): Done {
   return { member: machine.name, commands: 1 };
 }
 
-function stateOf({ name, node, wait, ending }: Machine): string {
+function stateOf(machine: Machine): string {
+  const { name, node, wait, ending } = machine;
   if (node) return `${name} runs in ${node.data.origin?.name} ${node.leader ? "with" : "without"} a leader`;
-  return `${name}: ${ending === "removed" ? ending : ((ending ?? wait)?.text ?? "says nothing")}`;
+  return `${name}: ${(ending ? machine.describe(ending) : wait)?.text ?? "says nothing"}`;
 }

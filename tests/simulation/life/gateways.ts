@@ -21,7 +21,7 @@ export class Gateways {
   #apart: GatewayApart | undefined;
 
   constructor(private readonly world: Place["world"]) {
-    if (world.isApart) this.restart(CLUSTER);
+    if (world.isSeparateNode) this.restart(CLUSTER);
   }
 
   /** Starts the gateway that runs apart again. */

@@ -80,7 +80,7 @@ export function checkChoice(
     );
     const isEarlier =
       holders.get(chosen)!.kind === "backup" ? hasGivenUp(data.origin!, origin) : !isSuccessor;
-    const wasGivenUp = kind === "set-aside" && origin !== data.origin && isEarlier;
+    const wasGivenUp = kind === "quarantined" && origin !== data.origin && isEarlier;
     check(wasGivenUp || isTold || isDoubted, () => `${loses()}, and doesn't say so`);
   }
 }

@@ -1,26 +1,33 @@
 import { randomChance, randomInteger } from "@quorate/base";
 import {
+  applyChange,
+  describeRefusal,
   founderAnswer,
-  isCautious,
   isRelistedByForce,
+  markActive,
+  markRunning,
+  mayBeClone,
   membersToCall,
+  retirementIn,
   review,
   watchedUrls,
   type Answers,
   type AskedFounder,
-  type Claim,
   type CopyStatus,
   type Flags,
   type OtherCluster,
-  type Refusal,
+  type RefusalDescription,
+  type RefusalReason,
+  type Review,
   type Run,
-  type Wait,
+  type SideReport,
+  type WaitDescription,
 } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { runLifecycle, StartRefusedError } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
 import type { Placement } from "../../../services/raft-node/src/sites/placements";
 import type { Chronicle } from "./chronicle";
-import { appliedOf, changed, emptyDisk, firstEntry, lastOf, type Data, type Disk } from "./data";
+import { appliedOf, changed, emptyDisk, firstEntry, lastOf, storeRecord, type Data, type Disk } from "./data";
 import type { Network } from "./network";
 import { Node } from "./node";
 import { checkFirstStart } from "./rules";
@@ -28,11 +35,17 @@ import { Killed, StartHost } from "./start-host";
 import { check } from "./violation";
 
 export const NO_LOG = { warn: (..._what: unknown[]): void => undefined };
-export const CLAIMED = "another process is this member";
-/** What opening a log says if the flags name another member. */
-export const OTHER_MEMBER = "Check which data directory belongs to this member";
 /** A member with a leader looks around this rarely. */
 const LED_REVIEW_MS = 4000;
+
+/** Why a process has ended by itself. */
+export type Ending =
+  | RefusalReason
+  | { readonly kind: "removed" }
+  /** Another process runs under its member id. */
+  | { readonly kind: "id-in-use" }
+  /** Its flags name another member than its log. */
+  | { readonly kind: "other-member" };
 
 /** A machine with a disk, on which `quorate member` or a raft-node starts, runs or has ended. */
 export class Machine {
@@ -42,14 +55,9 @@ export class Machine {
   host: StartHost | undefined;
   node: Node | undefined;
   /** What the starting process waits for. */
-  wait: Wait | undefined;
-  /** Why the last process has ended by itself. */
-  ending: Refusal | "removed" | undefined;
-  otherCluster: OtherCluster | undefined;
-  rival: OtherCluster | undefined;
-  claim: Claim | undefined;
-  /** The peer URLs at which it tells its claim. */
-  claimTo: readonly string[] = [];
+  wait: WaitDescription | undefined;
+  ending: Ending | undefined;
+  lastReview: Review = {};
   #idle: (failure?: unknown) => void = () => undefined;
   #metSince: number | undefined;
 
@@ -63,12 +71,31 @@ export class Machine {
     return this.flags.name;
   }
 
+  get otherCluster(): OtherCluster | undefined {
+    return this.lastReview.otherCluster;
+  }
+
+  /** What the log says about the end of the last process. */
+  describe(ending: Ending): Omit<RefusalDescription, "code"> {
+    switch (ending.kind) {
+      case "removed":
+        return { text: "removed" };
+      case "id-in-use":
+        return { text: "another process is this member" };
+      case "other-member":
+        return { text: "Check which data directory belongs to this member" };
+      default:
+        return describeRefusal(ending, this.flags, this.name);
+    }
+  }
+
   calls(): readonly string[] {
     const network = this.host?.network;
     if (network === undefined) return [];
-    if (this.world.isApart) return this.world.machines.map(({ url }) => url);
-    const { identity, formerPeers = [] } = this.disk.record;
-    const followsList = this.node?.data.commit && !isCautious(this.disk.record);
+    if (this.world.isSeparateNode) return this.world.machines.map(({ url }) => url);
+    const { identity, addresses } = this.disk.record;
+    const { formerPeers = [] } = addresses;
+    const followsList = this.node?.data.commit && !mayBeClone(addresses);
     const first = [...this.flags.givenPeers, ...(followsList ? [] : network.peers)];
     return [
       ...first.filter((url) => network.avoided?.includes(url) !== true),
@@ -84,17 +111,11 @@ export class Machine {
     this.host = host;
   }
 
-  end(why?: Machine["ending"]): void {
-    if (why !== undefined) this.world.note(`${this.name} ends: ${why === "removed" ? why : why.text}`);
+  end(why?: Ending): void {
+    if (why !== undefined) this.world.note(`${this.name} ends: ${this.describe(why).text}`);
     if (this.node !== undefined) this.node.leader = undefined;
-    this.host =
-      this.node =
-      this.wait =
-      this.otherCluster =
-      this.rival =
-      this.claim =
-      this.#metSince =
-        undefined;
+    this.host = this.node = this.wait = this.#metSince = undefined;
+    this.lastReview = {};
     this.ending = why;
     this.world.network.changed();
   }
@@ -123,11 +144,11 @@ export class Machine {
       members,
       identity?.peers ?? [],
     ).flatMap(({ peerUrls }) => peerUrls);
-    if (!world.isApart && members.length > 0 && peers.join() !== identity!.peers.join()) {
+    if (!world.isSeparateNode && members.length > 0 && peers.join() !== identity!.peers.join()) {
       disk.record = { ...disk.record, identity: { ...identity!, peers } };
       world.network.changed();
     }
-    const hasOrder = (disk.order ?? disk.succession) !== undefined;
+    const hasOrder = (disk.restoreOrder ?? disk.inPlaceOrder) !== undefined;
     const isCalm =
       node.leader &&
       !this.otherCluster &&
@@ -138,15 +159,7 @@ export class Machine {
     const voters = members.filter(
       ({ id }) => id !== node.id && node.membership.configuration.incoming.includes(id),
     );
-    const {
-      step,
-      otherCluster,
-      meetsOtherBrokers,
-      rival,
-      calls = [],
-      claim,
-      claimTo = [],
-    } = review({
+    this.lastReview = review({
       ...{
         flags: this.flags,
         record: disk.record,
@@ -163,27 +176,24 @@ export class Machine {
       metMs: world.now - (this.#metSince ?? world.now),
       heard: {
         notices: this.linkedNodes().map(({ notice }) => notice),
-        ...(!world.isApart && {
+        ...(!world.isSeparateNode && {
           greetings: this.greetings([
             ...watchedUrls({ record: disk.record, members }),
             ...this.flags.givenPeers,
           ]),
           callers: this.callers(),
-          claims: this.claims(),
+          sideReports: this.sideReports(),
         }),
         ...(!node.leader && { founders: this.askFounders(voters) }),
       },
     });
+    const { changes = [], restarts, refusal, meetsOtherBrokers, calls = [] } = this.lastReview;
     this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? world.now) : undefined;
-    this.otherCluster = otherCluster;
-    this.rival = rival;
-    this.claim = claim;
-    this.claimTo = claimTo;
     for (const url of calls) this.host!.called.add(url);
-    if (calls.length > 0 || step?.kind === "change") world.network.changed();
-    if (step?.kind === "refuse") return this.end(step);
-    if (step?.changes !== undefined) disk.record = { ...disk.record, ...step.changes };
-    if (step?.kind !== "restart") return;
+    if (calls.length > 0 || changes.length > 0) world.network.changed();
+    if (refusal !== undefined) return this.end(refusal.reason);
+    if (changes.length > 0) storeRecord(disk, changes.reduce(applyChange, disk.record));
+    if (restarts !== true) return;
     this.restart();
     // A regretted or repeated order must find its members at any step.
     if (world.now < world.interruptsUntil && randomChance(world.prng, 0.3))
@@ -214,14 +224,15 @@ export class Machine {
       .filter(({ brokerCluster }) => brokerCluster !== network?.brokerCluster);
   }
 
-  claims(): Claim[] {
+  sideReports(): SideReport[] {
     const { machines, network } = this.world;
     if (this.host!.network === undefined) return [];
-    return machines.flatMap((other) =>
-      other.claim !== undefined && other.claimTo.includes(this.url) && network.reach(other, this.url) === this
-        ? other.claim
-        : [],
-    );
+    return machines.flatMap((other) => {
+      const { tells } = other.lastReview;
+      return tells?.urls.includes(this.url) === true && network.reach(other, this.url) === this
+        ? tells.report
+        : [];
+    });
   }
 
   askFounders(founders: readonly Pick<AskedFounder, "id" | "name">[]): AskedFounder[] {
@@ -243,7 +254,7 @@ export class Machine {
     try {
       this.#open(await runLifecycle(host, { clock: { now: () => this.world.now }, logger: NO_LOG }));
     } catch (error) {
-      if (error instanceof StartRefusedError) this.end(error.refusal);
+      if (error instanceof StartRefusedError) this.end(error.reason);
       else if (error instanceof Killed) this.end();
       else return this.#idle(error);
     }
@@ -256,12 +267,12 @@ export class Machine {
     const { clusterId } = identity;
     world.note(`${this.name} runs (${how}) as ${memberId} in cluster ${clusterId}`);
     check(
-      how !== "open" || disk.record.retirement?.clusterId !== clusterId,
+      how !== "open" || retirementIn(disk.record, clusterId) === undefined,
       () => `${this.name} votes again with data that it has retired`,
     );
     const stored = how === "create" ? undefined : disk.data!;
     if (stored && (stored.memberId !== memberId || (how === "open" && stored.clusterId !== clusterId)))
-      return this.end({ kind: "refuse", code: "member-identity", text: OTHER_MEMBER });
+      return this.end({ kind: "other-member" });
     const blank = { memberId, clusterId, origin: undefined, term: 0, log: [], commit: 0, starts: 0 };
     const data: Data =
       how === "force" ? this.#forced(disk.data!, clusterId) : how === "create" ? blank : disk.data!;
@@ -270,21 +281,15 @@ export class Machine {
       Object.assign(data, { ...world.foundingOf(lineage, this.flags), commit: 1, term: 1 });
     if (data.origin !== undefined) data.origin.identity ??= lineage;
     data.starts += 1;
+    const formerId = disk.data?.clusterId;
     disk.data = data;
-    disk.record = { ...disk.record, hasBegun: true, ...(how === "force" && { lineage }) };
-    const running = {
-      identity: { ...identity, hasRun: true },
-      peerUrls: [this.url],
-      rejoin: undefined,
-      cancelled: undefined,
-    };
-    if (!world.givesIds) disk.record = { ...disk.record, ...running };
+    const active = markActive({ ...disk.record, ...(how === "force" && { lineage }) });
+    storeRecord(disk, world.givesIds ? active : markRunning(active, identity, [this.url]), formerId);
     this.wait = undefined;
     // Of two raft-nodes with one id, the later one ends. The brokers of two members with one name don't connect.
     const twin = this.linkedNodes().find(({ id, data }) => id === memberId && data.clusterId === clusterId);
-    if (twin !== undefined && world.isApart) return this.end();
-    if (twin !== undefined && twin.machine.name !== this.name)
-      return this.end({ kind: "refuse", code: "member-claimed", text: CLAIMED });
+    if (twin !== undefined && world.isSeparateNode) return this.end();
+    if (twin !== undefined && twin.machine.name !== this.name) return this.end({ kind: "id-in-use" });
     // A raft-node with data connects only now.
     this.host!.network ??= {
       cluster: identity.cluster,

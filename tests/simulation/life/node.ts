@@ -1,18 +1,22 @@
 import { randomChance } from "@quorate/base";
 import {
-  isSameCluster,
   awaitedRecovery,
+  fencedBy,
+  isSameCluster,
   lineageOf,
+  markRetired,
   precedesRecovery,
-  splitOf,
-  type Claim,
-  type Application,
+  surroundingsOf,
+  type AdmissionRequest,
   type Flags,
   type Lineage,
   type LogEnd,
   type Notice,
   type OtherCluster,
-  type Retirement,
+  type RetirementCause,
+  type Review,
+  type RunningFacts,
+  type SideReport,
   type Verdict,
 } from "@quorate/lifecycle";
 import { isVoter } from "@quorate/quorum";
@@ -26,7 +30,7 @@ import { isPublished } from "../../../services/raft-node/src/membership/attribut
 import type { Placement } from "../../../services/raft-node/src/sites/placements";
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
 import type { Chronicle } from "./chronicle";
-import { appliedOf, changed, endOf, includes, lastOf, type Data, type Disk } from "./data";
+import { appliedOf, changed, endOf, includes, lastOf, storeRecord, type Data, type Disk } from "./data";
 import { MemberWitness } from "./member-witness";
 import type { Endpoint, Network } from "./network";
 import { check } from "./violation";
@@ -38,13 +42,12 @@ export interface Place extends Endpoint {
   readonly placement: Placement;
   readonly node: Node | undefined;
   readonly otherCluster: OtherCluster | undefined;
-  readonly rival: OtherCluster | undefined;
-  readonly claim: Claim | undefined;
+  readonly lastReview: Review;
   readonly world: Chronicle & { readonly network: Network<Place>; readonly machines: readonly Place[] };
   disk: Disk;
   linkedNodes(): readonly Node[];
-  claims(): readonly Claim[];
-  end(why?: "removed"): void;
+  sideReports(): readonly SideReport[];
+  end(why?: { readonly kind: "removed" }): void;
   restart(): void;
 }
 
@@ -64,7 +67,7 @@ export class Node {
   /** Its disk hangs: it answers, but stores nothing. */
   isStalled = false;
   /** Its Raft stands still, in a split brain. */
-  readonly isHeld: boolean;
+  readonly isFenced: boolean;
   readonly witness: MemberWitness | undefined;
   readonly #health = new HealthRecord(2000);
   /** The latest start of each peer. Its node stands for the boot nonce, which tells two starts with one number apart. */
@@ -80,7 +83,7 @@ export class Node {
     readonly data: Data,
     private readonly startedAs: Lineage,
   ) {
-    this.isHeld = splitOf(machine.disk.record, data.clusterId)?.isHeld === true;
+    this.isFenced = fencedBy(machine.disk.record, data.clusterId) !== undefined;
     this.witness = machine.world.hasWitness ? new MemberWitness(this) : undefined;
   }
 
@@ -116,10 +119,18 @@ export class Node {
 
   get notice(): Notice {
     const { id: sender, lineage, machine, data, leader } = this;
-    const { name, rival, claim, flags, disk } = machine;
-    const isUnused = this.isUnused && disk.record.isUsed !== true;
-    const surroundings = { peerUrls: flags.peerUrls, vacated: disk.record.vacated, rival, claim, isUnused };
-    return { sender, name, term: data.term, leader: leader?.id, lineage, ...surroundings };
+    const { name, lastReview, flags, disk } = machine;
+    const writes = { isUnused: this.isUnused } as RunningFacts["writes"];
+    const surroundings = surroundingsOf({ writes, record: disk.record }, lastReview);
+    return {
+      sender,
+      name,
+      term: data.term,
+      leader: leader?.id,
+      lineage,
+      peerUrls: flags.peerUrls,
+      ...surroundings,
+    };
   }
 
   /** The nodes whose messages this one accepts. */
@@ -136,7 +147,7 @@ export class Node {
 
   /** Hears the peers, which may know a later start of this member, or its removal. */
   greet(): void {
-    if (this.isHeld) return;
+    if (this.isFenced) return;
     const peers = this.#raftPeers();
     // A removed member goes on voting while the others haven't applied its removal.
     let isRemoved = peers.length === 0 && this.membership.removed.includes(this.id);
@@ -146,7 +157,7 @@ export class Node {
       const { starts } = this.data;
       const known = peer.#starts.get(this.id);
       if (known !== undefined && known.starts >= starts && known.node !== this)
-        return this.#retire({ cause: "rolled-back" });
+        return this.#retire({ state: "rolled-back" });
       if (known?.node !== this) peer.#starts.set(this.id, { starts, node: this });
       // The real `RemovalHandshake` needs a majority of this member's voters. The model believes any one peer, except an unlisted one
       // without a leader: it may be left from before the disks went back in time.
@@ -159,7 +170,12 @@ export class Node {
   campaign(): void {
     const { data } = this;
     const { incoming, outgoing } = this.membership.configuration;
-    if (this.isStalled || this.isHeld || this.awaitsRecovery || ![...incoming, ...outgoing].includes(this.id))
+    if (
+      this.isStalled ||
+      this.isFenced ||
+      this.awaitsRecovery ||
+      ![...incoming, ...outgoing].includes(this.id)
+    )
       return;
     const voters = this.#raftPeers().filter(
       (peer) => !peer.leader && !peer.isStalled && !peer.#isAheadOf(data),
@@ -290,9 +306,9 @@ export class Node {
   }
 
   /** Answers an applicant as the leader. */
-  judge({ name, url }: Place, application: Application, isTrial: boolean): Verdict {
+  judge({ name, url }: Place, request: AdmissionRequest, isTrial: boolean): Verdict {
     if (!this.leads) return { kind: "wait", why: "the leader has changed" };
-    const applicant = applicantOf({ name, peerUrls: [url], clientUrls: [url], natsUrl: [] }, application);
+    const applicant = applicantOf({ name, peerUrls: [url], clientUrls: [url], natsUrl: [] }, request);
     const outcome = judgeRequest({ kind: "admit", applicant, isTrial }, this.#situation());
     if (outcome.kind !== "step") return outcome;
     this.propose(outcome.change);
@@ -310,7 +326,7 @@ export class Node {
     this.#contradictedTicks = 0;
     if (this.#isContradictedBy(log)) {
       const fromIndex = data.log.findIndex((entry, at) => entry.term !== log[at]?.term) + 1;
-      this.#retire({ cause: "diverged", fromIndex });
+      this.#retire({ state: "diverged", fromIndex });
       return false;
     }
     origin!.voters.add(this.id);
@@ -325,7 +341,7 @@ export class Node {
   }
 
   #raftPeers(): Node[] {
-    return this.peers().filter(({ isHeld }) => !isHeld);
+    return this.peers().filter(({ isFenced }) => !isFenced);
   }
 
   #followers(): Node[] {
@@ -397,23 +413,23 @@ export class Node {
   #leave(): void {
     const { machine } = this;
     this.leader = undefined;
-    if (!machine.flags.autoHeal) return machine.end("removed");
-    const application = {
+    if (!machine.flags.autoHeal) return machine.end({ kind: "removed" });
+    const request = {
       id: machine.world.nextId(),
       formerId: this.id,
       requestedRole: machine.flags.requestedRole,
     };
     const verdict = this.peers()
       .find(({ leads }) => leads)
-      ?.judge(machine, application, true);
-    if (verdict?.kind === "granted") this.#retire({ cause: "removed" });
-    else if (verdict?.kind === "refused") machine.end("removed");
+      ?.judge(machine, request, true);
+    if (verdict?.kind === "granted") this.#retire({ state: "removed" });
+    else if (verdict?.kind === "refused") machine.end({ kind: "removed" });
   }
 
-  #retire(found: Omit<Retirement, "clusterId">): void {
+  #retire(cause: RetirementCause): void {
     const { machine, data } = this;
-    machine.world.note(`${machine.name} retires: ${found.cause}`);
-    machine.disk.record = { ...machine.disk.record, retirement: { ...found, clusterId: data.clusterId } };
+    machine.world.note(`${machine.name} retires: ${cause.state}`);
+    storeRecord(machine.disk, markRetired(machine.disk.record, cause, data.clusterId));
     machine.restart();
   }
 }

@@ -3,7 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { MemberRecord } from "@quorate/lifecycle";
-import { readMemberRecord, writeMemberRecord, readRecord, writeRecord } from "@quorate/member-folder";
+import {
+  encodeRecord,
+  readMemberRecord,
+  readRecord,
+  writeMemberRecord,
+  writeRecord,
+} from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
 import { check } from "./violation";
 
@@ -11,16 +17,16 @@ import { check } from "./violation";
 const shapes = new Set<string>();
 
 /** A record comes back from its files as it was written, also on a machine that has no data folder yet. */
-export async function checkRecordFiles(record: MemberRecord, isApart: boolean): Promise<void> {
-  const shape = `${isApart} ${jsonWithIds(record).replace(/[\da-f]*\d[\da-f]*|\["[^\]]*\]|"directories":\{.*?\}/g, "")}`;
+export async function checkRecordFiles(record: MemberRecord, isSeparateNode: boolean): Promise<void> {
+  const shape = `${isSeparateNode} ${jsonWithIds(encodeRecord(record)).replace(/[\da-f]*\d[\da-f]*|\["[^\]]*\]|"directories":\{.*?\}/g, "")}`;
   if (shapes.has(shape)) return;
   shapes.add(shape);
   const root = await mkdtemp(join(tmpdir(), "quorate-life-"));
   try {
     const folder = join(root, "data");
-    if (isApart) writeRecord(folder, record);
+    if (isSeparateNode) writeRecord(folder, record);
     else await writeMemberRecord(folder, record);
-    const [written, read] = [record, (isApart ? readRecord : readMemberRecord)(folder)].map((one) =>
+    const [written, read] = [record, (isSeparateNode ? readRecord : readMemberRecord)(folder)].map((one) =>
       jsonWithIds(one),
     );
     check(

@@ -1,15 +1,18 @@
 import { randomPick } from "@quorate/base";
 import {
+  admittedIdOf,
   ancestorsOf,
   compareLogEnds,
   findSignOfLife,
-  isCautious,
   KEEP_GRACE_MS,
   lineageOf,
+  mayBeClone,
   mostUpToDateFirst,
+  NO_RECORD,
+  orderFor,
+  retirementIn,
   signOfLifeText,
-  splitOf,
-  successionOf,
+  splitBrainIn,
   urlsAfterRecovery,
   withLossConfirmed,
   type Ancestor,
@@ -19,7 +22,7 @@ import {
 import { objectsOf, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { allCanApply, SINCE } from "@quorate/state-machine";
-import { foundIn, hasCopy, setAsideAt, settingAside } from "./copies";
+import { foundIn, hasCopy, quarantinedAt, quarantining } from "./copies";
 import { appliedOf, endOf, firstEntry, lastOf, type Holder } from "./data";
 import { checkChoice, checkWitnessLines } from "./loss-check";
 import { Machine } from "./machine";
@@ -31,34 +34,36 @@ type Holders = ReadonlyMap<FoundData, Holder>;
  *
  * @returns Why nothing was done.
  */
-export function recover(machine: Machine, insists = false, rival?: Ancestor): string | undefined {
+export function recover(machine: Machine, insists = false, otherSide?: Ancestor): string | undefined {
   const { disk, world } = machine;
-  if ((disk.order ?? disk.succession) !== undefined) return undefined;
-  if (rival === undefined && splitAt(machine) !== undefined) return "split brain";
+  if ((disk.restoreOrder ?? disk.inPlaceOrder) !== undefined) return undefined;
+  if (otherSide === undefined && splitAt(machine) !== undefined) return "split brain";
   if (disk.etcd !== undefined) return "the folder has the data of etcd";
   const backup = world.backup?.disk.record.identity?.cluster === clusterOf(machine) ? [world.backup!] : [];
   const local = [
     ...(hasCopy(machine) ? [machine] : []),
-    ...(rival ? [] : [...backup, ...setAsideAt(machine)]),
+    ...(otherSide ? [] : [...backup, ...quarantinedAt(machine)]),
   ];
   if (local.length === 0) return "there is no copy";
   const { survey, holders } = surveyFrom(machine, local);
-  const reason = rival && survey.led === undefined ? undefined : findSignOfLife(survey);
+  const reason = otherSide && survey.led === undefined ? undefined : findSignOfLife(survey);
   if (reason !== undefined) return signOfLifeText(reason);
   const chosen = insists
     ? randomPick(world.prng, survey.copies.slice(0, local.length))
     : mostUpToDateFirst(survey.copies)[0]!;
   const holder = holders.get(chosen)!;
-  if (holder instanceof Machine && holder !== machine) return recover(holder, false, rival);
+  if (holder instanceof Machine && holder !== machine) return recover(holder, false, otherSide);
   checkChoice(chosen, survey, holders, !insists);
   checkWitnessLines(chosen, holder, survey, world.objects);
   const canFollow = allCanApply(lastOf(holder.disk.data!).membership, SINCE.recovery);
   const isInPlace =
-    holder === machine && disk.fence === undefined && (canFollow || world.isApart || rival !== undefined);
-  if (isInPlace) orderInPlace(machine, chosen, survey, holders, rival);
-  else if (rival !== undefined) return "--keep needs whole data";
+    holder === machine &&
+    disk.corruption === undefined &&
+    (canFollow || world.isSeparateNode || otherSide !== undefined);
+  if (isInPlace) orderInPlace(machine, chosen, survey, holders, otherSide);
+  else if (otherSide !== undefined) return "--keep needs whole data";
   else stage(machine, chosen, survey, holders);
-  if (!isCautious(disk.record)) world.objects.delete(machine, survey.witnessObjects ?? []);
+  if (!mayBeClone(disk.record.addresses)) world.objects.delete(machine, survey.witnessObjects ?? []);
   return undefined;
 }
 
@@ -67,18 +72,18 @@ export function keepSide(machine: Machine): string | undefined {
   const { disk, world, name } = machine;
   const split = splitAt(machine);
   if (split === undefined) return "no split brain";
-  const rival = { clusterId: split.rival.clusterId, replacedAt: split.rival.orderedAt };
-  if (split.isHeld) return recover(machine, false, rival);
+  const otherSide = { clusterId: split.otherSide.clusterId, replacedAt: split.otherSide.orderedAt };
+  if (split.state === "fenced") return recover(machine, false, otherSide);
   world.note(`${name} keeps its side`);
-  giveUp(machine, rival);
-  const lineage = withLossConfirmed(lineageOf(disk.record, split.clusterId), rival, world.now);
-  disk.succession ??= { lineage, isSource: false };
+  giveUp(machine, otherSide);
+  const lineage = withLossConfirmed(lineageOf(disk.record, split.clusterId), otherSide, world.now);
+  disk.inPlaceOrder ??= { lineage, isSource: false };
   return undefined;
 }
 
-function splitAt({ disk: { record, data } }: Machine): ReturnType<typeof splitOf> {
-  return data && record.retirement?.clusterId !== data.clusterId
-    ? splitOf(record, data.clusterId)
+function splitAt({ disk: { record, data } }: Machine): ReturnType<typeof splitBrainIn> {
+  return data && retirementIn(record, data.clusterId) === undefined
+    ? splitBrainIn(record, data.clusterId)
     : undefined;
 }
 
@@ -94,12 +99,12 @@ function orderInPlace(
   chosen: FoundData,
   { members }: Survey,
   holders: Holders,
-  rival: Ancestor | undefined,
+  otherSide: Ancestor | undefined,
 ): void {
   const { world, disk, name, url } = machine;
-  const inUse = [...holders].filter(([, { kind }]) => kind !== "set-aside");
+  const inUse = [...holders].filter(([, { kind }]) => kind !== "quarantined");
   const { revision } = appliedOf(disk.data!);
-  const succession = successionOf({
+  const order = orderFor({
     ...{
       clusterId: 2n * world.nextId() + 1n,
       source: chosen.lineage,
@@ -110,17 +115,17 @@ function orderInPlace(
     fork: { ...chosen.last, revision },
     others: inUse.map(([{ lineage }]) => ({ ...lineage, ancestors: [] })),
     ...urlsAfterRecovery(
-      disk.record,
+      disk.record.addresses,
       [url],
       members.flatMap(({ peerUrls }) => peerUrls),
     ),
   });
   world.confirmLoss(inUse.map(([, holder]) => holder.disk.data!.origin!));
-  if (rival !== undefined) giveUp(machine, rival);
+  if (otherSide !== undefined) giveUp(machine, otherSide);
   world.note(`${name} is recovered in place`);
-  disk.succession = {
-    ...succession,
-    lineage: rival ? withLossConfirmed(succession.lineage, rival, world.now) : succession.lineage,
+  disk.inPlaceOrder = {
+    ...order,
+    lineage: otherSide ? withLossConfirmed(order.lineage, otherSide, world.now) : order.lineage,
   };
 }
 
@@ -178,7 +183,7 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
     world.nextId()) as MemberId;
   const clusterId = 2n * world.nextId() + 1n;
   const own = record.identity ? [lineageOf(record, record.identity.clusterId)] : [];
-  const inUse = [...holders].filter(([, { kind }]) => kind !== "set-aside");
+  const inUse = [...holders].filter(([, { kind }]) => kind !== "quarantined");
   const replaced = [
     data.origin!,
     ...inUse.map(([, holder]) => holder.disk.data!.origin!),
@@ -195,19 +200,22 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
   world.recoveries.push({ origin, writes: lastOf(data).writes });
   world.confirmLoss(origin.replaces);
   world.note(`${name} is recovered from ${chosen.name} as ${origin.name}`);
-  disk.order = {
+  disk.restoreOrder = {
     data: { ...ids, origin, term: 1, commit: 1, starts: 0, log },
-    setAside: settingAside(disk),
+    quarantined: quarantining(disk),
     record: {
-      hasBegun: true,
+      ...NO_RECORD,
       identity: { ...ids, name, cluster: clusterOf(machine), origin: "founder", hasRun: true, peers: [] },
-      admission: record.admission?.memberId === memberId ? record.admission : undefined,
+      membership: {
+        state: "active",
+        admittedId: admittedIdOf(record.membership) === memberId ? memberId : undefined,
+      },
       lineage: {
         clusterId,
         ancestors: ancestorsOf(chosen.lineage, fork, others, world.now),
         restoredIndex: fork.index,
       },
-      formerPeers: urlsAfterRecovery(record, [url], listed).formerPeers,
+      addresses: { formerPeers: urlsAfterRecovery(record.addresses, [url], listed).formerPeers },
     },
   };
 }

@@ -1,4 +1,11 @@
-import { isSameCluster, isCautious, supersedes, type Lineage, type MemberRecord } from "@quorate/lifecycle";
+import {
+  isSameCluster,
+  mayBeClone,
+  storedOrderOf,
+  supersedes,
+  type Lineage,
+  type MemberRecord,
+} from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { appliedOf, includes, lastOf, type Origin } from "./data";
 import type { Node, Place } from "./node";
@@ -55,17 +62,17 @@ export function checkFirstStart(machine: Place, memberId: MemberId, lineage: Lin
  * @param admitting The leader that would admit the member again.
  * @param givesWay That leader is of another cluster.
  */
-export function checkSetAside({ disk, name, world }: Place, admitting: Node, givesWay: boolean): void {
-  const { data, fence, record } = disk;
-  if (data?.origin === undefined || fence !== undefined) return;
+export function checkQuarantine({ disk, name, world }: Place, admitting: Node, givesWay: boolean): void {
+  const { data, corruption, record } = disk;
+  if (data?.origin === undefined || corruption !== undefined) return;
   const { origin } = data;
-  const kept = record.retirement?.kept;
+  const kept = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   if (!givesWay) {
-    const isHeld = includes(lastOf(admitting.data).writes, appliedOf(data).writes);
+    const isKept = includes(lastOf(admitting.data).writes, appliedOf(data).writes);
     // The terms of compacted entries are gone, so the leader can't tell which of two entries at such an index it has.
     const isUnknowable = !origin.isSound && data.commit < (admitting.data.compacted ?? 0);
     check(
-      isHeld || isUnknowable || kept !== undefined,
+      isKept || isUnknowable || kept !== undefined,
       () => `${name} sets aside writes that its leader lacks, and doesn't say so`,
     );
     return;
@@ -73,7 +80,8 @@ export function checkSetAside({ disk, name, world }: Place, admitting: Node, giv
   // A recovery commits entries of which no client has heard. They are lost again if it is cancelled.
   const begunWith = world.recoveries.find((one) => one.origin === origin)?.writes ?? 0n;
   const unheard = origin.replaces.reduce((writes, former) => writes & ~former.acknowledged, begunWith);
-  const own = lastOf(data).writes & origin.acknowledged & ~(record.cancelled === undefined ? 0n : unheard);
+  const own =
+    lastOf(data).writes & origin.acknowledged & ~(record.cancellation.state === "cancelled" ? unheard : 0n);
   const held = [
     lastOf(admitting.data),
     ...world.recoveries.filter((one) => one.origin.replaces.includes(origin)),
@@ -94,15 +102,16 @@ export function checkSetAside({ disk, name, world }: Place, admitting: Node, giv
  * the cluster that acknowledged them.
  */
 export function checkGivingWay(
-  { disk: { data, fence }, name, world }: Place,
-  { succession }: MemberRecord,
+  { disk: { data, corruption }, name, world }: Place,
+  record: MemberRecord,
 ): void {
+  const order = storedOrderOf(record);
   const origin = data?.origin;
-  if (origin?.isSound !== true || fence !== undefined) return;
+  if (origin?.isSound !== true || corruption !== undefined) return;
   const until = Math.max(-1, ...world.confirmed.flatMap((one) => (one.origin === origin ? one.until : [])));
   const begunWith = (one: Origin | undefined): bigint =>
     world.recoveries.find((recovery) => recovery.origin === one)?.writes ?? 0n;
-  const elsewhere = begunWith(origin) | begunWith(succession && world.originsOf(succession.lineage)[0]);
+  const elsewhere = begunWith(origin) | begunWith(order && world.originsOf(order.lineage)[0]);
   const late = data!.log.find(({ writes, wroteAt = 0 }, at) => {
     const write = writes & ~(data!.log[at - 1]?.writes ?? writes) & origin.acknowledged & ~elsewhere;
     return write !== 0n && wroteAt > until;
@@ -118,10 +127,10 @@ export function checkReadiness(nodes: readonly Node[]): void {
   const isReady = ({ machine: { otherCluster } }: Node): boolean =>
     otherCluster?.mayBeIdle ?? otherCluster === undefined;
   for (const node of nodes.filter(({ leader }) => leader !== undefined).filter(isReady)) {
-    const fellow = node.peers().find((other) => !isReady(other));
+    const peer = node.peers().find((other) => !isReady(other));
     check(
-      fellow === undefined,
-      () => `${node.machine.name} is ready, and ${fellow!.machine.name} in its cluster is not`,
+      peer === undefined,
+      () => `${node.machine.name} is ready, and ${peer!.machine.name} in its cluster is not`,
     );
   }
 }
@@ -129,12 +138,15 @@ export function checkReadiness(nodes: readonly Node[]): void {
 /** Once the members have come to rest, no cluster serves on beside a successor that has told it of its own writes. */
 export function checkOneSideServes(nodes: readonly Node[]): void {
   for (const { machine, data, leads } of nodes) {
-    const { claim } = machine;
-    if (!leads || claim?.kind !== "outlived") continue;
-    const told = [...machine.linkedNodes().flatMap(({ notice }) => notice.claim ?? []), ...machine.claims()];
+    const own = machine.lastReview.tells?.report;
+    if (!leads || own?.state !== "outlived") continue;
+    const told = [
+      ...machine.linkedNodes().flatMap(({ notice }) => notice.sideReport ?? []),
+      ...machine.sideReports(),
+    ];
     check(
       !told.some(
-        ({ kind, from, about }) => kind === "used" && from === claim.about && about === data.clusterId,
+        ({ state, from, about }) => state === "used" && from === own.about && about === data.clusterId,
       ),
       () => `${machine.name} serves on, although it hears that its successor is in use`,
     );
@@ -170,18 +182,18 @@ const GIVE_WAY_MS = 6000;
 export class GivingWayCheck {
   #since = new Map<Node, number>();
 
-  check(nodes: readonly Node[], { now, network, isApart }: Place["world"]): void {
-    const hears = ({ lineage, machine, membership, isHeld }: Node): boolean =>
+  check(nodes: readonly Node[], { now, network, isSeparateNode }: Place["world"]): void {
+    const hears = ({ lineage, machine, membership, isFenced }: Node): boolean =>
       // A copy keeps away from its original, and a restored cluster is meant to stay.
-      !isHeld &&
-      !isCautious(machine.disk.record) &&
-      machine.disk.record.rivalId === undefined &&
+      !isFenced &&
+      !mayBeClone(machine.disk.record.addresses) &&
+      machine.disk.record.etcdRestore.revivedClusterId === undefined &&
       membership.members.some(({ peerUrls }) => {
         const other = network.reach(machine, peerUrls[0]!)?.node;
         return (
           other !== undefined &&
           // Raft-nodes meet only on the subjects of their cluster's name.
-          (!isApart || other.machine.flags.cluster === machine.flags.cluster) &&
+          (!isSeparateNode || other.machine.flags.cluster === machine.flags.cluster) &&
           other.lineage.ancestors.length > 0 &&
           supersedes({ ...other.lineage, outlived: undefined }, lineage)
         );

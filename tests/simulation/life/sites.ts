@@ -1,9 +1,9 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import { successionOf } from "@quorate/lifecycle";
+import { markOrdered, orderFor, storedOrderOf } from "@quorate/lifecycle";
 import { isVoter } from "@quorate/quorum";
 import { judgeFailover } from "../../../services/raft-node/src/sites/failover-rules";
 import { judgeSwitch, type SiteSurvey } from "../../../services/raft-node/src/sites/site-rules";
-import { appliedOf, endOf, includes, lastOf } from "./data";
+import { appliedOf, endOf, includes, lastOf, storeRecord } from "./data";
 import { addedFlags, contactFlags } from "./flags";
 import type { Machine } from "./machine";
 import type { Node } from "./node";
@@ -68,7 +68,7 @@ export class SiteOperator {
     // The operator repeats the command, at whatever step the first one is. Its source may be lost meanwhile.
     await this.#pass(randomInteger(prng, 0, 4));
     const source = machines.find(
-      ({ disk }) => disk.record.succession?.isSource ?? disk.record.lineage?.ancestors.length,
+      ({ disk }) => storedOrderOf(disk.record)?.isSource ?? disk.record.lineage?.ancestors.length,
     );
     if (randomChance(prng, 0.5)) source?.end();
     await this.#pass(randomInteger(prng, 0, 4));
@@ -92,7 +92,7 @@ export function failOver(
   asked: Node | undefined,
   mayBeKilled = false,
 ): Machine | undefined {
-  if (asked === undefined || asked.isHeld) return undefined;
+  if (asked === undefined || asked.isFenced) return undefined;
   const survey = surveyAt(asked);
   const plan = judgeFailover({ site, dryRun: false }, survey, world.now);
   if ("refusal" in plan) return void world.note(plan.refusal);
@@ -117,14 +117,17 @@ export function failOver(
     ancestors: [],
   }));
   for (const { disk } of answering.map(({ machine }) => machine))
-    disk.record = { ...disk.record, proposals: [clusterId, ...(disk.record.proposals ?? [])].slice(0, 2) };
+    disk.record = {
+      ...disk.record,
+      proposedFailovers: [clusterId, ...(disk.record.proposedFailovers ?? [])].slice(0, 2),
+    };
   const { revision } = appliedOf(data);
-  const succession = successionOf({
+  const order = orderFor({
     ...{ clusterId, source: lineage, fork: { ...endOf(data), revision }, others, at: world.now },
     ...{ sites: plan.sites, revision: plan.sites && revision + 1, isFailover: true },
   });
   world.confirmLoss([data.origin!, ...others.flatMap((other) => world.originsOf(other))]);
-  source.disk.record = { ...source.disk.record, succession };
+  storeRecord(source.disk, markOrdered(source.disk.record, order));
   source.restart();
   if (!mayBeKilled || randomChance(world.prng, 0.7)) return source;
   source.host!.changesLeft = randomInteger(world.prng, 1, 6);
@@ -142,7 +145,7 @@ function surveyAt(asked: Node): SiteSurvey {
       isSound: data.commit > 0 && !isStalled,
       isAwaiting: awaitsRecovery,
       hasLeader: leader !== undefined,
-      abandoned: machine.disk.record.proposals,
+      abandoned: machine.disk.record.proposedFailovers,
     }),
   );
   return { membership: asked.membership, reports };

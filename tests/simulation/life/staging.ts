@@ -27,8 +27,8 @@ export class Staging {
       copy.disk = {
         ...copyOf(disk),
         data: { ...disk.data!, origin },
-        order: undefined,
-        succession: undefined,
+        restoreOrder: undefined,
+        inPlaceOrder: undefined,
       };
       world.network.isolate(copy);
       copy.start();
@@ -39,7 +39,7 @@ export class Staging {
   /** Copies the members of a cluster, if all of them run at their listed addresses. */
   static of(world: World, { node }: Machine): Staging | undefined {
     const leader = node?.leader;
-    if (world.isApart || leader === undefined) return undefined;
+    if (world.isSeparateNode || leader === undefined) return undefined;
     const originals = world.machines.filter((one) => one.node && leader.acknowledging().includes(one.node));
     const isWhole = leader.membership.members.every(({ id, peerUrls }) =>
       originals.some(
@@ -63,7 +63,7 @@ export class Staging {
     const machine = randomPick(this.world.prng, this.machines);
     const { node, disk } = machine;
     if (node?.leader !== undefined && randomPick(this.world.prng, [true, false]))
-      disk.fence = { part: "log", why: "damage", explanation: "", isOnlyCopy: false, memberId: node.id };
+      disk.corruption = { part: "log", why: "damage", explanation: "", isOnlyCopy: false, memberId: node.id };
     machine.restart();
   }
 }

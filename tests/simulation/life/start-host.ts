@@ -1,9 +1,15 @@
 import {
-  isSameCluster,
-  NO_RECORD,
-  afterSuccession,
+  ACTIVE_RECORD,
+  afterRecovery,
   compareLogEnds,
-  obstacleTo,
+  describeWait,
+  findObstacle,
+  isSameCluster,
+  markActive,
+  NO_RECORD,
+  OBSTACLE_TEXTS,
+  storedOrderOf,
+  withoutOrder,
   type Answers,
   type Drawn,
   type Flags,
@@ -11,30 +17,33 @@ import {
   type MemberList,
   type MemberRecord,
   type Network,
+  type QuarantinedPart,
   type Question,
   type Step,
   type TakeoverOutcome,
   type UnfinishedWork,
   type Wait,
+  type WaitDescription,
 } from "@quorate/lifecycle";
+import { decodeRecord, encodeRecord } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
 import { pastOf } from "../../../services/raft-node/src/healing/ask-leader";
 import { whoHasRun } from "../../../services/raft-node/src/healing/heal-rules";
 import type { LifecycleHost } from "../../../services/raft-node/src/lifecycle/run-lifecycle";
-import { settingAside } from "./copies";
-import { appliedOf, endOf, lastOf } from "./data";
+import { quarantining } from "./copies";
+import { appliedOf, endOf, lastOf, storeRecord } from "./data";
 import { CLUSTER } from "./flags";
 import { lacksEntry, type Node, type Place } from "./node";
 import { checkRecordFiles } from "./record-files";
-import { checkFirstStart, checkFounding, checkGivingWay, checkSetAside } from "./rules";
-import { continueData } from "./succession";
+import { checkFirstStart, checkFounding, checkGivingWay, checkQuarantine } from "./rules";
+import { continueData } from "./continue-data";
 import { check } from "./violation";
 
 /** The machine of a starting member. */
 export interface HostMachine extends Place {
-  wait: Wait | undefined;
+  wait: WaitDescription | undefined;
   greetings(urls: readonly string[]): Answers["greetings"];
   callers(): Answers["callers"];
   askFounders(founders: Flags["founders"]): Answers["founders"];
@@ -84,21 +93,21 @@ export class StartHost implements LifecycleHost {
   folder(): Folder {
     const { disk, name: path } = this.machine;
     check((this.#steps += 1) < STEPS_MAX, () => `${path} decides without end`);
-    const unfinished = disk.order
-      ? "recovery"
-      : (disk.record.succession ?? disk.succession)
-        ? "succession"
+    const unfinished = disk.restoreOrder
+      ? "recovery-by-restore"
+      : (storedOrderOf(disk.record) ?? disk.inPlaceOrder)
+        ? "recovery-in-place"
         : disk === this.#disk
           ? undefined
           : "settling";
-    const { record, fence, hasSetAside, data } = disk;
+    const { record, corruption, hasQuarantined, data } = disk;
     const etcd = disk.etcd?.member;
     return {
       path,
       unfinished,
       record,
-      fence,
-      hasSetAside,
+      corruption,
+      hasQuarantined,
       etcd,
       anchor: data && { memberId: data.memberId, clusterId: data.clusterId },
       contents: data ? "member" : "empty",
@@ -116,8 +125,8 @@ export class StartHost implements LifecycleHost {
 
   finish(work: UnfinishedWork): Promise<void> {
     if (work === "initial-backup") return this.#restoreInitialBackup();
-    if (work === "succession") return this.#finishSuccession();
-    if (work === "recovery") this.machine.disk = this.machine.disk.order!;
+    if (work === "recovery-in-place") return this.#finishInPlaceRecovery();
+    if (work === "recovery-by-restore") this.machine.disk = this.machine.disk.restoreOrder!;
     this.#disconnect();
     return this.#changed(`finishes ${work}`);
   }
@@ -129,38 +138,46 @@ export class StartHost implements LifecycleHost {
     return this.#changed(`connects to ${network.brokerCluster}`);
   }
 
-  async write(record: MemberRecord): Promise<void> {
+  /** @param formerId See `storeRecord`. */
+  async write(record: MemberRecord, formerId?: bigint): Promise<void> {
     const { disk, world } = this.machine;
-    await checkRecordFiles(record, world.isApart);
-    const isRetiring = record.retirement?.cause === "replaced" && disk.record.retirement === undefined;
-    const isFollowing = record.succession?.isSource === false && disk.record.succession === undefined;
+    await checkRecordFiles(record, world.isSeparateNode);
+    const isRetiring = record.retirement.state === "replaced" && disk.record.retirement.state === "none";
+    const isFollowing =
+      storedOrderOf(record)?.isSource === false && disk.record.recovery.state !== "applying";
     if (isRetiring || isFollowing) checkGivingWay(this.machine, record);
     if (record.agreement !== disk.record.agreement)
       checkFounding(this.machine, record, [...this.met], this.connectedAt);
-    disk.record = record;
+    storeRecord(disk, record, formerId);
     await this.#changed("writes", record);
   }
 
-  async setAside(part: "state" | "data" | "member"): Promise<undefined> {
+  async quarantine(part: QuarantinedPart): Promise<undefined> {
     const { machine } = this;
-    const { identity, rejoin, rivalId, cancelled } = machine.disk.record;
-    if (part === "state") machine.disk.fence = undefined;
+    const { identity, rejoin, rivalId, cancelled } = encodeRecord(machine.disk.record);
+    if (part === "state") machine.disk.corruption = undefined;
     else {
-      checkSetAside(machine, this.#asked!, part === "member");
+      checkQuarantine(machine, this.#asked!, part === "member");
       // `member.json` and `recovered.json` lie beside the data. A raft-node has neither.
-      const { isApart } = machine.world;
-      const record = isApart
+      const { isSeparateNode } = machine.world;
+      const record = isSeparateNode
         ? NO_RECORD
-        : { ...NO_RECORD, rejoin, rivalId, cancelled, identity: part === "data" ? identity : undefined };
-      const setAside = settingAside(machine.disk);
+        : decodeRecord({
+            hasBegun: false,
+            rejoin,
+            rivalId,
+            cancelled,
+            identity: part === "data" ? identity : undefined,
+          });
+      const quarantined = quarantining(machine.disk);
       Object.assign(machine.disk, {
         record,
-        setAside,
+        quarantined,
         data: undefined,
-        fence: undefined,
-        succession: undefined,
+        corruption: undefined,
+        inPlaceOrder: undefined,
       });
-      machine.disk.hasSetAside = isApart || part === "data";
+      machine.disk.hasQuarantined = isSeparateNode || part === "data";
     }
     if (part === "member") this.#disconnect();
     await this.#changed(`sets its ${part} aside`);
@@ -175,22 +192,22 @@ export class StartHost implements LifecycleHost {
       (other.disk.etcd?.data ?? other.disk.data)?.origin === data.origin;
     const others = (): number => world.network.linked(machine).filter(isOfRestore).length;
     while (identity.forced === undefined && (1 + others()) * 2 <= appliedOf(data).membership.members.length)
-      await this.pause({
-        kind: "wait",
-        text: "waiting for a takeover",
-        remedy: { kind: "restore-majority" },
-      });
+      await this.waitFor({ text: "waiting for a takeover", remedy: { kind: "restore-majority" } });
     const lineage = { clusterId: data.clusterId, mark, ancestors: [] };
     Object.assign(disk, {
       etcd: undefined,
       data: { ...data },
-      record: { hasBegun: true, identity, lineage },
+      record: { ...ACTIVE_RECORD, identity, lineage },
     });
     await this.#changed("takes over");
     return { kind: "done" };
   }
 
-  pause(wait: Wait): Promise<void> {
+  pause({ reason }: Wait): Promise<void> {
+    return this.waitFor(reason && describeWait(reason));
+  }
+
+  waitFor(wait: WaitDescription | undefined): Promise<void> {
     this.machine.wait = wait;
     this.#steps = 0;
     return new Promise((resolve) => {
@@ -199,21 +216,24 @@ export class StartHost implements LifecycleHost {
     });
   }
 
-  /** Takes the steps of `carryOutSuccession`, and may be killed after each. */
-  async #finishSuccession(): Promise<void> {
+  /** Takes the steps of `recoverInPlace`, and may be killed after each. */
+  async #finishInPlaceRecovery(): Promise<void> {
     const { disk } = this.machine;
-    const isOrder = disk.record.succession === undefined;
-    const succession = disk.record.succession ?? disk.succession!;
+    const stored = storedOrderOf(disk.record);
+    const order = stored ?? disk.inPlaceOrder!;
     this.#disconnect();
-    const obstacle = obstacleTo(succession, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
+    const obstacle = findObstacle(order, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
     if (obstacle === undefined) {
-      continueData(this.machine, succession);
+      const formerId = disk.data!.clusterId;
+      continueData(this.machine, order);
       await this.#changed("continues its log");
-      await this.write(afterSuccession(disk.record, succession));
+      await this.write(afterRecovery(disk.record, order), formerId);
     }
-    if (isOrder) disk.succession = undefined;
-    else disk.record = { ...disk.record, succession: undefined };
-    await this.#changed(obstacle === undefined ? "ends its succession" : `drops its order: ${obstacle}`);
+    if (stored === undefined) disk.inPlaceOrder = undefined;
+    else storeRecord(disk, withoutOrder(disk.record));
+    await this.#changed(
+      obstacle === undefined ? "ends its recovery" : `drops its order: ${OBSTACLE_TEXTS[obstacle]}`,
+    );
   }
 
   #logEnd(): Answers["log"] {
@@ -239,7 +259,7 @@ export class StartHost implements LifecycleHost {
     disk.record = NO_RECORD;
     await this.#changed("makes room for the backup");
     const identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true } as const;
-    disk.record = { ...record, identity, lineage, hasBegun: true };
+    disk.record = markActive({ ...record, identity, lineage });
     disk.data = { memberId, clusterId, ...world.foundingOf(lineage, flags), commit: 1, term: 1, starts: 0 };
     await this.#changed("restores the initial backup");
   }
@@ -247,7 +267,7 @@ export class StartHost implements LifecycleHost {
   #answer(question: Question): Partial<Answers> {
     const { machine } = this;
     check(
-      !machine.world.isApart || !ONLY_FOR_MEMBERS.includes(question.about),
+      !machine.world.isSeparateNode || !ONLY_FOR_MEMBERS.includes(question.about),
       () => `the raft-node ${machine.name} asks for ${question.about}`,
     );
     switch (question.about) {
@@ -255,7 +275,7 @@ export class StartHost implements LifecycleHost {
         this.isListening ||= question.purpose === "join";
         return { greetings: machine.greetings(question.urls) };
       case "callers":
-        return { callers: machine.callers(), claims: machine.claims() };
+        return { callers: machine.callers(), sideReports: machine.sideReports() };
       case "founders":
         this.founderId = question.self;
         return {
@@ -288,15 +308,15 @@ export class StartHost implements LifecycleHost {
           ),
         };
       }
-      case "trial":
-      case "verdict": {
-        const { about, leader, application } = question;
+      case "dryRun":
+      case "admission": {
+        const { about, leader, request } = question;
         this.#asked = machine.linkedNodes().find(({ id, leads }) => id === leader.sender && leads);
-        const verdict = this.#asked?.judge(machine, application, about === "trial") ?? NO_ANSWER;
-        return about === "trial" ? { trial: verdict } : { verdict: { ...verdict, askedId: application.id } };
+        const verdict = this.#asked?.judge(machine, request, about === "dryRun") ?? NO_ANSWER;
+        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, askedId: request.id } };
       }
-      case "copy":
-        return { copy: this.#measure(question) };
+      case "ownData":
+        return { ownData: this.#measure(question) };
       case "log":
         return { log: this.#logEnd() };
       case "voters": {
@@ -309,9 +329,9 @@ export class StartHost implements LifecycleHost {
     }
   }
 
-  #measure({ fromIndex, fork }: Extract<Question, { about: "copy" }>): Answers["copy"] {
-    const { data, fence } = this.machine.disk;
-    if (data === undefined || fence !== undefined) return "unreadable";
+  #measure({ fromIndex, fork }: Extract<Question, { about: "ownData" }>): Answers["ownData"] {
+    const { data, corruption } = this.machine.disk;
+    if (data === undefined || corruption !== undefined) return "unreadable";
     const isInLog = fromIndex !== undefined && fromIndex > (data.compacted ?? 0);
     const { membership, wroteAt } = lastOf(data);
     const hasWritten = data.log.some(

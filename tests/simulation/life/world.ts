@@ -56,10 +56,10 @@ export class World extends Chronicle {
       ...{ hasInitialBackup, hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
       clusterIdOf: (directories) => 2n * BigInt(lineageMarkOf(directories)),
       brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${hexId(clusterId)}` : cluster),
-      isApart: this.isApart,
-      ...(this.isApart && onSharedBrokers(CLUSTER)),
+      isSeparateNode: this.isSeparateNode,
+      ...(this.isSeparateNode && onSharedBrokers(CLUSTER)),
       ...flags,
-      peerUrls: this.isApart ? [] : [url],
+      peerUrls: this.isSeparateNode ? [] : [url],
       givenPeers: (flags.givenPeers ?? []).filter((peer) => peer !== url),
     });
     this.machines.push(machine);

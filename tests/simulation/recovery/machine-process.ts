@@ -1,8 +1,11 @@
 import { pause } from "@quorate/base";
 import {
   awaitedRecovery,
+  markActive,
+  markOrdered,
   orderedAt,
   precedesRecovery,
+  storedOrderOf,
   type Answers,
   type Drawn,
   type Folder,
@@ -16,7 +19,7 @@ import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-lin
 import { listMembers } from "../../../services/raft-node/src/answers/results";
 import type { PeerAccess } from "../../../services/raft-node/src/healing/ask-leader";
 import { withLogTime } from "../../../services/raft-node/src/lifecycle/log-times";
-import { LOG_START, measuredOf } from "../../../services/raft-node/src/lifecycle/measure-copy";
+import { LOG_START, measuredOf } from "../../../services/raft-node/src/lifecycle/measure-data";
 import { decidedOptions } from "../../../services/raft-node/src/lifecycle/node-flags";
 import { NodeHost } from "../../../services/raft-node/src/lifecycle/node-host";
 import { RivalClusterMonitor } from "../../../services/raft-node/src/lifecycle/rival-cluster-monitor";
@@ -72,7 +75,7 @@ export class MachineProcess extends NodeHost {
     const isNew = run.data === "create";
     if (isNew) {
       volume.member = machine.createMember(options);
-      volume.record = { ...volume.record, hasBegun: true };
+      volume.record = markActive(volume.record);
     }
     const anchoredAt = world.wallClockAt(volume.member!.anchoredAt);
     if (!isNew) volume.logTimes = withLogTime(volume.logTimes, volume.copy().last, anchoredAt);
@@ -100,14 +103,14 @@ export class MachineProcess extends NodeHost {
         mayBeReplaced: () =>
           machine.node!.hasSites && machine.node!.raftStatus.peers.some(({ active }) => !active),
         restart: () => machine.restart(),
-        refused: ({ text }) => world.fail(new HistoryViolation(`${name} ends: ${text}`)),
+        refused: (text) => world.fail(new HistoryViolation(`${name} ends: ${text}`)),
       },
     ));
     const isFirstStart = precedesRecovery(lineage, membership);
     if (!isNew && !isFirstStart) await monitor.checkVoters();
     const isFresh = isFirstStart && world.now - orderedAt(lineage) < 60_000;
     const awaits = awaitedRecovery(lineage, volume.member!.disks.log.end) !== undefined;
-    if (!isNew && !isFresh && !awaits) await monitor.awaitClaim();
+    if (!isNew && !isFresh && !awaits) await monitor.awaitPredecessor();
     if (machine.process !== this) return;
     world.note(`${name} runs`, lineage);
     volume.member!.start();
@@ -141,15 +144,15 @@ export class MachineProcess extends NodeHost {
     return {
       options: { lineage },
       dependencies: {
-        ...{ timeline, wallClock, isHeld: monitor!.isHeld, surroundings: () => monitor!.surroundings },
+        ...{ timeline, wallClock, isFenced: monitor!.isFenced, surroundings: () => monitor!.surroundings },
         repairUntil:
           (awaitedRecovery(lineage, endOf(log.start).at) as EntryId | undefined) ?? decision.promised?.at,
         failover: {
           drawId: () => world.drawId(),
           record: () => this.record(),
-          note: (proposals) => this.write({ ...this.record(), proposals }),
-          begin: async (succession) => {
-            await this.write({ ...this.record(), succession });
+          note: (proposedFailovers) => this.write({ ...this.record(), proposedFailovers }),
+          begin: async (order) => {
+            await this.write(markOrdered(this.record(), order));
             clock.setTimer(300, () => machine.restart());
           },
         },
@@ -166,10 +169,16 @@ export class MachineProcess extends NodeHost {
   }
 
   override folder(): Folder {
-    const { record, order, anchor, hasSetAside } = this.machine.volume;
+    const { record, order, anchor, hasQuarantined } = this.machine.volume;
     return {
-      ...{ path: this.givenDir, record, anchor, hasSetAside, contents: record.hasBegun ? "member" : "empty" },
-      unfinished: (record.succession ?? order) && "succession",
+      ...{
+        path: this.givenDir,
+        record,
+        anchor,
+        hasQuarantined,
+        contents: record.membership.state === "active" ? "member" : "empty",
+      },
+      unfinished: (storedOrderOf(record) ?? order) && "recovery-in-place",
     };
   }
 
@@ -184,15 +193,15 @@ export class MachineProcess extends NodeHost {
       const { identity, last } = volume.copy();
       return Promise.resolve({ log: { ...identity, cluster: "sim", last, readAt: world.now } });
     }
-    if (question.about !== "copy") return super.ask(question);
+    if (question.about !== "ownData") return super.ask(question);
     const copy = volume.copy(question.fork ?? LOG_START);
     const timeline = volume.timelineFor(copy.identity.clusterId, copy.position.revision);
     const anchoredAt = world.wallClockAt(volume.member!.anchoredAt);
     const times = { anchoredAt, logTimes: volume.logTimes };
-    return Promise.resolve({ copy: measuredOf(copy, question.fork, timeline, times, world.now) });
+    return Promise.resolve({ ownData: measuredOf(copy, question.fork, timeline, times, world.now) });
   }
 
-  override setAside(): Promise<undefined> {
+  override quarantine(): Promise<undefined> {
     this.machine.volume = new Volume(true);
     this.machine.stepped("sets its data aside");
     return Promise.resolve(undefined);
@@ -206,7 +215,7 @@ export class MachineProcess extends NodeHost {
     return Promise.resolve(this.#connect(undefined));
   }
 
-  protected override finishSuccession(): Promise<void> {
+  protected override finishInPlaceRecovery(): Promise<void> {
     return this.machine.continueLog((what) => this.machine.stepped(what));
   }
 

@@ -1,7 +1,7 @@
 import { randomInteger } from "@quorate/base";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
-import { continueLog } from "../../../services/raft-node/src/lifecycle/carry-out-succession";
+import { continueLog } from "../../../services/raft-node/src/lifecycle/recover-in-place";
 import { endOf } from "../../../services/raft-node/src/log/log-end";
 import {
   parseNodeOptions,
@@ -96,7 +96,7 @@ export class Machine {
           read: () => volume.record,
           write: (record) => {
             volume.record = record;
-            return Promise.resolve(stepped("writes the record of its succession"));
+            return Promise.resolve(stepped("writes the record of its recovery"));
           },
         },
         {
@@ -105,7 +105,7 @@ export class Machine {
             volume.order = undefined;
             stepped("removes the order");
           },
-          fence: () => undefined,
+          corruption: () => undefined,
           logEnd: (start) =>
             Promise.resolve({ ...start.identity, cluster: "sim", last: endOf(start).at, readAt: world.now }),
           reanchor: (_, identity, hardState) => {

@@ -6,7 +6,7 @@ import {
   withLossConfirmed,
   type Ancestor,
   type Lineage,
-  type Succession,
+  type InPlaceOrder,
 } from "@quorate/lifecycle";
 import type { DataPlace } from "@quorate/member-folder";
 import { quorate } from "@quorate/protocol";
@@ -16,12 +16,13 @@ import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-lin
 import {
   isInPlace,
   revisionOf,
-  successionFor,
+  inPlaceOrderFor,
 } from "../../../services/quorate/src/admin/recover/plan-recovery";
 import {
   choose,
+  CopyElsewhereError,
+  otherSideAmong,
   planLines,
-  rivalAmong,
   sideIn,
 } from "../../../services/quorate/src/admin/recover/recover-command";
 import { answerOfCopy } from "../../../services/quorate/src/admin/recover/stopped-copies";
@@ -112,9 +113,9 @@ export class Operator {
     world.note(`operator at ${at.name}: recover${keep ? " --keep" : ""}`);
     try {
       if (at.volume.order === undefined) {
-        const succession = await this.#plan(at, keep);
+        const order = await this.#plan(at, keep);
         asked?.();
-        at.volume.order = succession;
+        at.volume.order = order;
         this.#stepped("stores the order");
       }
       // A running member stops for the order, and carries it out itself.
@@ -124,24 +125,24 @@ export class Operator {
       if (error instanceof Crashed) return;
       if (!(error instanceof CommandError)) throw error;
       world.note(`operator: ${error.message}`);
-      const named = world.live.find(({ name }) =>
-        error.message.startsWith(`The copy of ${name} is not here`),
+      const named = world.live.find(
+        ({ name }) => error instanceof CopyElsewhereError && error.member === name,
       );
       if (named !== undefined) await this.recover(named, keep, asked);
     }
   }
 
   /** Goes the way of `recover` in `recover-command.ts`, without its files and its terminal. */
-  async #plan(at: Machine, keep: boolean): Promise<Succession> {
+  async #plan(at: Machine, keep: boolean): Promise<InPlaceOrder> {
     const { world } = this;
     const { folder, volume } = at;
     const read = (): ReturnType<DataPlace["read"]> => volume.record;
-    const place = { folder, nodeDir: folder, isApart: true, read, write: () => Promise.resolve() };
+    const place = { folder, nodeDir: folder, isSeparateNode: true, read, write: () => Promise.resolve() };
     const side = sideIn(place, volume.anchor?.clusterId);
     if (side !== undefined && !keep) throw new CommandError("This cluster is one side of a split brain.");
-    if (side?.isHeld === false) {
-      this.#confirm([], [], this.#sideOf(side.rival, side.lineage));
-      return { lineage: withLossConfirmed(side.lineage, side.rival, world.now), isSource: false };
+    if (side?.isFenced === false) {
+      this.#confirm([], [], this.#sideOf(side.otherSide, side.lineage));
+      return { lineage: withLossConfirmed(side.lineage, side.otherSide, world.now), isSource: false };
     }
     const reader = {
       askFolder: () => Promise.resolve(this.#ask(at)),
@@ -151,22 +152,26 @@ export class Operator {
     const reason = side !== undefined && found.led === undefined ? undefined : findSignOfLife(found);
     if (reason !== undefined) throw new CommandError(`The cluster lives (${signOfLifeText(reason)}).`);
     const chosen = choose(found, { keep }, side !== undefined);
-    const rival = keep ? (side?.rival ?? rivalAmong(found, chosen)) : undefined;
+    const otherSide = keep ? (side?.otherSide ?? otherSideAmong(found, chosen)) : undefined;
     const bump = Math.floor(world.now) % 2 === 0 ? 1e9 : undefined;
-    const choice = { place, chosen, found, rival, name: undefined, bump, cluster: undefined };
+    const choice = { place, chosen, found, otherSide, name: undefined, bump, cluster: undefined };
     if (!isInPlace(choice)) throw new HistoryViolation(`the whole data of ${at.name} can't go on in place`);
     const revision = revisionOf(choice, world.now);
     const reached = this.#copiesNear(at).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
-    this.#confirm(planLines(choice, revision, false), reached, rival && this.#sideOf(rival, chosen.lineage));
+    this.#confirm(
+      planLines(choice, revision, false),
+      reached,
+      otherSide && this.#sideOf(otherSide, chosen.lineage),
+    );
     this.source = at;
-    return successionFor(choice, revision, world.now, world.drawId());
+    return inPlaceOrderFor(choice, revision, world.now, world.drawId());
   }
 
   /** A running raft-node tells only of its own cluster. For a stopped one the command asks the brokers about each listed member. */
   #ask(at: Machine): SurveyAnswer[] {
     const { node, folder, volume } = at;
     const { record } = volume;
-    if (!record.hasBegun) return [];
+    if (record.membership.state !== "active") return [];
     const own = node
       ? {
           ...answerOfStatus(node.status(), record, folder),

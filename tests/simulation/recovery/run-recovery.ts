@@ -91,7 +91,8 @@ class Story {
       const others = this.#survivors.filter((machine) => machine !== source && machine.process !== undefined);
       const met = new Set<Machine>();
       await world.until(() => {
-        for (const machine of others) if (machine.volume.record.successor !== undefined) met.add(machine);
+        for (const machine of others)
+          if (machine.volume.record.notedSuccessor !== undefined) met.add(machine);
         return met.size === others.length;
       }, 4000);
       source?.crash();
@@ -163,7 +164,7 @@ class Story {
       if (await this.#becomesWhole()) return;
       if (tries === TRIES)
         throw new HistoryViolation(`no single cluster with all members: ${this.#describe()}`);
-      const sides = live.filter(({ volume }) => volume.record.split !== undefined);
+      const sides = live.filter(({ volume }) => volume.record.splitBrain.state !== "none");
       if (sides.length > 0) {
         this.#operator.stepsLeft = tries === 0 ? randomInteger(prng, 1, 3) : Infinity;
         await this.#operator.recover(randomPick(prng, sides), true);
@@ -209,7 +210,9 @@ class Story {
     const leader = machines.find(({ node }) => node?.raftStatus.role === "leader")?.node;
     const follows = ({ node, volume: { record, order } }: Machine): boolean =>
       node?.isServing === true &&
-      (record.split ?? record.succession ?? order) === undefined &&
+      record.splitBrain.state === "none" &&
+      record.recovery.state !== "applying" &&
+      order === undefined &&
       node.membership.clusterId === leader?.membership.clusterId &&
       node.raftStatus.leader === leader.raftStatus.memberId &&
       leader.membership.members.some(({ id }) => id === node.raftStatus.memberId);

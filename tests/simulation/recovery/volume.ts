@@ -1,4 +1,4 @@
-import { NO_RECORD, type LogEnd, type MemberRecord, type Succession } from "@quorate/lifecycle";
+import { NO_RECORD, type LogEnd, type MemberRecord, type InPlaceOrder } from "@quorate/lifecycle";
 import { AppliedState } from "../../../services/raft-node/src/disk/applied-state";
 import type { LogTime } from "../../../services/raft-node/src/lifecycle/log-times";
 import { contentsOf, type CopyContents } from "../../../services/raft-node/src/startup/restore/member-copy";
@@ -10,13 +10,13 @@ import type { SimulatedMember } from "../simulated-member";
 export class Volume {
   record: MemberRecord = NO_RECORD;
   /** The order of `quorate recover`. */
-  order: Succession | undefined;
+  order: InPlaceOrder | undefined;
   /** It has the log, the state and the anchor. */
   member: SimulatedMember | undefined;
   timeline: TimelineContents & { readonly clusterId?: bigint } = {};
   logTimes: readonly LogTime[] = [];
 
-  constructor(readonly hasSetAside = false) {}
+  constructor(readonly hasQuarantined = false) {}
 
   get anchor(): { readonly clusterId: bigint; readonly memberId: bigint } | undefined {
     return this.member?.disks.openAnchor().found;

@@ -1,6 +1,13 @@
 // What `quorate recover` and `quorate site failover` say.
 import { hexId } from "@quorate/base";
-import type { Alternative, LossReport, LostWrites, SignOfLife } from "../recovery";
+import {
+  FAILOVER_ORDER_MS,
+  type Alternative,
+  type LossReport,
+  type LostWrites,
+  type Obstacle,
+  type SignOfLife,
+} from "../recovery";
 import { keptRevisionsText } from "./remedy";
 
 /** Says how old a copy's data are. The last heartbeat doesn't tell that, because a member that lags still hears its leader. */
@@ -19,6 +26,17 @@ export function ageText(writtenAt: number | undefined, now: number): string {
 /** What every recovery means for applications. */
 export const AFTERMATH =
   "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
+
+/** Why an order is dropped. */
+export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
+  unreadable: "its data can't be used",
+  "other-cluster": "its data belong to another cluster now",
+  corrupt: "its data are damaged",
+  "log-changed": "its log has changed since the order, so it may have a leader",
+  retired: "its data are retired",
+  removed: "its log removes it from the cluster. Stop it and fail over again, or use quorate recover",
+  late: `it was ordered more than ${FAILOVER_ORDER_MS / 1000} s ago`,
+};
 
 export function signOfLifeText(sign: SignOfLife): string {
   return sign.kind === "leader"

@@ -1,11 +1,5 @@
-import {
-  keptRevisionsText,
-  otherClusterText,
-  remedyFor,
-  remedyText,
-  type OtherCluster,
-  type Remedy,
-} from "./remedy";
+import type { OtherCluster } from "../facts";
+import { keptRevisionsText, otherClusterText, remedyFor, remedyText, type Remedy } from "./remedy";
 
 it.each<[Partial<OtherCluster>, RegExp, Remedy["kind"]]>([
   [{ twin: "original" }, /runs on a copy of the data of the one at m2/, "separate-copy"],

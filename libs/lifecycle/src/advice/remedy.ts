@@ -1,23 +1,5 @@
-// The texts for operators. The page shows them too, so this file imports nothing.
-
-/** Another cluster of the same name that a member has met. */
-export interface OtherCluster {
-  /** The peer URL or the name of one of its members. */
-  readonly url: string;
-  /** `quorate recover` has replaced this member's cluster by the other one. */
-  readonly isSuccessor: boolean;
-  /** Set if neither cluster was made from the other. Missing from earlier builds. */
-  readonly isUnrelated?: boolean | undefined;
-  /** Set if the other cluster may have no leader. Then this one stays healthy. Missing from earlier builds. */
-  readonly mayBeIdle?: boolean | undefined;
-  /** Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two the other cluster is. */
-  readonly twin?: "original" | "copy" | undefined;
-  /**
-   * Set if a recovery has made one cluster from the other, and the older one has taken writes since. In a split brain it says what this side
-   * does. "cancelling": the other cluster is unused, and goes back by itself.
-   */
-  readonly split?: "held" | "serving" | "cancelling" | undefined;
-}
+// The web UI shows these texts too, so this file imports only types.
+import type { OtherCluster } from "../facts";
 
 /** A member, and its `--data-dir` if that is known. */
 export interface MemberPlace {
@@ -92,7 +74,7 @@ export type Remedy =
   | { readonly kind: "add-member"; readonly name: string; readonly peerUrls: readonly string[] }
   /** Two clusters have met. */
   | { readonly kind: "choose-cluster" }
-  /** A copy of a cluster's data runs beside the original, with the same ids. */
+  /** A clone of a cluster runs beside the original, with the same ids. */
   | { readonly kind: "separate-copy" }
   /** The other voters run another cluster, so this member's own cluster can never have a majority again. */
   | { readonly kind: "choose-data" }

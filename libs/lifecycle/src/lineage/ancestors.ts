@@ -1,4 +1,4 @@
-import { ancestorsHeld, compareLogEnds } from "./compare-copies";
+import { ancestorsUpTo, compareLogEnds } from "./compare-copies";
 import {
   ANCESTORS_MAX,
   ANY_MARK,
@@ -25,7 +25,7 @@ export function ancestorsOf(
   others: readonly Lineage[],
   replacedAt: number,
 ): Ancestor[] {
-  const earlier = ancestorsHeld(source, fork);
+  const earlier = ancestorsUpTo(source, fork);
   const named = ({ clusterId, mark }: Lineage): Ancestor =>
     earlier.find((one) => standsFor(one, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
   const all = [

@@ -43,16 +43,21 @@ export function compareCopies(one: Copy, other: Copy): Relation {
   return areSiblings ? "diverged" : "unrelated";
 }
 
+/** Returns how a copy relates to another cluster. The log of that cluster doesn't matter, only where it has branched off. */
+export function compareWithCluster(copy: Copy, lineage: Lineage): Relation {
+  return compareCopies(copy, { lineage, last: { term: Infinity, index: Infinity } });
+}
+
 /** Like `ancestorIn`, with the fork as far as this copy has it. */
 export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineage): Ancestor | undefined {
   return ancestorIn(
-    { ancestors: ancestorsHeld(lineage, { ...last, revision: committed?.revision ?? 0 }) },
+    { ancestors: ancestorsUpTo(lineage, { ...last, revision: committed?.revision ?? 0 }) },
     other,
   );
 }
 
 /** A member follows a recovery before it has the whole log of the source. Until then, its own `end` is where it leaves the former cluster. */
-export function ancestorsHeld({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
+export function ancestorsUpTo({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
   // The terms count on through recoveries in place, but begin anew where a copy is restored.
   const isInLog = (at: number): boolean => ancestors.slice(0, at + 1).every(continuesLog);
   return ancestors.map((one, at) =>
@@ -92,6 +97,9 @@ function lacksCommitted({ last, lacks, changes }: Copy, { committed }: Copy): bo
  * Whether a copy of a replaced cluster goes beyond the fork, the entry from which its successor was recovered. If the fork is unknown, the
  * copy is assumed to go beyond it.
  */
-function passesFork({ last, committed }: Copy, { fork }: Ancestor): boolean {
+export function passesFork(
+  { last, committed }: Pick<Copy, "last" | "committed">,
+  { fork }: Pick<Ancestor, "fork">,
+): boolean {
   return fork === undefined || compareLogEnds(last, fork) > 0 || (committed?.index ?? 0) > fork.index;
 }

@@ -1,6 +1,14 @@
 // Which cluster descends from which, and which of two copies of the data is newer?
 export * from "./ancestors";
-export { ancestorOfCopy, compareCopies, compareLogEnds, type Copy, type Relation } from "./compare-copies";
+export {
+  ancestorOfCopy,
+  compareCopies,
+  compareLogEnds,
+  compareWithCluster,
+  passesFork,
+  type Copy,
+  type Relation,
+} from "./compare-copies";
 export * from "./lineage";
 export * from "./rank-clusters";
 export { FIRST_CHANGE, partingOf, type RecentChanges } from "./recent-changes";

@@ -58,7 +58,7 @@ export interface Origin extends ClusterIdentity {
 
 /** A cluster with those that it replaces. */
 export interface Lineage extends ClusterIdentity {
-  /** The first one is the *source*: the cluster from which its data came. */
+  /** The first one is the cluster of its source, the copy from which it was made. */
   readonly ancestors: readonly Ancestor[];
   /** The recoveries that this cluster has outlived: it took writes after they were ordered, so they don't replace it. */
   readonly outlived?: readonly RecoveryId[] | undefined;

@@ -1,7 +1,6 @@
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import { lossLines, signOfLifeText } from "../advice/recovery-texts";
-import { ancestorsOf, ANY_MARK } from "../lineage";
-import type { Retirement } from "../record";
+import { ACTIVE_RECORD, NONE, type Retired } from "../record";
 import { reportLosses } from "./loss-report";
 import { lossOf, type Loss } from "./losses";
 import { mayPrecedeRestore, mostUpToDateFirst } from "./rank-copies";
@@ -197,46 +196,22 @@ describe("the copies of a cluster", () => {
   });
 });
 
-it("a recovered cluster replaces its source at the fork, and the ancestors of the source", () => {
-  const fork = { term: 2, index: 9, revision: 4 };
-  const source = { clusterId: 2n, mark: 7, ancestors: [{ clusterId: 1n, fork: { ...fork, index: 3 } }] };
-  expect(ancestorsOf(source, fork, [source], 50)).toEqual([
-    { clusterId: 2n, mark: 7, fork, replacedAt: 50 },
-    ...source.ancestors,
-  ]);
-});
-
-it("a recovered cluster names each replaced cluster once, as exactly as it is known, and four at most", () => {
-  const fork = { term: 2, index: 9, revision: 4 };
-  const cluster = (clusterId: bigint, mark?: number, ...ancestors: bigint[]) => ({
-    ...{ clusterId, mark },
-    ancestors: ancestors.map((id) => ({ clusterId: id, fork })),
-  });
-  const others = [cluster(1n, ANY_MARK), cluster(2n, 8), cluster(2n, ANY_MARK), cluster(4n, undefined, 5n)];
-  expect(ancestorsOf(cluster(2n, 7, 1n), fork, others, 50)).toEqual([
-    { clusterId: 2n, mark: 7, fork, replacedAt: 50 },
-    { clusterId: 1n, fork },
-    { clusterId: 2n, mark: 8, replacedAt: 50 },
-    { clusterId: 4n, replacedAt: 50 },
-  ]);
-});
-
-it.each<[Partial<Retirement> | undefined, object]>([
+it.each<[Partial<Retired> | undefined, object]>([
   [undefined, { hasOwnWrites: false }],
-  [{ cause: "diverged" }, { retiredAs: "diverged", hasOwnWrites: true }],
-  [{ cause: "diverged", clusterId: 9n }, { hasOwnWrites: false }],
-  [{ cause: "rolled-back" }, { retiredAs: "rolled-back", hasOwnWrites: false }],
+  [{ state: "diverged" }, { retiredAs: "diverged", hasOwnWrites: true }],
+  [{ state: "diverged", clusterId: 9n }, { hasOwnWrites: false }],
+  [{ state: "rolled-back" }, { retiredAs: "rolled-back", hasOwnWrites: false }],
   [
-    { cause: "rolled-back", kept: {} },
+    { state: "rolled-back", extraWrites: {} },
     { retiredAs: "rolled-back", hasOwnWrites: true },
   ],
   [
-    { cause: "replaced", kept: {} },
+    { state: "replaced", extraWrites: {} },
     { retiredAs: "replaced", hasOwnWrites: false },
   ],
 ])("a retirement tells whether the data's own cluster lacks their writes: %#", (noted, facts) => {
-  const retirement = noted && ({ clusterId: 1n, ...noted } as Retirement);
-  expect(recordedFacts({ hasBegun: true, retirement }, 1n)).toEqual({
+  const retirement = noted ? ({ clusterId: 1n, ...noted } as Retired) : NONE;
+  expect(recordedFacts({ ...ACTIVE_RECORD, retirement }, 1n)).toEqual({
     lineage: { clusterId: 1n, ancestors: [] },
     ...facts,
   });

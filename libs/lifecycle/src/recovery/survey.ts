@@ -6,7 +6,7 @@ import {
   type VoterSets,
 } from "@quorate/quorum";
 import { awaitedRecovery, type Copy } from "../lineage";
-import { lineageOf, type MemberRecord, type Retirement } from "../record";
+import { lineageOf, retirementIn, type MemberRecord, type Retired } from "../record";
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */
 export interface FoundData extends Copy {
@@ -19,7 +19,7 @@ export interface FoundData extends Copy {
   /** A running member can't tell the revisions of the entries that it has not applied yet. */
   readonly unappliedEntries?: number;
   /** Set if its member must not vote with these data again. */
-  readonly retiredAs?: Retirement["cause"] | undefined;
+  readonly retiredAs?: Retired["state"] | undefined;
   /** Set for quarantined data, with the names that their member and its cluster had. */
   readonly quarantined?: {
     readonly directory: string;
@@ -44,10 +44,10 @@ export function recordedFacts(
   record: MemberRecord,
   clusterId: bigint,
 ): Pick<FoundData, "lineage" | "retiredAs" | "hasOwnWrites"> {
-  const { cause, kept } = record.retirement?.clusterId === clusterId ? record.retirement : {};
-  // The kept writes of a replaced member are those that its successor lacks, not those that its own cluster lacks.
-  const hasOwnWrites = cause === "diverged" || (cause !== "replaced" && kept !== undefined);
-  return { lineage: lineageOf(record, clusterId), retiredAs: cause, hasOwnWrites };
+  const { state, extraWrites } = retirementIn(record, clusterId) ?? {};
+  // The extra writes of a replaced member are those that its successor lacks, not those that its own cluster lacks.
+  const hasOwnWrites = state === "diverged" || (state !== "replaced" && extraWrites !== undefined);
+  return { lineage: lineageOf(record, clusterId), retiredAs: state, hasOwnWrites };
 }
 
 /** A member or a store of backups whose data could not be seen. */

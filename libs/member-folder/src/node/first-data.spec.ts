@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ACTIVE_RECORD, NO_RECORD } from "@quorate/lifecycle";
 import { readNodeFolder } from "../node-folder";
 import { writeRecord } from "../record/record-file";
 import { placeStagedData } from "./first-data";
@@ -15,8 +16,8 @@ it.each([0, 1, 2, 3, 4])(
       rmSync(path, { recursive: true }),
     );
     const whole = join(dir, "initial-backup.done");
-    writeRecord(dir, { hasBegun: false, directoryId: "d" });
-    writeRecord(whole, { hasBegun: true, directoryId: "d" });
+    writeRecord(dir, { ...NO_RECORD, directoryId: "d" });
+    writeRecord(whole, { ...ACTIVE_RECORD, directoryId: "d" });
     for (const name of ["raft", "state"]) mkdirSync(join(whole, name));
     for (const name of NAMES.slice(0, moved)) renameSync(join(whole, name), join(dir, name));
 

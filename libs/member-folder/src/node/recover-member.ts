@@ -48,8 +48,8 @@ export function recoverMember(dataDir: string): string | undefined {
   return hasState ? aside : undefined;
 }
 
-/** Returns when a damaged state was set aside, in milliseconds since 1970. Earlier releases have left only the time of the directory. */
-export function setAsideAt(path: string): number {
+/** Returns when a corrupt state was quarantined, in milliseconds since 1970. Earlier releases have left only the time of the directory. */
+export function quarantinedAt(path: string): number {
   const found = lstatSync(path);
   const note = found.isDirectory()
     ? readdirSync(path).find((name) => name.startsWith(SET_ASIDE_AT))

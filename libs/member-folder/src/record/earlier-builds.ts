@@ -12,12 +12,13 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { hexId, parseHexId } from "@quorate/base";
-import type { Identity, Lineage, MemberRecord } from "@quorate/lifecycle";
+import type { Identity, Lineage } from "@quorate/lifecycle";
 import { DamagedJsonError, HEX_ID, readJsonFile, writeJsonFile, type JsonFormat } from "@quorate/storage";
 import * as z from "zod";
 import { isSeparated } from "../ids/cluster-id";
 import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
 import { readMember } from "./member-file";
+import type { StoredRecord } from "./record-codec";
 import { ADMISSION, AGREEMENT, SUCCESSOR } from "./record-schema";
 import { readRecoveryFile, RECOVERY_FORMAT } from "./recovery-file";
 
@@ -39,13 +40,13 @@ const RECOVERED_JSON = {
     formerIds: z.array(HEX_ID),
     rejoin: z.array(z.string()).optional(),
     rival: HEX_ID.optional(),
-    /** Earlier builds ignore it. Like `rejoin`, it must stay when the data are set aside. */
+    /** Earlier builds ignore it. Like `rejoin`, it must outlast a quarantine. */
     cancelled: SUCCESSOR.optional(),
   }),
 };
 
 /** Writes the files in a raft-node's directory. */
-export function exportToNodeFiles(dataDir: string, record: MemberRecord): void {
+export function exportToNodeFiles(dataDir: string, record: StoredRecord): void {
   const { directoryId, hasBegun, agreement, admission } = record;
   if (directoryId !== undefined)
     writeJsonFile(join(dataDir, FOUNDING_FILE), FOUNDING_JSON, { directoryId, hasBegun, ...agreement });
@@ -54,7 +55,7 @@ export function exportToNodeFiles(dataDir: string, record: MemberRecord): void {
 }
 
 /** @param found What `lifecycle.json` in the raft-node's directory says, if it is whole. */
-export function withNodeFiles(dataDir: string, found: MemberRecord | undefined): MemberRecord {
+export function withNodeFiles(dataDir: string, found: StoredRecord | undefined): StoredRecord {
   const founding = readUnlessDamaged(join(dataDir, FOUNDING_FILE), FOUNDING_JSON);
   const stored = founding === undefined || founding.directoryId === found?.directoryId ? found : undefined;
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));
@@ -78,9 +79,9 @@ export function withNodeFiles(dataDir: string, found: MemberRecord | undefined):
 }
 
 /** Writes `recovered.json`, or removes it if the record has nothing for it. @param folder `--data-dir`. */
-export function exportSuccession(
+export function exportRecoveredFile(
   folder: string,
-  { lineage, rejoin, rivalId, cancelled }: MemberRecord,
+  { lineage, rejoin, rivalId, cancelled }: StoredRecord,
 ): void {
   const formerIds = (lineage?.ancestors ?? []).map(({ clusterId }) => hexId(clusterId));
   const path = join(folder, RECOVERED_FILE);
@@ -89,11 +90,11 @@ export function exportSuccession(
 }
 
 /**
- * Adds what `member.json` and `recovered.json` say. These two files also stay when a member's data are set aside.
+ * Adds what `member.json` and `recovered.json` say. These two files also outlast a quarantine.
  *
  * @param folder `--data-dir`. After a takeover, the member's own `dataDir` is inside it.
  */
-export function withMemberFiles(folder: string, dataDir: string, record: MemberRecord): MemberRecord {
+export function withMemberFiles(folder: string, dataDir: string, record: StoredRecord): StoredRecord {
   const identity = readMember(dataDir) ?? (record.hasBegun ? record.identity : undefined);
   const {
     formerIds = [],
@@ -122,7 +123,7 @@ function earlierLineage({ clusterId }: Identity, formerIds: readonly string[]): 
   return isOwn && ancestors.length > 0 ? { clusterId, ancestors } : undefined;
 }
 
-function admissionInAnchor(dataDir: string): MemberRecord["admission"] {
+function admissionInAnchor(dataDir: string): StoredRecord["admission"] {
   const anchor = anchorOf(dataDir);
   return anchor && { memberId: anchor.memberId, isGranted: true };
 }

@@ -2,7 +2,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import type { Succession } from "@quorate/lifecycle";
+import type { InPlaceOrder } from "@quorate/lifecycle";
 import { writeJsonFile } from "@quorate/storage";
 import { SUCCESSION } from "./record-schema";
 import { readRecoveryFile } from "./recovery-file";
@@ -16,19 +16,19 @@ export const SUCCESSION_FORMAT = 1;
 
 const ORDER_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
 
-export function hasSuccessionOrder(nodeDir: string): boolean {
+export function hasInPlaceOrder(nodeDir: string): boolean {
   return existsSync(join(nodeDir, SUCCESSION_FILE));
 }
 
-export function readSuccessionOrder(nodeDir: string): Succession | undefined {
+export function readInPlaceOrder(nodeDir: string): InPlaceOrder | undefined {
   return readRecoveryFile(join(nodeDir, SUCCESSION_FILE), ORDER_JSON);
 }
 
-export function writeSuccessionOrder(nodeDir: string, succession: Succession): void {
-  writeJsonFile(join(nodeDir, SUCCESSION_FILE), ORDER_JSON, succession);
+export function writeInPlaceOrder(nodeDir: string, order: InPlaceOrder): void {
+  writeJsonFile(join(nodeDir, SUCCESSION_FILE), ORDER_JSON, order);
 }
 
-export function removeSuccessionOrder(nodeDir: string): void {
+export function removeInPlaceOrder(nodeDir: string): void {
   rmSync(join(nodeDir, SUCCESSION_FILE), { force: true });
   syncDirectory(nodeDir);
 }

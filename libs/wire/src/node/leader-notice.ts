@@ -1,9 +1,10 @@
 import {
-  CLAIM_KINDS,
+  parseSideState,
+  SIDE_STATE_NAMES,
   type Ancestor,
-  type Claim,
   type Lineage,
   type Origin,
+  type SideReport,
   type Surroundings,
 } from "@quorate/lifecycle";
 import { counterOf, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
@@ -30,7 +31,7 @@ export interface LeaderNotice extends Surroundings {
 }
 
 export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member, room, lineage, rival, claim } = notice;
+  const { sender, term, leader, member, room, lineage, rival, sideReport } = notice;
   return wire.LeaderNotice.encode({
     sender: wireId(sender),
     term,
@@ -42,7 +43,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireIdentity),
     vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
     rival: rival === undefined ? null : { ...rival, isUnrelated: rival.isUnrelated === true },
-    claim: claim === undefined ? null : { ...claim, from: wireId(claim.from), about: wireId(claim.about) },
+    claim: sideReport === undefined ? null : wireSideReport(sideReport),
     isUnused: notice.isUnused || null,
     outlived:
       lineage?.outlived?.map(({ clusterId, orderedAt }) =>
@@ -56,7 +57,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
 /** @throws {DecodeError} */
 export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
-  const claim = message.claim && claimOf(message.claim);
+  const sideReport = message.claim && sideReportOf(message.claim);
   return {
     sender: unsignedId(message.sender) as MemberId,
     term: termOf(message.term),
@@ -73,7 +74,7 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
       })),
     }),
     ...(message.rival && { rival: rivalOf(message.rival) }),
-    ...(claim && { claim }),
+    ...(sideReport && { sideReport }),
     ...(message.isUnused && { isUnused: true }),
   };
 }
@@ -117,16 +118,25 @@ function originOf({
   };
 }
 
-/** @returns `undefined` for a kind of a newer build. */
-function claimOf({
-  kind: told,
+function wireSideReport({
+  state,
   from,
   about,
   orderedAt,
-}: quorate.internal.v1.Claim.$Properties): Claim | undefined {
-  const kind = CLAIM_KINDS.find((known) => known === told);
+}: SideReport): quorate.internal.v1.Claim.$Properties {
+  return { kind: SIDE_STATE_NAMES[state], from: wireId(from), about: wireId(about), orderedAt };
+}
+
+/** @returns `undefined` for a state of a newer build. */
+function sideReportOf({
+  kind,
+  from,
+  about,
+  orderedAt,
+}: quorate.internal.v1.Claim.$Properties): SideReport | undefined {
+  const state = parseSideState(kind);
   const ids = { from: unsignedId(from ?? 0), about: unsignedId(about ?? 0) };
-  return kind && { kind, ...ids, orderedAt: counterOf(orderedAt ?? 0, "ordered_at") };
+  return state && { state, ...ids, orderedAt: counterOf(orderedAt ?? 0, "ordered_at") };
 }
 
 function wireIdentity({

@@ -1,5 +1,5 @@
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { brokerNameOf, claimIn, claimNameOf, serverNameOf, titleIn } from "./broker-names";
+import { brokerNameOf, sideReportIn, sideReportNameOf, serverNameOf, titleIn } from "./broker-names";
 
 it("a broker's name tells other clusters how its own began", () => {
   const fork = { term: 2, index: 10, revision: 6 };
@@ -11,9 +11,20 @@ it("a broker's name tells other clusters how its own began", () => {
   expect(titleIn(serverNameOf(title) + PRIVATE_BROKER_SUFFIX)).toEqual(title);
 });
 
-it("a claim survives as a name, which is that of no cluster", () => {
-  const claim = { kind: "outlived", from: 8n, about: 0xffn, orderedAt: 1_800_000_000_000 } as const;
-  expect(claimIn(claimNameOf(claim))).toEqual(claim);
-  expect(brokerNameOf(claimNameOf(claim))).toBeUndefined();
-  expect(claimIn("claim~later~8~9~1")).toBeUndefined();
+it("a side report survives as a name, which is that of no cluster", () => {
+  const report = { state: "outlived", from: 8n, about: 0xffn, orderedAt: 1_800_000_000_000 } as const;
+  expect(sideReportIn(sideReportNameOf(report))).toEqual(report);
+  expect(brokerNameOf(sideReportNameOf(report))).toBeUndefined();
+  expect(sideReportIn("claim~later~8~9~1")).toBeUndefined();
+});
+
+it.each([
+  ["outlived", "claim~outlived~8~ff~5000"],
+  ["leaderless", "claim~leaderless~8~ff~5000"],
+  ["fenced", "claim~held~8~ff~5000"],
+  ["used", "claim~used~8~ff~5000"],
+] as const)("the state %s is sent as %s, which released builds read", (state, name) => {
+  const report = { state, from: 8n, about: 0xffn, orderedAt: 5000 };
+  expect(sideReportNameOf(report)).toBe(name);
+  expect(sideReportIn(name)).toEqual(report);
 });

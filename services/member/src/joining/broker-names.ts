@@ -1,11 +1,17 @@
 import { unescape } from "node:querystring";
 import { hexId, parseHexId } from "@quorate/base";
-import { CLAIM_KINDS, type Ancestor, type BrokerName, type Claim } from "@quorate/lifecycle";
+import {
+  parseSideState,
+  SIDE_STATE_NAMES,
+  type Ancestor,
+  type BrokerName,
+  type SideReport,
+} from "@quorate/lifecycle";
 import { isSeparated } from "@quorate/member-folder";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
 const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
-const CLAIM = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
+const SIDE_REPORT = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
 const LAST_ETCD_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
 /** What follows the member's name in that of its broker. */
@@ -16,21 +22,21 @@ export function brokerClusterOf(cluster: string, clusterId: bigint): string {
   return isSeparated(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
-/** Returns the name under which a copy of a cluster makes itself known to its original. Earlier builds ignore it. */
-export function copyNameOf(brokerCluster: string): string {
+/** Returns the name under which a clone of a cluster makes itself known to its original. Earlier builds ignore it. */
+export function cloneNameOf(brokerCluster: string): string {
   return `${brokerCluster}~copy`;
 }
 
-/** Returns the name under which a member calls another cluster to tell it a claim. Earlier builds ignore it. */
-export function claimNameOf({ kind, from, about, orderedAt }: Claim): string {
-  return ["claim", kind, hexId(from), hexId(about), orderedAt].join("~");
+/** Returns the name under which a member calls another cluster to give it a report. Earlier builds ignore it. */
+export function sideReportNameOf({ state, from, about, orderedAt }: SideReport): string {
+  return ["claim", SIDE_STATE_NAMES[state], hexId(from), hexId(about), orderedAt].join("~");
 }
 
-/** The reverse of {@link claimNameOf}. */
-export function claimIn(name: string): Claim | undefined {
-  const [, told, from, about, at] = CLAIM.exec(name) ?? [];
-  const kind = CLAIM_KINDS.find((known) => known === told);
-  return kind && { kind, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(at) };
+/** The reverse of {@link sideReportNameOf}. */
+export function sideReportIn(name: string): SideReport | undefined {
+  const [, told, from, about, at] = SIDE_REPORT.exec(name) ?? [];
+  const state = parseSideState(told);
+  return state && { state, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(at) };
 }
 
 /** The reverse of `brokerClusterOf`. @returns `undefined` if no member names its broker like this. */

@@ -68,9 +68,9 @@ export class SharedName implements Disposable {
     while (!this.#isDisposed) {
       const greeting = await greetings.of(url, GREETING_MS);
       // Another cluster may have got the address of a lost member.
-      const isFellow =
+      const isPeer =
         "server" in greeting && titleIn(greeting.server).etcdClusterId === this.options.clusterId;
-      const cluster = isFellow ? brokerNameOf(greeting.cluster)?.cluster : undefined;
+      const cluster = isPeer ? brokerNameOf(greeting.cluster)?.cluster : undefined;
       if (cluster === undefined || cluster === this.options.cluster) this.#heard.delete(url);
       else if (this.#heard.get(url)?.cluster !== cluster)
         this.#heard.set(url, { cluster, since: clock.now() });

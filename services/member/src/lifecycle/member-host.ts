@@ -5,14 +5,16 @@ import { Callers, Greetings } from "@quorate/broker";
 import {
   lineageMarkOf,
   NO_RECORD,
+  retirementIn,
   type Answers,
-  type Claim,
   type Drawn,
   type Flags,
   type Folder,
   type MemberRecord,
   type Network,
+  type QuarantinedPart,
   type Question,
+  type SideReport,
   type Step,
   type TakeoverOutcome,
   type UnfinishedWork,
@@ -20,7 +22,7 @@ import {
 import {
   changeRecord,
   hasBegun,
-  hasSuccessionOrder,
+  hasInPlaceOrder,
   readNodeFolder,
   formerNodeDirectories,
   freeFormerName,
@@ -50,7 +52,7 @@ import { isUsableUrl } from "../broker/peer-keeper";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../folder/broker-files";
 import { replaceNodeDirectory } from "../folder/replace-node-directory";
-import { brokerNameOf, claimIn, claimNameOf, copyNameOf } from "../joining/broker-names";
+import { brokerNameOf, sideReportIn, sideReportNameOf, cloneNameOf } from "../joining/broker-names";
 import { ClusterView } from "../joining/cluster-view";
 import { OtherNameError, SharedName } from "../joining/shared-name";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
@@ -91,7 +93,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #client: Transport | undefined;
   /** The last measurement of this member's data, and the connection on which it is told while they are retired. */
-  #copy: Answers["copy"] | undefined;
+  #ownData: Answers["ownData"] | undefined;
   #copyServer: Transport | undefined;
 
   constructor(
@@ -111,8 +113,8 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return nodeOptionsOf(this.given, this.settings);
   }
 
-  /** The directories of raft-nodes that were set aside in the folder. */
-  get setAsideDirectories(): string[] {
+  /** The directories of raft-nodes that were quarantined in the folder. */
+  get quarantinedDirectories(): string[] {
     return formerNodeDirectories(this.#root);
   }
 
@@ -128,7 +130,11 @@ export class MemberHost extends NodeHost implements WatchedHost {
     const { nodeDir, dataDir } = this.settings;
     const isSettled =
       this.#isSettled && (this.broker === undefined || this.#brokerFiles === this.#brokerFilesNow());
-    const unfinished = hasOrder(this.#root) ? "recovery" : isSettled ? undefined : this.#firstWork();
+    const unfinished = hasOrder(this.#root)
+      ? "recovery-by-restore"
+      : isSettled
+        ? undefined
+        : this.#firstWork();
     if (unfinished !== undefined) return { path: nodeDir, unfinished, contents: "empty", record: NO_RECORD };
     const folder = { ...readNodeFolder(nodeDir), record: this.record() };
     if (this.#etcd === undefined || this.#hasOwnData()) return folder;
@@ -145,11 +151,11 @@ export class MemberHost extends NodeHost implements WatchedHost {
   override async ask(question: Question): Promise<Partial<Answers>> {
     if (question.about === "members")
       return { members: (await (await this.#view()).confirmed()) ?? "unconfirmed" };
-    if (question.about === "callers") return { callers: this.callers(), claims: this.#claims() };
+    if (question.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
     if (question.about === "notices") await this.#tellOfRetiredData();
     if (question.about !== "greetings") {
       const answers = await super.ask(question);
-      this.#copy = answers.copy ?? this.#copy;
+      this.#ownData = answers.ownData ?? this.#ownData;
       return answers;
     }
     const { urls, purpose, waitsFor } = question;
@@ -179,12 +185,12 @@ export class MemberHost extends NodeHost implements WatchedHost {
   async hearBrokers(
     peerUrls: readonly string[],
     connected: readonly string[] = [],
-  ): Promise<Pick<Answers, "greetings" | "callers" | "claims">> {
+  ): Promise<Pick<Answers, "greetings" | "callers" | "sideReports">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.givenPeers];
     return {
       greetings: await this.#greetings.watch(urls, connected, this.network?.brokerCluster),
       callers: this.callers(),
-      claims: this.#claims(),
+      sideReports: this.#sideReports(),
     };
   }
 
@@ -192,25 +198,25 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.broker?.connect(peerUrls);
   }
 
-  announceCopy(peerUrl: string): void {
-    this.#greetings.knock(peerUrl, copyNameOf(this.network!.brokerCluster));
+  announceClone(peerUrl: string): void {
+    this.#greetings.knock(peerUrl, cloneNameOf(this.network!.brokerCluster));
   }
 
-  tell(peerUrl: string, claim: Claim): void {
-    if (this.broker !== undefined) this.#greetings.knock(peerUrl, claimNameOf(claim));
+  tell(peerUrl: string, report: SideReport): void {
+    if (this.broker !== undefined) this.#greetings.knock(peerUrl, sideReportNameOf(report));
   }
 
-  isCalledByCopy(): boolean {
-    return this.broker?.keptOut().includes(copyNameOf(this.network!.brokerCluster)) === true;
+  isCalledByClone(): boolean {
+    return this.broker?.keptOut().includes(cloneNameOf(this.network!.brokerCluster)) === true;
   }
 
   override async finish(work: UnfinishedWork): Promise<void> {
     const { logger } = this.dependencies;
-    if (work === "set-aside") return await super.finish(work);
-    if (work === "succession") {
+    if (work === "quarantine") return await super.finish(work);
+    if (work === "recovery-in-place") {
       await this.#disconnect();
-      this.#copy = undefined;
-      return await this.finishSuccession(this.#foundNodeDir);
+      this.#ownData = undefined;
+      return await this.finishInPlaceRecovery(this.#foundNodeDir);
     }
     if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
     // The broker keeps running, because the other founders may not have heard of the agreement yet.
@@ -222,7 +228,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     }
     await this.#disconnect();
     this.#isSettled = false;
-    await (work === "recovery" ? finishOrder(this.#root, logger) : this.#settle());
+    await (work === "recovery-by-restore" ? finishOrder(this.#root, logger) : this.#settle());
   }
 
   override async connect(network: Network): Promise<void> {
@@ -250,14 +256,14 @@ export class MemberHost extends NodeHost implements WatchedHost {
     this.network = network;
   }
 
-  override async setAside(part: "state" | "data" | "member"): Promise<string | undefined> {
+  override async quarantine(part: QuarantinedPart): Promise<string | undefined> {
     await this.#copyServer?.[Symbol.asyncDispose]();
-    this.#copy = this.#copyServer = undefined;
-    if (part !== "member") return await super.setAside(part);
+    this.#ownData = this.#copyServer = undefined;
+    if (part !== "member") return await super.quarantine(part);
     await this.#disconnect();
     this.#isSettled = false;
     const aside = join(this.#root, freeFormerName(this.#root));
-    // `member` goes first. After a crash, the next start finds it gone, and sets the rest aside.
+    // `member` goes first. After a crash, the next start finds it gone, and quarantines the rest.
     moveInto(aside, this.#root, ["member", INSIDE_ETCD, MEMBER_FILE]);
     return aside;
   }
@@ -290,9 +296,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
         begun: async (hasRun) => {
           const chosen = readTakeover(dataDir)?.acceptor.chosen;
           if (chosen !== undefined)
-            changeRecord(nodeDir, {
+            changeRecord(nodeDir, (record) => ({
+              ...record,
               lineage: { clusterId, mark: lineageMarkOf(chosen.directories), ancestors: [] },
-            });
+            }));
           await writeMember(dataDir, { ...identity, hasRun });
         },
       },
@@ -337,16 +344,16 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return join(ownDirectoryIn(this.#root), "member");
   }
 
-  /** In the middle of a succession the files have two cluster ids, and settling would take that for a replaced directory. */
+  /** In the middle of a recovery in place the files have two cluster ids, and settling would take that for a replaced directory. */
   #firstWork(): UnfinishedWork {
     const nodeDir = this.#foundNodeDir;
-    return readRecord(nodeDir).succession !== undefined || hasSuccessionOrder(nodeDir)
-      ? "succession"
+    return readRecord(nodeDir).recovery.state === "applying" || hasInPlaceOrder(nodeDir)
+      ? "recovery-in-place"
       : "settling";
   }
 
-  #claims(): Claim[] {
-    return (this.broker?.keptOut() ?? []).flatMap((name) => claimIn(name) ?? []);
+  #sideReports(): SideReport[] {
+    return (this.broker?.keptOut() ?? []).flatMap((name) => sideReportIn(name) ?? []);
   }
 
   get #subjects(): Subjects {
@@ -376,10 +383,10 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   async #tellOfRetiredData(): Promise<void> {
-    const [copy, record] = [this.#copy, this.record()];
-    const { identity, retirement } = record;
+    const [copy, record] = [this.#ownData, this.record()];
+    const { identity } = record;
     if (typeof copy !== "object" || this.broker === undefined || this.#copyServer !== undefined) return;
-    if (identity === undefined || retirement?.clusterId !== identity.clusterId) return;
+    if (identity === undefined || retirementIn(record, identity.clusterId) === undefined) return;
     const transport = (this.#copyServer = await this.#connectAs("node"));
     transport.subscribe(this.#subjects.nodeExtension(identity.memberId, RETIRED_COPY), ({ reply }) => {
       if (reply !== undefined) transport.publish(reply, encodeRetiredCopy(record, copy));

@@ -85,8 +85,8 @@ export class PeerGreetings {
     const heard = await this.of(others, "check");
     const added = heard.flatMap((greeting) => {
       const addresses = resolved.get(greeting.url);
-      const isFellow = "brokerCluster" in greeting && greeting.brokerCluster === brokerCluster;
-      return isFellow && addresses !== undefined ? { greeting, addresses, until: now + REUSE_MS } : [];
+      const isPeer = "brokerCluster" in greeting && greeting.brokerCluster === brokerCluster;
+      return isPeer && addresses !== undefined ? { greeting, addresses, until: now + REUSE_MS } : [];
     });
     this.#reusable = [...reused, ...added];
     return [...heard, ...reused.map(({ greeting }) => greeting)];

@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 import {
+  admittedIdOf,
   ancestorsOf,
   ANY_MARK,
   lineageOf,
@@ -31,7 +32,7 @@ import {
   dataPlaceAt,
   isPlacingData,
   placeStagedData,
-  setDataAside,
+  quarantineData,
   STAGED_DATA,
   readRecord,
   moveInto,
@@ -103,7 +104,7 @@ export function removeOrder(folder: string): void {
 interface Source extends Partial<Pick<Lineage, "mark" | "ancestors">> {
   readonly clusterId: bigint;
   readonly fork: Fork;
-  /** Only for data that were set aside. The folder's record is about other data. */
+  /** Only for quarantined data. The folder's record is about other data. */
   readonly lineage?: Lineage | undefined;
 }
 
@@ -119,7 +120,7 @@ export async function stage(
   const directory = join(folder, STAGED);
   const record = dataPlaceAt(folder).read();
   // It overrides the `--member-id` of a raft-node that has healed.
-  const healed = record.admission?.memberId === memberId && { admission: record.admission };
+  const admittedId = admittedIdOf(record.membership) === memberId ? memberId : undefined;
   rmSync(directory, { recursive: true, force: true });
   try {
     await restoreMembers({
@@ -129,7 +130,11 @@ export async function stage(
         bumpRevision: Math.max(1, order.revision - state.revision),
       },
       places: [{ memberId, directory }],
-      record: { lineage: recoveredLineage(record, order, source), formerPeers, ...healed },
+      record: {
+        lineage: recoveredLineage(record, order, source),
+        membership: { state: "active", admittedId },
+        addresses: { formerPeers },
+      },
       ...state,
     });
   } catch (error) {
@@ -167,7 +172,7 @@ export async function finishOrder(folder: string, logger: Logger): Promise<void>
         `A member runs already in ${folder}. Stop it first, or give another --data-dir.`,
       );
   } catch (error) {
-    if (hasOrder(folder)) throw error; // the former data may be set aside already
+    if (hasOrder(folder)) throw error; // the former data may be quarantined already
     logger.error(`cannot recover, so this member goes on with its data as they were: ${messageOf(error)}`);
   }
 }
@@ -191,7 +196,7 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
     await stageOwnData(folder, nodeDir, order);
     if (await isLogInUse(nodeDir)) return "running";
   }
-  if (place.isApart) swapInside(folder);
+  if (place.isSeparateNode) swapInside(folder);
   else if (existsSync(join(folder, STAGED))) swap(place, order.aside);
   const { name, cluster } = order;
   const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
@@ -209,7 +214,8 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
     clusterId,
     ancestors: order.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK })),
   };
-  await place.write({ lineage, ...readRecord(nodeDir), identity });
+  const staged = readRecord(nodeDir);
+  await place.write({ ...staged, lineage: staged.lineage ?? lineage, identity });
   removeOrder(folder);
   return "done";
 }
@@ -244,7 +250,7 @@ export async function stageFrom(
 /** The directory of a raft-node may be the root of a volume, which no rename can replace. */
 function swapInside(folder: string): void {
   if (existsSync(join(folder, STAGED))) {
-    setDataAside(folder);
+    quarantineData(folder);
     renameSync(join(folder, STAGED), join(folder, STAGED_DATA));
   }
   if (existsSync(join(folder, STAGED_DATA)) || isPlacingData(folder)) placeStagedData(folder);

@@ -1,12 +1,12 @@
 import { textOf, utf8 } from "@quorate/base";
-import type { FoundData, MeasuredCopy, MemberRecord } from "@quorate/lifecycle";
-import { RECORD } from "@quorate/member-folder";
+import type { FoundData, OwnData, MemberRecord } from "@quorate/lifecycle";
+import { decodeRecord, encodeRecord, RECORD } from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 
 /*
  * A member with retired data waits for a healing, and runs no raft-node that could tell its status. Without a majority it waits for ever,
- * and its data may be the fullest copy. So it tells `quorate recover` about them.
+ * and its data may be the most up-to-date copy. So it tells `quorate recover` about them.
  */
 
 /** The name of the request, on `Subjects.nodeExtension` of the member's former id. */
@@ -17,10 +17,8 @@ const ANSWER = RECORD.pick({ lineage: true, retirement: true })
   .required({ retirement: true })
   .extend({ last: END, committed: END, revision: z.int() });
 
-export function encodeRetiredCopy(
-  { lineage, retirement }: MemberRecord,
-  { last, committed, revision }: MeasuredCopy,
-): Uint8Array {
+export function encodeRetiredCopy(record: MemberRecord, { last, committed, revision }: OwnData): Uint8Array {
+  const { lineage, retirement } = encodeRecord(record);
   return utf8(jsonWithIds({ lineage, retirement, last, committed, revision }));
 }
 
@@ -30,5 +28,9 @@ export function decodeRetiredCopy(payload: Uint8Array): Pick<FoundData, "last" |
   readonly clusterId: bigint;
 } {
   const { lineage, retirement, ...copy } = ANSWER.parse(JSON.parse(textOf(payload)));
-  return { ...copy, record: { hasBegun: true, lineage, retirement }, clusterId: retirement.clusterId };
+  return {
+    ...copy,
+    record: decodeRecord({ hasBegun: true, lineage, retirement }),
+    clusterId: retirement.clusterId,
+  };
 }

@@ -54,7 +54,7 @@ export function verdictOn(options: FolderOptions): FolderVerdict {
     // A rename changes both times. `chown` changes only the second.
     arrivedAt: () => Math.min(statSync(folder).mtimeMs, statSync(member).ctimeMs),
     ranAt: () => (hasTrueTimes(folder) ? lastRun(folder) : undefined),
-    marksRestores: () => recordIn(folder).marksRestores === true,
+    marksRestores: () => recordIn(folder).etcdRestore.isMarked === true,
     etcd: () => etcdFilesIn(options),
     own: () => (hasTakenOver(folder) ? ownDirectoryOf(folder) : undefined),
   });
@@ -96,7 +96,7 @@ function etcdFilesIn({ folder, walDir }: FolderOptions): EtcdFiles {
     },
     isSeen: () =>
       isSeenRestore(database) ||
-      Math.abs(statSync(database).mtimeMs - (recordIn(folder).restoredAt ?? 0)) < 1,
+      Math.abs(statSync(database).mtimeMs - (recordIn(folder).etcdRestore.writtenAt ?? 0)) < 1,
     ranAt: () => lastWrite(places.log),
     writtenAt: () => statSync(database).mtimeMs,
     placedAt: () => statSync(database).ctimeMs,

@@ -27,13 +27,16 @@ export function isSeenRestore(databasePath: string): boolean {
 /** Marks the restored database in a data folder, if it has one, and notes that no other is left. @throws A file can't be written. */
 export function markRestore(folder: string, walDir: string | undefined): void {
   const nodeDir = join(ownDirectoryIn(folder), "member");
-  if (readRecord(nodeDir).marksRestores === true) return;
+  if (readRecord(nodeDir).etcdRestore.isMarked === true) return;
   const places = etcdPlaces(folder, walDir);
   const log = isEtcdFolder(folder) ? lastLogFile(places) : undefined;
   const entries = hasTakenOver(folder) ? [log?.last] : (log?.snapshots ?? []);
   const isRestored = entries.some((entry) => entry?.term === RESTORED_TERM);
-  const restoredAt = isRestored ? withFile(join(places.snapshots, "db"), "r+", mark) : undefined;
-  changeRecord(nodeDir, { marksRestores: true, restoredAt });
+  const writtenAt = isRestored ? withFile(join(places.snapshots, "db"), "r+", mark) : undefined;
+  changeRecord(nodeDir, (record) => ({
+    ...record,
+    etcdRestore: { ...record.etcdRestore, isMarked: true, writtenAt },
+  }));
 }
 
 /** @returns The time of the file, which stays. Earlier builds would take a new one for a new restore. */

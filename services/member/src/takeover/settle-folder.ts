@@ -45,16 +45,16 @@ export async function settleFolder(
   const { folder } = options;
   const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
   for (const directory of [folder, dataDir]) mustBeFree(directory);
-  if (options.autoHeal === true && !hasTakenOver(folder)) setDamagedIdentityAside(folder, { logger });
+  if (options.autoHeal === true && !hasTakenOver(folder)) quarantineCorruptIdentity(folder, { logger });
   const verdict = verdictOn(options);
   if (verdict.kind === "refused") {
     // Whoever moves `member` away after this refusal has chosen the data of Quorate.
     if (verdict.problem.kind === "diverged") removeMarks(dataDir);
     throw new StoredMemberError(problemTextIn(folder, verdict.problem));
   }
-  if (verdict.kind === "ignored") setIgnoredAside(folder, { logger });
+  if (verdict.kind === "ignored") quarantineIgnored(folder, { logger });
   if (verdict.kind === "outdated")
-    await setFormerAside(options, FOLDER_CHANGE_TEXTS[verdict.change], { logger });
+    await quarantineFormer(options, FOLDER_CHANGE_TEXTS[verdict.change], { logger });
   const isBack = !hasTakenOver(folder) && bringBack(folder, { logger });
   // etcd may have run on that `member` meanwhile.
   if (isBack) return settleFolder(options, { logger });
@@ -87,7 +87,11 @@ export function tryToMark(folder: string, { logger }: Dependencies): void {
   }
 }
 
-async function setFormerAside(options: FolderOptions, why: string, { logger }: Dependencies): Promise<void> {
+async function quarantineFormer(
+  options: FolderOptions,
+  why: string,
+  { logger }: Dependencies,
+): Promise<void> {
   const { folder } = options;
   const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
   const contents = contentsOf(folder);
@@ -104,7 +108,7 @@ async function setFormerAside(options: FolderOptions, why: string, { logger }: D
       { aside },
     );
     // A `member.json` beside `member` may be that of the new data, or a stale one.
-    if (verdictOn(options).kind === "outdated") await setFormerAside(options, why, { logger });
+    if (verdictOn(options).kind === "outdated") await quarantineFormer(options, why, { logger });
     return;
   }
   // Only the anchor is that of another member, which the start will report.
@@ -118,7 +122,7 @@ async function setFormerAside(options: FolderOptions, why: string, { logger }: D
 }
 
 /** The data say who the member is, so the file is made anew. */
-function setDamagedIdentityAside(folder: string, { logger }: Dependencies): void {
+function quarantineCorruptIdentity(folder: string, { logger }: Dependencies): void {
   try {
     readMember(folder);
   } catch (error) {
@@ -129,7 +133,7 @@ function setDamagedIdentityAside(folder: string, { logger }: Dependencies): void
   }
 }
 
-function setIgnoredAside(folder: string, { logger }: Dependencies): void {
+function quarantineIgnored(folder: string, { logger }: Dependencies): void {
   const aside = freeName(folder);
   move(folder, join(folder, "member"), aside);
   logger.warn(

@@ -97,7 +97,7 @@ export class Takeover {
     this.#folder = folder;
     this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, folder.last);
     // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
-    if (readRecord(nodeDir).hasBegun) throw this.#lostData();
+    if (readRecord(nodeDir).membership.state === "active") throw this.#lostData();
     this.#directoryId = directoryIdOf(nodeDir);
   }
 

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
+import { admittedIdOf } from "@quorate/lifecycle";
 import { readRecord } from "@quorate/member-folder";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
@@ -92,8 +93,8 @@ function planNode(options: PlanOptions, member: TopologyMember, homed: string[])
   const plan = planService(options, "raft-node", member.name, flags);
   const args = options.autoHeal === true ? [...plan.args, "--auto-heal"] : plan.args;
   const presentId = (): string => {
-    const { admission } = readRecord(join(dataDir, member.name));
-    return admission?.isGranted === true ? hexId(admission.memberId) : member.memberId;
+    const admittedId = admittedIdOf(readRecord(join(dataDir, member.name)).membership);
+    return admittedId === undefined ? member.memberId : hexId(admittedId);
   };
   return { ...plan, args, memberId: member.memberId, presentId };
 }

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, hexId, pause, type Clock } from "@quorate/base";
 import {
-  leaderAmong,
+  findLeader,
+  noLeaderText,
   type Answers,
   type ClusterIdentity,
   type Notice,
@@ -53,8 +54,9 @@ export async function awaitVerdict(
 
 /** Asks once. Without an answer of a leader the verdict is "wait". */
 export async function askLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
-  const leader = leaderAmong(await collectNotices(access), access.clusterIdentity);
-  return "why" in leader ? { kind: "wait", why: leader.why } : askLeaderAt(leader, request, access);
+  const leader = findLeader(await collectNotices(access), access.clusterIdentity);
+  if (leader.kind !== "leader") return { kind: "wait", why: noLeaderText(leader) };
+  return askLeaderAt(leader.notice, request, access);
 }
 
 export async function askLeaderAt(
@@ -110,11 +112,11 @@ export async function collectNotices({ transport, subjects, clock }: PeerAccess)
   const hear = ({ payload }: { readonly payload: Uint8Array }): void => {
     const notice = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
-    const { sender, term, leader, lineage, member, vacated, rival, claim, isUnused } = notice;
+    const { sender, term, leader, lineage, member, vacated, rival, sideReport, isUnused } = notice;
     // Two clusters can have a member with the same id.
     const key = [sender, lineage?.clusterId, lineage?.mark].join();
     const { name = hexId(sender), peerUrls } = member ?? {};
-    notices.set(key, { sender, term, leader, lineage, name, peerUrls, vacated, rival, claim, isUnused });
+    notices.set(key, { sender, term, leader, lineage, name, peerUrls, vacated, rival, sideReport, isUnused });
   };
   // Where no member runs, as before a founding, the broker says so at once.
   await new Promise<void>((resolve) => {
@@ -124,7 +126,7 @@ export async function collectNotices({ transport, subjects, clock }: PeerAccess)
     });
   });
   if (notices.size === 0) return [];
-  // A notice can make a member set its data aside. Only members may publish to a member's inbox, but all services on the common subject.
+  // A notice can make a member quarantine its data. Only members may publish to a member's inbox, but all services on the common subject.
   const inbox = transport.openInbox(hear);
   transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject });
   await pause(NOTICES_MS, clock);

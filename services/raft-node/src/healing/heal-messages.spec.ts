@@ -1,4 +1,4 @@
-import { utf8 } from "@quorate/base";
+import { textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import { decodeHealMessage, encodeHealMessage, type Applicant, type HealMessage } from "./heal-messages";
 
@@ -23,6 +23,15 @@ describe("a message about healing", () => {
       { kind: "granted", clusterId: id },
     ];
     expect(messages.map((message) => decodeHealMessage(encodeHealMessage(message)))).toEqual(messages);
+  });
+
+  it("has only the text of a refusal, and not its cause", () => {
+    const payload = encodeHealMessage({
+      kind: "refused",
+      why: "no",
+      cause: { kind: "removed-by-person", id },
+    });
+    expect(textOf(payload)).toBe('{"kind":"refused","why":"no"}');
   });
 
   it("is ignored if it is incomplete, or a question of a founder", () => {

@@ -78,7 +78,7 @@ const ID_LISTS = ["about", "answering", "founders"];
 const REQUESTED_ROLES: readonly RequestedRole[] = ["return", "voter", "spare", "standby"];
 
 export function encodeHealMessage(message: HealMessage): Uint8Array {
-  return utf8(jsonWithIds(message));
+  return utf8(jsonWithIds(message.kind === "refused" ? { kind: message.kind, why: message.why } : message));
 }
 
 /** @returns `undefined` if it is malformed, or a question of a founder. */

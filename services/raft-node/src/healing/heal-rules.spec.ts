@@ -1,3 +1,4 @@
+import type { AdmissionRefusal } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
 import type { Applicant } from "./heal-messages";
@@ -71,6 +72,10 @@ const verdict = (kind: "wait" | "refused", why: string) => ({
   kind,
   why: expect.stringContaining(why) as string,
 });
+const refused = (kind: AdmissionRefusal["kind"], why: string) => ({
+  ...verdict("refused", why),
+  cause: expect.objectContaining({ kind }) as object,
+});
 const withHeir = applied(three, asks(seen(three, { 3: GONE })));
 const withSpare = applied(three, asks(seen(three), { id: idOf(9), name: "spare", wish: "spare" }));
 
@@ -132,10 +137,10 @@ describe("a member that comes back without data", () => {
         name: "m4",
         peerUrls: ["http://m2"],
       }),
-    ).toEqual(verdict("refused", "member update 1 --peer-urls=http://new"));
+    ).toEqual(refused("url-outdated", "member update 1 --peer-urls=http://new"));
     const inPlace = seen(three, { 2: { peerUrls: ["http://m2"] }, 3: GONE });
     expect(asks(inPlace, { peerUrls: ["http://m2"] })).toEqual(
-      verdict("refused", "Give each member its own"),
+      refused("url-taken", "Give each member its own"),
     );
   });
 
@@ -144,7 +149,7 @@ describe("a member that comes back without data", () => {
     const situation = seen({ ...three, members }, { 3: GONE });
     expect(asks(situation)).toMatchObject({ change: { former: 3n, member: { replaces: 3n } } });
     expect(asks(situation, { name: "m4", peerUrls: ["http://m3"], wish: "voter" })).toEqual(
-      verdict("refused", "has the same peer URL"),
+      refused("url-taken", "has the same peer URL"),
     );
   });
 
@@ -155,7 +160,7 @@ describe("a member that comes back without data", () => {
     expect(asks(seen(twice, { 1: GONE, 3: GONE }))).toMatchObject({ change: { former: 1n } });
     expect(asks(seen(twice, { 1: GONE }))).toEqual(verdict("wait", "still answers"));
     expect(asks(seen(twice, { 1: GONE, 3: GONE }), { peerUrls: ["http://new"] })).toEqual(
-      verdict("refused", "several members have the name m3"),
+      refused("name-ambiguous", "several members have the name m3"),
     );
   });
 
@@ -165,23 +170,24 @@ describe("a member that comes back without data", () => {
       seen({ ...stale, members: [listed, ...three.members] }, { 3: GONE, 9: GONE });
     expect(asks(seenAs(memberOf(9, "m3")))).toMatchObject({ change: { member: { replaces: 3n } } });
     expect(asks(seenAs({ ...memberOf(9), name: "" }), { peerUrls: ["http://m3", "http://m9"] })).toEqual(
-      verdict("refused", "member 9 has the same peer URL"),
+      refused("url-taken", "member 9 has the same peer URL"),
     );
   });
 
   it("learns how to remove a silent member that has its address", () => {
     const at = (health: Partial<MemberHealth>) =>
       asks(seen(three, { 2: health }), { peerUrls: ["http://m2"] });
-    expect(at(GONE)).toEqual(verdict("refused", "run `quorate member remove 2`"));
+    expect(at(GONE)).toEqual(refused("url-taken", "run `quorate member remove 2`"));
     expect(at(WELL)).toEqual({
       kind: "refused",
+      cause: { kind: "url-taken", holder: memberOf(2), isSilent: false },
       why: "m2 (2) has the same peer URL. Give each member its own",
     });
   });
 
   it("is refused if it has another member's peer URL besides its own", () => {
     expect(asks(seen(three, { 3: GONE }), { peerUrls: ["http://m3", "http://m1"] })).toEqual(
-      verdict("refused", "m1 (1) has the same peer URL"),
+      refused("url-taken", "m1 (1) has the same peer URL"),
     );
   });
 
@@ -226,19 +232,20 @@ describe("a member that comes back without data", () => {
     expect(after(HOUR_MS).kind).toBe("step");
   });
 
-  it.each<readonly [string, Membership, Partial<Applicant>, string]>([
-    ["it was never a member", three, { name: "m4" }, "--join"],
-    ["it belongs to another cluster", three, { clusterId: 8n }, "cluster 8"],
-    ["its build is too old", three, { clusterVersionMax: 8 }, "too old"],
-    ["another member has its peer URL", three, { peerUrls: ["http://m2"] }, "same peer URL"],
+  it.each<readonly [string, Membership, Partial<Applicant>, AdmissionRefusal["kind"], string]>([
+    ["it was never a member", three, { name: "m4" }, "unknown-name", "--join"],
+    ["it belongs to another cluster", three, { clusterId: 8n }, "other-cluster", "cluster 8"],
+    ["its build is too old", three, { clusterVersionMax: 8 }, "build-too-old", "too old"],
+    ["another member has its peer URL", three, { peerUrls: ["http://m2"] }, "url-taken", "same peer URL"],
     [
       "a person has removed it",
       applied(three, { kind: "remove", id: idOf(3) }),
       { formerId: idOf(3), wish: "voter" },
+      "removed-by-person",
       "a person",
     ],
-  ])("is refused if %s", (_, membership, applicant, why) => {
-    expect(asks(seen(membership, { 3: GONE }), applicant)).toEqual(verdict("refused", why));
+  ])("is refused if %s", (_, membership, applicant, cause, why) => {
+    expect(asks(seen(membership, { 3: GONE }), applicant)).toEqual(refused(cause, why));
   });
 });
 
@@ -277,7 +284,7 @@ describe("a machine with a new name", () => {
     ["without --auto-heal", seen(three, { 3: GONE }, { limits: { ...LIMITS, admitsNoOthers: true } }), {}],
     ["under the name of a third one", seen(three, { 3: GONE }), { name: "m2" }],
   ])("can't take the peer URL of a voter %s", (_, situation, applicant) => {
-    expect(asks(situation, { ...atAddress, ...applicant })).toEqual(verdict("refused", "same peer URL"));
+    expect(asks(situation, { ...atAddress, ...applicant })).toEqual(refused("url-taken", "same peer URL"));
   });
 
   it("replaces a voter elsewhere after the set time, before a spare does, and that voter comes back as a spare", () => {
@@ -382,13 +389,13 @@ describe("a member that leaves", () => {
 
   it("stays if the rest would be no healthy majority", () => {
     expect(leaves(seen(three, { 2: GONE }))).toEqual(verdict("wait", "only 1 of 2"));
-    expect(leaves(seen(applied(founded(3), RAISE)))).toEqual(verdict("refused", "only voter"));
+    expect(leaves(seen(applied(founded(3), RAISE)))).toEqual(refused("only-voter", "only voter"));
   });
 });
 
 it("advises the removal of a raft-node whose name the cluster has forgotten", () => {
   const members = three.members.map((one) => (one.id === 3n ? { ...one, name: "" } : one));
   expect(asks(seen({ ...three, members }, { 3: GONE }), { formerId: idOf(3), peerUrls: [] })).toEqual(
-    verdict("refused", "`quorate member remove 3`"),
+    refused("unnamed", "`quorate member remove 3`"),
   );
 });

@@ -21,7 +21,14 @@
  * the replicated membership, not in the leader's memory. So a new leader continues it, and only starts the waiting times again.
  */
 import { hexId } from "@quorate/base";
-import { compareCopies, type Copy, type Verdict } from "@quorate/lifecycle";
+import {
+  admissionRefusalText,
+  compareCopies,
+  memberLabel,
+  type AdmissionRefusal,
+  type Copy,
+  type Verdict,
+} from "@quorate/lifecycle";
 import { couldBeQuorum, isMajority, isStandby, standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
@@ -88,8 +95,6 @@ type Wait = Extract<Verdict, { kind: "wait" }>;
 
 /** Each learner costs the leader as much as a voter. */
 export const LEARNERS_MAX = 8;
-/** The advice for a new member. It names two ways, because a raft-node has no `--join`. */
-const ADD = "start it with an empty directory and --join, or as `quorate member add` prints it";
 const HOUR_MS = 3_600_000;
 /** How long a new member may be silent while it starts. The kubelet may take as long to show its file to the leader. */
 const STARTING_MS = 120_000;
@@ -175,13 +180,12 @@ export function settledVerdict(request: HealRequest, membership: Membership): Ve
       : granted(membership);
   if (request.kind === "leave") return isMember(request.id) ? undefined : granted(membership);
   const { id, formerId, clusterId: expected = clusterId, clusterVersionMax } = request.applicant;
-  if (expected !== clusterId)
-    return refused(`it belongs to cluster ${hexId(expected)}, and this is cluster ${hexId(clusterId)}`);
+  if (expected !== clusterId) return refused({ kind: "other-cluster", expected, found: clusterId });
   if (isMember(id)) return granted(membership);
   if (removed.includes(id)) return expired(id);
-  if (clusterVersionMax < membership.clusterVersion) return refused("its build is too old for the cluster");
+  if (clusterVersionMax < membership.clusterVersion) return refused({ kind: "build-too-old" });
   if (formerId !== undefined && removed.includes(formerId) && !departures.some((one) => one.id === formerId))
-    return refused(`a person has removed member ${hexId(formerId)}. To add it again, ${ADD}`);
+    return refused({ kind: "removed-by-person", id: formerId });
   return undefined;
 }
 
@@ -205,7 +209,7 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   // While a successor takes a voter's place, both are voters of one name.
   if (isJoint(membership.configuration)) return obstacle(situation)!;
   const selves = formerSelves(applicant, situation);
-  if (typeof selves === "string") return refused(selves);
+  if ("kind" in selves) return refused(selves);
   // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old one.
   // Otherwise a voter comes before a learner, so that the voter gets a successor.
   const former =
@@ -214,11 +218,8 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
     selves[0];
   const place =
     former === undefined ? newPlace(applicant, situation) : placeOf(former, applicant, membership);
-  if (typeof place === "string") return refused(place);
-  if (former === undefined && limits.admitsNoOthers === true)
-    return refused(
-      "the leader runs without --auto-heal, so nobody may add itself. Start the members with it, or use `member add` and a new data directory",
-    );
+  if ("kind" in place) return refused(place);
+  if (former === undefined && limits.admitsNoOthers === true) return refused({ kind: "needs-auto-heal" });
   for (const self of selves) {
     const { silentMs, stableMs } = healthOf(self.id);
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it
@@ -226,14 +227,12 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
     const runs = stableMs >= limits.lostAfterMs;
     if (runs && isStranger(self, name)) return refused(sameUrl(self, situation));
     if (runs && self.peerUrls.join() !== peerUrls.join())
-      return refused(
-        `${label(self)} runs at ${self.peerUrls.join()}, so this name is taken. Choose another --name`,
-      );
+      return refused({ kind: "name-taken", holder: self, peerUrls: self.peerUrls });
     if (silentMs === undefined)
       return wait(
-        `${label(self)} still answers, so it is not replaced. Two processes may have the same name or peer URL`,
+        `${memberLabel(self)} still answers, so it is not replaced. Two processes may have the same name or peer URL`,
       );
-    if (silentMs < limits.lostAfterMs) return wait(`the members make sure that ${label(self)} is gone`);
+    if (silentMs < limits.lostAfterMs) return wait(`the members make sure that ${memberLabel(self)} is gone`);
   }
   if (membership.clusterVersion < SINCE.healing) return raiseVersion(selves, situation);
   const hindrance = obstacle(situation) ?? (former && overLimit(former, ["lost", "silent"], situation));
@@ -243,29 +242,29 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
   );
   // A learner whose voter answers again makes no progress, and must not hold up the others.
   if (busy !== undefined && (busy.replaces === undefined || !answers(busy.replaces, situation)))
-    return wait(`one member joins at a time, and ${label(busy)} is not a voter yet`);
+    return wait(`one member joins at a time, and ${memberLabel(busy)} is not a voter yet`);
   const member = { id, name, peerUrls, clientUrls, ...place };
   return {
     kind: "step",
     change: { kind: "admit", member, ...(former && { former: former.id }), at: now },
-    text: `${label(member)} joins as ${roleText(member, former, applicant)}`,
+    text: `${memberLabel(member)} joins as ${roleText(member, former, applicant)}`,
   };
 }
 
 function roleText(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
   const isSpare = member.standing === "spare" && !isJoining(member);
   const role = isSpare ? "a spare" : isStandby(member) ? "a standby" : "a learner";
-  // After a failover, the former voters return as standbys that have set their data aside.
+  // After a failover, the former voters return as standbys that have quarantined their data.
   const emptied = isStandby(member) ? "has lost its data or set them aside" : "has lost its data";
   if (former !== undefined)
-    return `${role}, because ${label(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : emptied}`;
+    return `${role}, because ${memberLabel(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : emptied}`;
   return isSpare && wish !== "spare"
     ? `${role}, because a spare has taken its place. \`member promote\` makes it one more voter`
     : role;
 }
 
 /** Returns the members that the applicant was or whose peer URL it takes over, or why that can't be told. */
-function formerSelves(applicant: Applicant, situation: Situation): ClusterMember[] | string {
+function formerSelves(applicant: Applicant, situation: Situation): ClusterMember[] | AdmissionRefusal {
   const { membership, limits } = situation;
   const { name, peerUrls } = applicant;
   const { members } = membership;
@@ -293,7 +292,7 @@ function formerSelves(applicant: Applicant, situation: Situation): ClusterMember
   const other = places.find((member) => member.name !== name);
   if (other !== undefined) return sameUrl(other, situation);
   // Entries with both its name and its address can only be its own. It inherits from one, and the operator removes the other.
-  return holders.length > 0 ? selves : `several members have the name ${name}. Give each member its own`;
+  return holders.length > 0 ? selves : { kind: "name-ambiguous", name };
 }
 
 function mayReplace({ wish, onlyAdds }: Applicant): boolean {
@@ -304,15 +303,11 @@ function isStranger(member: ClusterMember, name: string): boolean {
   return member.name !== name && member.name !== "";
 }
 
-function sameUrl(holder: ClusterMember, situation: Situation): string {
+function sameUrl(holder: ClusterMember, situation: Situation): AdmissionRefusal {
   const last = lastDisplaced(holder.peerUrls, situation);
-  const ifGone = answers(holder.id, situation)
-    ? ""
-    : `. If that one is gone for good, run \`quorate member remove ${hexId(holder.id)}\` instead`;
   return last === undefined
-    ? `${label(holder)} has the same peer URL. Give each member its own${ifGone}`
-    : `the list of members has this peer URL for ${label(holder)}, which runs elsewhere. Correct the list, beginning with ` +
-        `\`etcdctl member update ${hexId(last.member.id)} --peer-urls=${last.runsAt.join()}\``;
+    ? { kind: "url-taken", holder, isSilent: !answers(holder.id, situation) }
+    : { kind: "url-outdated", holder, first: { id: last.member.id, runsAt: last.runsAt } };
 }
 
 function overlap(some: readonly string[], others: readonly string[]): boolean {
@@ -339,11 +334,11 @@ function plainPlace(wish: Applicant["wish"], { clusterVersion }: Membership): Pl
 }
 
 /** Returns the place of an applicant that is no member, or why it gets none. */
-function newPlace(applicant: Applicant, situation: Situation): Place | string {
+function newPlace(applicant: Applicant, situation: Situation): Place | AdmissionRefusal {
   const { name, wish } = applicant;
   const { members, departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
-    return `the cluster has ${LEARNERS_MAX} learners already`;
+    return { kind: "too-many-learners", learnersMax: LEARNERS_MAX };
   if (wish === "standby") return plainPlace(wish, situation.membership);
   // If a spare has replaced a silent voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
   const wasDisplaced = departures?.findLast((one) => one.name === name)?.why === "silent";
@@ -353,9 +348,7 @@ function newPlace(applicant: Applicant, situation: Situation): Place | string {
   if (wish === "voter") return { standing: "joining" };
   // Disks that went back in time may have lost the entry with its name. Another start under the listed id would only retire again.
   const listed = members.find((one) => one.id === applicant.formerId && one.name === "");
-  if (listed !== undefined)
-    return `the cluster doesn't know ${label(listed)} as ${name}. Run \`quorate member remove ${hexId(listed.id)}\`. To add it again, ${ADD}`;
-  return `the cluster has no member named ${name}. To add one, ${ADD}`;
+  return listed === undefined ? { kind: "unknown-name", name } : { kind: "unnamed", listed, name };
 }
 
 /** Returns the voter that is most likely dead and has no successor yet. One that has just died is not silent yet, only not healthy. */
@@ -381,7 +374,7 @@ function raiseVersion(lost: readonly ClusterMember[], situation: Situation): Ste
   });
   if (old !== undefined)
     return wait(
-      `healing begins once all members run a build that can heal, and ${label(old)} is older or down`,
+      `healing begins once all members run a build that can heal, and ${memberLabel(old)} is older or down`,
     );
   const change = { kind: "raise-version", version: SINCE.healing } as const;
   return (
@@ -403,21 +396,21 @@ function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait
   const { stableMs, silentMs = 0 } = healthOf(learner.id);
   if (voter !== undefined && answers(voter.id, situation)) {
     if (silentMs < limits.spareAfterMs)
-      return wait(`${label(voter)} answers again, so ${label(learner)} does not replace it`);
-    const text = `${label(learner)} is removed, because ${label(voter)} is back with its data`;
+      return wait(`${memberLabel(voter)} answers again, so ${memberLabel(learner)} does not replace it`);
+    const text = `${memberLabel(learner)} is removed, because ${memberLabel(voter)} is back with its data`;
     return { kind: "step", change: { kind: "remove", id: learner.id }, text };
   }
   if (stableMs < limits.stableAfterMs)
-    return wait(`${label(learner)} must catch up and be stable before it gets a vote`);
+    return wait(`${memberLabel(learner)} must catch up and be stable before it gets a vote`);
   if (voter === undefined)
     return {
       kind: "step",
       change: { kind: "promote", id: learner.id },
-      text: `${label(learner)} becomes a voter`,
+      text: `${memberLabel(learner)} becomes a voter`,
     };
   if (!isSilentFor(voter.id, limits.lostAfterMs, situation))
-    return wait(`the members make sure that ${label(voter)} is gone`);
-  const text = `${label(learner)} becomes a voter in place of ${label(voter)}`;
+    return wait(`the members make sure that ${memberLabel(voter)} is gone`);
+  const text = `${memberLabel(learner)} becomes a voter in place of ${memberLabel(voter)}`;
   return { kind: "step", change: { kind: "replace", id: voter.id, by: learner }, text };
 }
 
@@ -428,7 +421,7 @@ function judgeInterimVoter(situation: Situation): Step | undefined {
   const voters = configuration.incoming.filter((id) => id !== interimVoter);
   const isWaiting = members.some((one) => isJoining(one) && answers(one.id, situation));
   if (source === undefined || isWaiting || withoutMajority(voters, situation) !== undefined) return undefined;
-  const text = `${label(source)} has passed its data on to the voting site, and becomes a standby`;
+  const text = `${memberLabel(source)} has passed its data on to the voting site, and becomes a standby`;
   return { kind: "step", change: { kind: "switch", voters }, text };
 }
 
@@ -446,14 +439,16 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
           (one) => one.standing === "spare" && !isJoining(one) && !isDormant(one, situation),
         );
   if (spares.length === 0 || isComing || answers(voter.id, situation)) return undefined;
-  const taker = successors.map(label)[0] ?? "A spare";
+  const taker = successors.map(memberLabel)[0] ?? "A spare";
   if (!isSilentFor(voter.id, limits.spareAfterMs, situation))
-    return wait(`${label(voter)} is silent. ${taker} takes its place after ${limits.spareAfterMs / 1000} s`);
+    return wait(
+      `${memberLabel(voter)} is silent. ${taker} takes its place after ${limits.spareAfterMs / 1000} s`,
+    );
   const spare = bySite(spares, voter, situation).find(
     ({ id }) => healthOf(id).stableMs >= limits.stableAfterMs,
   );
-  if (spare === undefined) return wait(`${label(voter)} is silent, and no spare is stable`);
-  const text = `${isJoining(spare) ? "" : "the spare "}${label(spare)} becomes a voter in place of ${label(voter)}, which is silent`;
+  if (spare === undefined) return wait(`${memberLabel(voter)} is silent, and no spare is stable`);
+  const text = `${isJoining(spare) ? "" : "the spare "}${memberLabel(spare)} becomes a voter in place of ${memberLabel(voter)}, which is silent`;
   // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often to be healed again must still
   // be replaced by a spare.
   return (
@@ -507,13 +502,13 @@ function judgeLeaving(
 ): Verdict | Step {
   const { membership, limits, now } = situation;
   const member = membership.members.find((one) => one.id === id)!;
-  const leaving = label(member);
+  const leaving = memberLabel(member);
   // A joining member may be silent because it is still starting. It has no vote yet, so waiting longer for it does no harm.
   const patienceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTING_MS : 0);
   if (ifSilent === true && !isSilentFor(id, patienceMs, situation))
     return wait(`${leaving} leaves the cluster once it is silent`);
   const staying = membership.configuration.incoming.filter((voter) => voter !== id);
-  if (staying.length === 0) return refused("it is the only voter");
+  if (staying.length === 0) return refused({ kind: "only-voter" });
   const hindrance = obstacle(situation) ?? withoutMajority(staying, situation);
   if (hindrance !== undefined) return hindrance;
   if (membership.clusterVersion < SINCE.healing) return raiseVersion([], situation);
@@ -564,10 +559,6 @@ function isSilentFor(member: MemberId, ms: number, { healthOf }: Situation): boo
   return (healthOf(member).silentMs ?? -1) >= ms;
 }
 
-function label({ id, name }: Pick<ClusterMember, "id" | "name">): string {
-  return name === "" ? `member ${hexId(id)}` : `${name} (${hexId(id)})`;
-}
-
 function granted({ clusterId }: Membership): Extract<Verdict, { kind: "granted" }> {
   return { kind: "granted", clusterId };
 }
@@ -580,6 +571,6 @@ function expired(id: MemberId): Verdict {
   return { kind: "expired", why: `member ${hexId(id)} was removed` };
 }
 
-function refused(why: string): Verdict {
-  return { kind: "refused", why };
+function refused(cause: AdmissionRefusal): Verdict {
+  return { kind: "refused", cause, why: admissionRefusalText(cause) };
 }

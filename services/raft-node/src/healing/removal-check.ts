@@ -6,7 +6,7 @@ const ALONE_MS = 10_000;
 
 /**
  * Finds out that healing has removed this member while it was away. Raft doesn't tell a learner, which never campaigns, nor a voter
- * whose fellows have other ids by now.
+ * whose peers have other ids by now.
  */
 export class RemovalCheck {
   #since: number;

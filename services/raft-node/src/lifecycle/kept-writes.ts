@@ -6,7 +6,7 @@ import { readRecord, RECORD_FILE } from "@quorate/member-folder";
 
 const LOOK_MS = 2000;
 
-/** The data that a member has set aside with writes that its cluster lacks. They are reported until an operator removes them. */
+/** The data that a member has quarantined with writes that its cluster lacks. They are reported until an operator removes them. */
 export class KeptDirectories {
   #kept: readonly KeptWrites[];
   #lookAt = -Infinity;
@@ -37,8 +37,9 @@ export class KeptDirectories {
 /** Old data that can't be read must not keep a member from starting. */
 function keptIn(path: string): Omit<KeptWrites, "path"> | undefined {
   try {
-    const { kept, cause } = readRecord(path).retirement ?? {};
-    return kept && { ...kept, ...(cause !== "replaced" && { isUnconfirmed: true }) };
+    const { retirement } = readRecord(path);
+    if (retirement.state === "none" || retirement.extraWrites === undefined) return undefined;
+    return { ...retirement.extraWrites, ...(retirement.state !== "replaced" && { isUnconfirmed: true }) };
   } catch {
     return undefined;
   }

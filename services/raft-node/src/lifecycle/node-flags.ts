@@ -16,7 +16,7 @@ export function nodeFlagsOf(options: GivenNodeOptions): Flags {
     ...{ name, cluster, givenIds, founders, autoHeal, forceNewCluster, mustJoin, requestedRole },
     ...{ givenCluster: cluster, givenPeers: [], hasOwnBroker: false },
     loneWaitMs: autoHeal && givenIds === undefined ? HEALING_LONE_WAIT_MS : 0,
-    isApart: options.isInMember !== true,
+    isSeparateNode: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
     whenEmpty: meaningOfEmpty(options),
     without: founders.filter((founder) => without.includes(founder.name)).map(({ id }) => id),

@@ -3,13 +3,16 @@ import { join } from "node:path";
 import { pause, systemClock, hexId } from "@quorate/base";
 import {
   founderAnswer,
+  markRunning,
+  OBSTACLE_TEXTS,
+  type AdmissionRequest,
   type Answers,
-  type Application,
   type Drawn,
   type Flags,
   type Folder,
   type MemberRecord,
   type Network,
+  type QuarantinedPart,
   type Question,
   type Run,
   type Step,
@@ -29,7 +32,7 @@ import {
   readRecord,
   writeRecord,
   hindranceOnDisk,
-  setDataAside,
+  quarantineData,
 } from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
@@ -43,9 +46,9 @@ import { shownPeerUrls, type GivenNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
 import { claimMember } from "../startup/member-claim";
 import { stageInitialBackup } from "../startup/restore/initial-backup";
-import { carryOutSuccession } from "./carry-out-succession";
+import { recoverInPlace } from "./recover-in-place";
 import { Founders } from "./founders";
-import { measureCopy, storedVoters, readLogEnd } from "./measure-copy";
+import { measureOwnData, storedVoters, readLogEnd } from "./measure-data";
 import { askForReports } from "./member-reports";
 import { nodeFlagsOf } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
@@ -91,10 +94,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     try {
       return await runLifecycle(this, { logger: this.#dependencies.logger, clock: systemClock });
     } catch (error) {
-      const { isApart, givenIds, founders, name } = this.flags();
+      const { isSeparateNode, givenIds, founders, name } = this.flags();
       const id = givenIds?.memberId ?? founders.find((founder) => founder.name === name)?.id;
       const access = this.#connections.get(undefined);
-      if (error instanceof StartRefusedError && isApart && access !== undefined && id !== undefined)
+      if (error instanceof StartRefusedError && isSeparateNode && access !== undefined && id !== undefined)
         await claimMember(id as MemberId, access);
       throw error;
     }
@@ -104,13 +107,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   async noteRunning({ identity }: Run): Promise<void> {
     const { givenIds, peerUrls } = this.flags();
     if (givenIds !== undefined) return;
-    await this.write({
-      ...this.record(),
-      identity: { ...identity, hasRun: true },
-      peerUrls,
-      rejoin: undefined,
-      cancelled: undefined,
-    });
+    await this.write(markRunning(this.record(), identity, peerUrls));
   }
 
   flags(): Flags {
@@ -145,20 +142,21 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         return { notices: await collectNotices(await this.#access(undefined)) };
       case "past":
         return { past: await askForPast(question, await this.#access(undefined)) };
-      case "trial":
-      case "verdict": {
-        const { about, leader, application } = question;
-        const request = {
-          kind: "admit",
-          applicant: applicantOf(this.options, application),
-          isTrial: about === "trial",
-        } as const;
+      case "admission":
+      case "dryRun": {
+        const { about, leader, request } = question;
+        const applicant = applicantOf(this.options, request);
         // A broker that forbids the new id says so now, before the leader has admitted it.
-        const verdict = await askLeaderAt(leader, request, await this.#access(application.id));
-        return about === "trial" ? { trial: verdict } : { verdict: { ...verdict, askedId: application.id } };
+        const access = await this.#access(request.id);
+        const verdict = await askLeaderAt(
+          leader,
+          { kind: "admit", applicant, isTrial: about === "dryRun" },
+          access,
+        );
+        return about === "dryRun" ? { dryRun: verdict } : { admission: { ...verdict, askedId: request.id } };
       }
-      case "copy":
-        return { copy: await measureCopy(dataDir, question) };
+      case "ownData":
+        return { ownData: await measureOwnData(dataDir, question) };
       case "log":
         return { log: await readLogEnd(dataDir) };
       case "voters":
@@ -179,17 +177,17 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   async finish(work: UnfinishedWork): Promise<void> {
     const { dataDir } = this.options;
     switch (work) {
-      case "succession":
-        return await this.finishSuccession(dataDir);
-      case "set-aside":
+      case "recovery-in-place":
+        return await this.finishInPlaceRecovery(dataDir);
+      case "quarantine":
         return this.#dependencies.logger.warn("healing: the old data are set aside", {
-          path: await this.setAside("data"),
+          path: await this.quarantine("data"),
         });
       case "initial-backup":
         if (isPlacingData(dataDir) || (await this.stageBackup(join(dataDir, STAGED_DATA))))
           placeStagedData(dataDir);
         return;
-      case "recovery":
+      case "recovery-by-restore":
       case "settling":
         throw new TypeError(`only the folder of quorate member needs ${work}`);
     }
@@ -214,9 +212,9 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     if (record.agreement !== undefined) void this.#founders?.ask(); // tells the others at once that this founder has agreed
   }
 
-  setAside(part: "state" | "data" | "member"): Promise<string | undefined> {
+  quarantine(part: QuarantinedPart): Promise<string | undefined> {
     const { dataDir } = this.options;
-    return Promise.resolve(part === "state" ? recoverMember(dataDir) : setDataAside(dataDir));
+    return Promise.resolve(part === "state" ? recoverMember(dataDir) : quarantineData(dataDir));
   }
 
   pause({ ms }: Wait): Promise<void> {
@@ -250,29 +248,29 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return !hasBegun(options.dataDir);
   }
 
-  protected async finishSuccession(dataDir: string): Promise<void> {
+  protected async finishInPlaceRecovery(dataDir: string): Promise<void> {
     const records = {
       nodeDir: dataDir,
       read: () => this.record(),
       write: (record: MemberRecord) => this.store(record),
     };
-    let outcome = await carryOutSuccession(records);
+    let outcome = await recoverInPlace(records);
     for (let ms = 0; outcome === "locked"; ms += RETRY_MS) {
       if (ms >= LOCKED_MS_MAX)
         throw new StorageLockedError(
           `A member runs already in ${dataDir}. Stop it first, or give another --data-dir.`,
         );
       await pause(RETRY_MS, systemClock);
-      outcome = await carryOutSuccession(records);
+      outcome = await recoverInPlace(records);
     }
     if (outcome === undefined) return;
-    const { succession, obstacle } = outcome;
-    const what = succession.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
+    const { order, obstacle } = outcome;
+    const what = order.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
     this.#dependencies.logger.warn(
       obstacle === undefined
-        ? `${what}: this member ${succession.isSource ? "begins" : "follows"} the new cluster with its data`
-        : `the ${what} is dropped, and this member goes on as it was: ${obstacle}`,
-      { clusterId: hexId(succession.lineage.clusterId) },
+        ? `${what}: this member ${order.isSource ? "begins" : "follows"} the new cluster with its data`
+        : `the ${what} is dropped, and this member goes on as it was: ${OBSTACLE_TEXTS[obstacle]}`,
+      { clusterId: hexId(order.lineage.clusterId) },
     );
   }
 
@@ -282,7 +280,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   async #access(id: bigint | undefined): Promise<PeerAccess> {
     // Only the user of a raft-node may be limited to one id.
-    const as = this.flags().isApart ? id : undefined;
+    const as = this.flags().isSeparateNode ? id : undefined;
     const access = this.#connections.get(as) ?? (await this.logIn(as));
     this.#connections.set(as, access);
     return access;
@@ -302,7 +300,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 /** Returns this process as an applicant to the leader. */
 export function applicantOf(
   options: Pick<GivenNodeOptions, "name" | "peerUrls" | "clientUrls" | "natsUrl" | "memberFiles">,
-  { id, formerId, requestedRole, clusterId, committed }: Application,
+  { id, formerId, requestedRole, clusterId, committed }: AdmissionRequest,
 ): Applicant {
   const ids = { id: id as MemberId, formerId: formerId as MemberId | undefined, clusterId };
   return {

@@ -5,7 +5,7 @@ import { LOG_DIRECTORY } from "@quorate/member-folder";
 import { crcChainHash, type Entry, type HardState, type MemberId } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { encodeMembershipEntry } from "@quorate/wire";
-import { logEndOf, readLogEnd } from "./measure-copy";
+import { logEndOf, readLogEnd } from "./measure-data";
 
 describe("the log of member 1", () => {
   it.each([

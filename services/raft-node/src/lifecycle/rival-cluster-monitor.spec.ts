@@ -1,5 +1,5 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
-import type { Flags } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, type Flags } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import { SILENT_LOGGER } from "@quorate/service";
 import { encodeLeaderNotice, Subjects, type LeaderNotice, type NodeStatus } from "@quorate/wire";
@@ -15,7 +15,7 @@ async function checked(callers: readonly (typeof SUCCESSOR)[]): Promise<string[]
   const greetings = [{ ...SUCCESSOR, url: "http://m2", name: "m2", ancestors: [{ clusterId: 8n }] }];
   const host = {
     flags: () => ({ brokersOf: () => "c", founders: [], hasOwnBroker: true }) as unknown as Flags,
-    record: () => ({ hasBegun: true }),
+    record: () => ACTIVE_RECORD,
     write: () => Promise.resolve(),
     givenDir: "dir",
     hasOrder: () => Promise.resolve(false),
@@ -75,7 +75,7 @@ async function connectedAt({ hasLeader = true, clusterOfM3 = 8n }): Promise<read
     {
       host: {
         flags: () => ({ brokersOf: () => "c", founders: [], hasOwnBroker: true }) as unknown as Flags,
-        record: () => ({ hasBegun: true }),
+        record: () => ACTIVE_RECORD,
         write: () => Promise.resolve(),
         givenDir: "dir",
         hasOrder: () => Promise.resolve(false),

@@ -1,26 +1,31 @@
 import { hexId, pause, type Clock } from "@quorate/base";
 import { unstartedVoterProblem } from "@quorate/inspection";
 import {
-  describeCopies,
-  fellowUrls,
+  advertisedPeerUrls,
+  applyChange,
+  copiesText,
+  describeRefusal,
+  fencedBy,
   hearsPredecessor,
-  isCautious,
+  knowsNoWrite,
+  mayBeClone,
+  observeVoters,
   otherClusterText,
   remedyFor,
   remedyText,
   review,
-  sortVoters,
-  splitOf,
+  surroundingsOf,
   watchedUrls,
   type Answers,
-  type Claim,
   type CopyStatus,
   type Lineage,
   type MemberRecord,
   type OtherCluster,
-  type Refusal,
+  type RecordChange,
   type Remedy,
+  type Review,
   type RunningFacts,
+  type SideReport,
   type Surroundings,
 } from "@quorate/lifecycle";
 import { hasVote } from "@quorate/quorum";
@@ -47,15 +52,15 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   hearBrokers?(
     peerUrls: readonly string[],
     connected?: readonly string[],
-  ): Promise<Pick<RunningFacts["heard"], "greetings" | "callers" | "claims">>;
+  ): Promise<Pick<RunningFacts["heard"], "greetings" | "callers" | "sideReports">>;
   /** Lets the broker call these peer URLs too. */
   call?(peerUrls: readonly string[]): void;
-  /** Tells the member at this peer URL that a copy of its cluster runs. */
-  announceCopy?(peerUrl: string): void;
-  /** Whether a copy has said that lately. */
-  isCalledByCopy?(): boolean;
-  /** Tells a claim to the member of another cluster at this peer URL. */
-  tell?(peerUrl: string, claim: Claim): void;
+  /** Tells the member at this peer URL that a clone of its cluster runs. */
+  announceClone?(peerUrl: string): void;
+  /** Whether a clone has said that lately. */
+  isCalledByClone?(): boolean;
+  /** Sends a report to the member of another cluster at this peer URL. */
+  tell?(peerUrl: string, report: SideReport): void;
 }
 
 export interface RivalClusterMonitorOptions {
@@ -75,14 +80,14 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly standbySite: () => string | undefined;
   /** Called at each check, to answer `quorate recover`. */
   readonly answerSurvey?: () => Promise<void>;
-  /** Raft may run, although the member has started as held. */
+  /** Raft may run, although the member has started fenced. */
   readonly release: () => void;
   /** Whether members that this one doesn't hear may have failed over. Default: no. */
   readonly mayBeReplaced?: () => boolean;
   /** The process must start again, and decide anew. */
   readonly restart: () => void;
-  /** The process must end. */
-  readonly refused: (refusal: Refusal) => void;
+  /** The process must end. The text is for the operator. */
+  readonly refused: (text: string) => void;
 }
 
 const CHECK_MS = 1000;
@@ -91,22 +96,19 @@ const LED_CHECKS = 10;
 const FIRST_CHECKS = 3;
 /** Much longer than an election takes. */
 const LEADERLESS_MS = 10_000;
-/** A predecessor with a leader looks around within this time, and makes its claim. */
-const CLAIM_MS = (LED_CHECKS + 3) * CHECK_MS;
+/** A predecessor with a leader looks around within this time, and sends its report. */
+const REPORT_MS = (LED_CHECKS + 3) * CHECK_MS;
 const REPEAT_TEXT_MS = 60_000;
 
 /** Carries out `review` while a member runs, and answers the founders that ask about its data. */
 export class RivalClusterMonitor implements Disposable {
-  /** The result of the last look. */
-  otherCluster: OtherCluster | undefined;
   /** What the operator can do. Set while this member has been without a leader for longer than an election takes. */
   quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;
   readonly #founders: Founders;
-  #claim: Claim | undefined;
-  /** Set while an unused successor waits for a claim before it serves. */
+  #lastReview: Review = {};
+  /** Set while an unused successor waits for its predecessor's report before it serves. */
   #waitsUntil: number | undefined;
   #record: MemberRecord;
-  #rival: OtherCluster | undefined;
   #isDisposed = false;
   #metSince: number | undefined;
   #leaderlessLogAt: number;
@@ -132,20 +134,21 @@ export class RivalClusterMonitor implements Disposable {
     );
   }
 
+  get otherCluster(): OtherCluster | undefined {
+    return this.#lastReview.otherCluster;
+  }
+
   get surroundings(): Surroundings & { readonly lineage: Lineage } {
-    const isUnused = this.dependencies.writes().isUnused && this.#record.isUsed !== true;
-    return {
-      vacated: this.#record.vacated,
-      rival: this.#rival,
-      claim: this.#claim,
-      isUnused,
-      lineage: this.#lineage,
-    };
+    return { ...surroundingsOf(this.#writesAndRecord, this.#lastReview), lineage: this.#lineage };
   }
 
   /** Whether Raft must stand still. */
-  get isHeld(): boolean {
-    return this.#waitsUntil !== undefined || splitOf(this.#record, this.#lineage.clusterId)?.isHeld === true;
+  get isFenced(): boolean {
+    return this.#waitsUntil !== undefined || fencedBy(this.#record, this.#lineage.clusterId) !== undefined;
+  }
+
+  get #writesAndRecord(): Pick<RunningFacts, "writes" | "record"> {
+    return { writes: this.dependencies.writes(), record: this.#record };
   }
 
   /** What the cluster has outlived changes while the member runs. */
@@ -155,8 +158,8 @@ export class RivalClusterMonitor implements Disposable {
     return stored?.clusterId === lineage.clusterId ? { ...lineage, outlived: stored.outlived } : lineage;
   }
 
-  get isCautious(): boolean {
-    return isCautious(this.#record);
+  get mayBeClone(): boolean {
+    return mayBeClone(this.#record.addresses);
   }
 
   /**
@@ -173,24 +176,24 @@ export class RivalClusterMonitor implements Disposable {
     ]);
     // A peer whose machine is off makes greetings slow, so they are asked for only if another cluster has called.
     const brokers = host.callers?.().length ? await host.hearBrokers?.(this.#peerUrls()) : undefined;
-    const { step } = review(this.#facts({ founders, notices, ...brokers }));
-    if (step?.kind === "refuse") throw new StartRefusedError(step);
-    if (step?.kind !== "restart") return;
-    if (step.changes !== undefined) await host.write({ ...host.record(), ...step.changes });
+    const { refusal, restarts, changes = [] } = review(this.#facts({ founders, notices, ...brokers }));
+    if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.givenDir);
+    if (restarts !== true) return;
+    await this.#store(changes);
     restart();
     throw new Error("a failover or quorate recover has replaced this member's cluster");
   }
 
   /**
-   * Holds an unused successor back while its predecessor runs, which may have served on. A single write of a client that knows the addresses
+   * Fences an unused successor for a moment while its predecessor runs, which may have served on. A single write of a client that knows the addresses
    * of both would turn a recovery that cancels itself into a split brain.
    */
-  async awaitClaim(): Promise<void> {
-    const { host, clock, writes } = this.dependencies;
-    if (!writes().isUnused || this.#record.isUsed === true) return;
+  async awaitPredecessor(): Promise<void> {
+    const { host, clock } = this.dependencies;
+    if (!knowsNoWrite(this.#writesAndRecord)) return;
     const brokers = await host.hearBrokers?.(this.#peerUrls());
     const notices = host.flags().hasOwnBroker ? [] : await collectNotices(this.dependencies);
-    if (hearsPredecessor(this.#facts({ notices, ...brokers }))) this.#waitsUntil = clock.now() + CLAIM_MS;
+    if (hearsPredecessor(this.#facts({ notices, ...brokers }))) this.#waitsUntil = clock.now() + REPORT_MS;
   }
 
   /** Looks around until it is disposed. */
@@ -213,7 +216,7 @@ export class RivalClusterMonitor implements Disposable {
     if (await host.hasOrder()) return await this.#act({ ...this.#facts({}), hasOrder: true });
     await this.dependencies.answerSurvey?.();
     const { hasLeader } = this.#own();
-    if (hasLeader || this.isHeld) {
+    if (hasLeader || this.isFenced) {
       this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
       this.quorumLoss = undefined;
     }
@@ -222,14 +225,14 @@ export class RivalClusterMonitor implements Disposable {
     const isCalm =
       hasLeader &&
       !isMeeting &&
-      host.isCalledByCopy?.() !== true &&
+      host.isCalledByClone?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
     const isRoutine = isCalm && checks > FIRST_CHECKS;
     if (isRoutine && checks % LED_CHECKS !== 0) return;
     const asksVoters = clock.now() >= this.#leaderlessLogAt;
     const collected = collectNotices(this.dependencies);
     // A greeting costs both members a TLS handshake. So a routine look first finds out who answers over the open connections.
-    const connected = isRoutine ? fellowUrls(this.#facts({ notices: await collected })) : [];
+    const connected = isRoutine ? advertisedPeerUrls(this.#facts({ notices: await collected })) : [];
     const [notices, brokers, founders] = await Promise.all([
       collected,
       host.hearBrokers?.(this.#peerUrls(), connected),
@@ -243,29 +246,24 @@ export class RivalClusterMonitor implements Disposable {
 
   async #act(facts: RunningFacts): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
-    const { step, otherCluster, meetsOtherBrokers, rival, calls = [], claim, claimTo = [] } = review(facts);
+    const result = review(facts);
+    const { changes = [], restarts, refusal, otherCluster, meetsOtherBrokers, calls = [], tells } = result;
     const now = clock.now();
     this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? now) : undefined;
-    if (step?.kind !== "refuse" && step?.changes !== undefined) {
-      const record = { ...host.record(), ...step.changes };
-      await host.write(record);
-      this.#record = record;
-    }
-    if (step !== undefined && step.kind !== "change") {
+    await this.#store(changes);
+    if (restarts === true || refusal !== undefined) {
       this[Symbol.dispose]();
-      return step.kind === "restart" ? restart() : refused(step);
+      return refusal ? refused(describeRefusal(refusal.reason, facts.flags, host.givenDir).text) : restart();
     }
     const before = this.otherCluster;
-    this.otherCluster = otherCluster;
-    this.#rival = rival;
-    this.#claim = claim;
-    for (const url of claimTo) host.tell?.(url, claim!);
+    this.#lastReview = result;
+    for (const url of tells?.urls ?? []) host.tell?.(url, tells!.report);
     const waits =
       now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && hearsPredecessor(facts);
     if (!waits) this.#waitsUntil = undefined;
-    if (!this.isHeld) this.dependencies.release();
+    if (!this.isFenced) this.dependencies.release();
     if (calls.length > 0) host.call?.(calls);
-    if (otherCluster?.twin === "original") host.announceCopy?.(otherCluster.url);
+    if (otherCluster?.twin === "original") host.announceClone?.(otherCluster.url);
     if (otherCluster === undefined || otherCluster.split !== before?.split) this.#otherLogAt = -Infinity;
     if (otherCluster === undefined || now < this.#otherLogAt) return;
     this.#otherLogAt = now + REPEAT_TEXT_MS;
@@ -275,10 +273,19 @@ export class RivalClusterMonitor implements Disposable {
     });
   }
 
+  /** The record is read again, because other parts of the member write it too. */
+  async #store(changes: readonly RecordChange[]): Promise<void> {
+    const { host } = this.dependencies;
+    if (changes.length === 0) return;
+    const record = changes.reduce(applyChange, host.record());
+    await host.write(record);
+    this.#record = record;
+  }
+
   #logLeaderless(facts: RunningFacts): void {
     const { logger, status, clock, host, standbySite } = this.dependencies;
     this.#leaderlessLogAt = clock.now() + REPEAT_TEXT_MS;
-    const { empty, silent, copies } = sortVoters(facts);
+    const { empty, silent, copies } = observeVoters(facts);
     const at = { name: facts.flags.name, dataDir: host.givenDir };
     this.quorumLoss = {
       ...{ kind: "restore-majority", at, standbySite: standbySite() },
@@ -297,7 +304,7 @@ export class RivalClusterMonitor implements Disposable {
     logger.warn(
       unstarted?.text ?? "this member sees no leader: a majority of the voters must run with their data",
       {
-        data: describeCopies([{ name: facts.flags.name, copy: facts.own }, ...copies]),
+        data: copiesText([{ name: facts.flags.name, copy: facts.own }, ...copies]),
         ...(empty.length > 0 && { emptyDisks: empty.join(", ") }),
         ...(silent.length > 0 && { noAnswer: silent.join(", ") }),
         remedy: unstarted?.remedy ?? remedyText(this.quorumLoss),
@@ -312,7 +319,7 @@ export class RivalClusterMonitor implements Disposable {
       lineage: this.#lineage,
       writes: this.dependencies.writes(),
       members: status().members,
-      isCalledByCopy: host.isCalledByCopy?.(),
+      isCalledByClone: host.isCalledByClone?.(),
       metMs: clock.now() - (this.#metSince ?? clock.now()),
     };
   }

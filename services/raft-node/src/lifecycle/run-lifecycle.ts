@@ -1,6 +1,9 @@
 import type { Clock } from "@quorate/base";
 import {
   decide,
+  describeRefusal,
+  describeWait,
+  noteText,
   remedyText,
   type Answers,
   type Drawn,
@@ -9,13 +12,16 @@ import {
   type Folder,
   type MemberRecord,
   type Network,
+  type QuarantinedPart,
   type Question,
-  type Refusal,
+  type RefusalDescription,
+  type RefusalReason,
   type Run,
   type Step,
   type TakeoverOutcome,
   type UnfinishedWork,
   type Wait,
+  type WaitDescription,
 } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 
@@ -33,7 +39,7 @@ export interface LifecycleHost {
   /** The record is on disk when this resolves. */
   write(record: MemberRecord): Promise<void>;
   /** @returns The new path of the data. */
-  setAside(part: Extract<Step, { kind: "set-aside" }>["part"]): Promise<string | undefined>;
+  quarantine(part: QuarantinedPart): Promise<string | undefined>;
   takeOver(step: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome>;
   /** May end early if another founder appears. */
   pause(wait: Wait): Promise<void>;
@@ -44,11 +50,17 @@ export interface LifecycleHost {
 /** A member can't start, and only a person can help. The text is for the operator. */
 export class StartRefusedError extends Error {
   override readonly name = "StartRefusedError";
-  readonly code: Refusal["code"];
+  readonly code: RefusalDescription["code"];
 
-  constructor(readonly refusal: Refusal) {
-    super(refusal.text);
-    this.code = refusal.code;
+  /** @param path The raft-node's directory. */
+  constructor(
+    readonly reason: RefusalReason,
+    flags: Flags,
+    path: string,
+  ) {
+    const { code, text } = describeRefusal(reason, flags, path);
+    super(text);
+    this.code = code;
   }
 }
 
@@ -74,9 +86,9 @@ export async function runLifecycle(
   let takeover: Facts["takeover"];
   let drawn = host.draw();
   let logged = { line: "", at: -Infinity };
-  const logWait = ({ text, remedy, isUsual }: Wait, elapsedMs: number): void => {
+  const logWait = ({ text, remedy, isUsual }: WaitDescription, elapsedMs: number): void => {
     const isLong = elapsedMs >= SILENT_MS;
-    if (text === undefined || (isUsual === true && !isLong)) return;
+    if (isUsual === true && !isLong) return;
     // Advice such as `quorate recover` is wrong while the others only elect a leader.
     const advice = remedy && isLong ? { remedy: remedyText(remedy) } : undefined;
     const line = `${text} ${advice?.remedy}`;
@@ -86,9 +98,10 @@ export async function runLifecycle(
   };
   for (;;) {
     const elapsedMs = clock.now() - startedAt;
+    const [flags, folder] = [host.flags(), host.folder()];
     const step = decide({
-      flags: host.flags(),
-      folder: host.folder(),
+      flags,
+      folder,
       network: host.network,
       heard,
       met: [...met],
@@ -104,7 +117,7 @@ export async function runLifecycle(
       case "write":
         await host.write(step.record);
         drawn = host.draw();
-        if (step.note !== undefined) logger.warn(step.note);
+        if (step.note !== undefined) logger.warn(noteText(step.note));
         break;
       case "connect":
         await host.connect(step.network);
@@ -115,8 +128,8 @@ export async function runLifecycle(
         await host.finish(step.work);
         heard = {};
         break;
-      case "set-aside":
-        logger.warn(step.note, { path: await host.setAside(step.part) });
+      case "quarantine":
+        logger.warn(noteText(step.note), { path: await host.quarantine(step.part) });
         heard = {};
         break;
       case "take-over":
@@ -124,16 +137,16 @@ export async function runLifecycle(
         heard = {};
         break;
       case "wait":
-        logWait(step, elapsedMs);
+        if (step.reason !== undefined) logWait(describeWait(step.reason), elapsedMs);
         await host.pause(step);
         // Measuring the data takes a copy of them, and they don't change meanwhile.
-        heard = heard.copy === undefined ? {} : { copy: heard.copy };
+        heard = heard.ownData === undefined ? {} : { ownData: heard.ownData };
         break;
       case "refuse":
         if (step.record !== undefined) await host.write(step.record);
-        throw new StartRefusedError(step);
+        throw new StartRefusedError(step.reason, flags, folder.path);
       case "run":
-        for (const warning of step.warnings) logger.warn(warning);
+        for (const warning of step.warnings) logger.warn(noteText(warning));
         return step;
     }
   }

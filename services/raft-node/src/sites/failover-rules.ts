@@ -1,5 +1,5 @@
 /**
- * Plans `quorate site failover`: a recovery in place (`succession.ts` in libs/lifecycle) that also chooses the sites that vote.
+ * Plans `quorate site failover`: a recovery in place (`recovery/in-place.ts` in libs/lifecycle) that also chooses the sites that vote.
  *
  * A failover goes against Raft, because no majority agrees to it. No member can tell a lost site from a broken link, so that judgement is
  * the operator's. The rules refuse only if the members that answer show that the cluster lives.

@@ -1,4 +1,5 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
+import { NONE } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { UNFOUNDED, type Membership } from "@quorate/state-machine";
@@ -50,7 +51,7 @@ function running(numbers: number[], membership = MEMBERSHIP) {
           isWorking: () => true,
           failover: {
             drawId: () => BigInt(100 + index),
-            record: () => ({ proposals }),
+            record: () => ({ proposedFailovers: proposals, splitBrain: NONE }),
             note: (noted) => Promise.resolve(void (proposals = noted)),
             begin: (order) => Promise.resolve(void [sources.push(index), begun.push(order)]),
           },

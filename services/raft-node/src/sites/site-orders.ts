@@ -2,10 +2,10 @@ import { hexId, messageOf, type ActorRef, type Clock } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
 import {
   isSameCluster,
-  successionOf,
+  orderFor,
   type Lineage,
   type MemberRecord,
-  type Succession,
+  type InPlaceOrder,
 } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
 import {
@@ -49,11 +49,11 @@ export interface SiteOrdersDependencies {
   /** Default: this member can't be the source of one. */
   readonly failover?: {
     drawId(): bigint;
-    record(): Pick<MemberRecord, "proposals" | "split">;
+    record(): Pick<MemberRecord, "proposedFailovers" | "splitBrain">;
     /** Stores them in the record. */
     note(proposals: readonly bigint[]): Promise<void>;
     /** Stores the order, and lets this member start again soon. */
-    begin(succession: Succession): Promise<void>;
+    begin(order: InPlaceOrder): Promise<void>;
   };
 }
 
@@ -185,7 +185,7 @@ export class SiteOrders {
 
   async #failOver(order: SiteOrder): Promise<SitePlan | SiteRefusal> {
     const { failover, wallClock } = this.dependencies;
-    if (failover?.record().split?.isHeld === true)
+    if (failover?.record().splitBrain.state === "fenced")
       return {
         refusal:
           "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
@@ -239,9 +239,7 @@ export class SiteOrders {
     try {
       if (begin === undefined) await failover?.note([clusterId, ...others].slice(0, PROPOSALS_MAX));
       else
-        this.#beginning ??= failover
-          ?.begin(this.#successionOf(clusterId, begin, report))
-          .then(() => clusterId);
+        this.#beginning ??= failover?.begin(this.#orderFor(clusterId, begin, report)).then(() => clusterId);
       return { ...report, source, begun: await this.#beginning };
     } catch (error) {
       // A member that can't take notes must not keep the others from failing over.
@@ -250,15 +248,15 @@ export class SiteOrders {
     }
   }
 
-  #successionOf(
+  #orderFor(
     clusterId: bigint,
     { abandoned, sites }: NonNullable<Question["begin"]>,
     { last, revision }: SiteReport,
-  ): Succession {
+  ): InPlaceOrder {
     const at = this.dependencies.wallClock();
     // This member may lack the entry of the last recovery, whose revisions clients have seen.
     const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
-    return successionOf({
+    return orderFor({
       ...{ clusterId, at, sites, isFailover: true, source: this.lineage },
       fork: { term: last.term, index: last.index, revision },
       others: abandoned.map((id) => ({ clusterId: id, ancestors: [] })),
@@ -280,7 +278,7 @@ export class SiteOrders {
       hasLeader: leader !== undefined,
       isAwaiting: raft.repairUntil !== undefined,
       writtenAt: writtenAt(),
-      abandoned: failover?.record().proposals,
+      abandoned: failover?.record().proposedFailovers,
     };
   }
 }

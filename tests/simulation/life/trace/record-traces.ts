@@ -56,7 +56,14 @@ function logMachine(machine: Machine): void {
   last.record = record;
   const notice = machine.node?.notice;
   const parts = notice
-    ? [notice.lineage?.outlived, notice.vacated, notice.rival, notice.claim, notice.isUnused, machine.node]
+    ? [
+        notice.lineage?.outlived,
+        notice.vacated,
+        notice.rival,
+        notice.sideReport,
+        notice.isUnused,
+        machine.node,
+      ]
     : [];
   if (notice && parts.some((part, at) => part !== last.notice?.[at])) {
     const bytes = Buffer.from(encodeLeaderNotice({ ...notice, member: undefined } as never)).toString(
@@ -69,15 +76,29 @@ function logMachine(machine: Machine): void {
 
 after(StartHost, "ask", (_, [asked], result: Promise<object>) => {
   log("ask", forms.question(asked));
-  if (["founders", "trial", "verdict"].includes(asked.about))
+  if (["founders", "dryRun", "admission"].includes(asked.about))
     void result.then((heard) => log(forms.answers(heard)));
 });
 after(StartHost, "connect", (_, [network]) => log("connect", network));
 after(StartHost, "takeOver", (_, [step]) => log(step));
-after(StartHost, "pause", (_, [wait]) => log("wait", forms.wait(wait)));
-after(Machine, "end", (_, [why]) => typeof why === "object" && log("refuse", forms.refusal(why)));
+after(StartHost, "waitFor", (_, [wait]) => log("wait", forms.wait(wait, waitMs)));
+let waitMs: number | undefined;
+const { pause } = StartHost.prototype;
+StartHost.prototype.pause = function (wait) {
+  waitMs = wait.ms;
+  const paused = pause.call(this, wait);
+  waitMs = undefined;
+  return paused;
+};
+after(
+  Machine,
+  "end",
+  (machine, [why]) => why && why.kind !== "removed" && log("refuse", forms.refusal(machine, why)),
+);
 after(Machine, "watch", (machine: Machine) => {
-  const { name, otherCluster, rival, claim, claimTo, host } = machine;
+  const { name, otherCluster, lastReview, host } = machine;
+  const { rival, tells } = lastReview;
+  const [claim, claimTo] = [tells?.report, tells?.urls ?? []];
   if (otherCluster ?? rival ?? claim ?? host?.called.size)
     log("review", name, otherCluster, rival, forms.report(claim), claimTo, [...(host?.called ?? [])]);
   logMachine(machine);

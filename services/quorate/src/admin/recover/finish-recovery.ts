@@ -1,8 +1,8 @@
 import { messageOf, parseHexId, pause } from "@quorate/base";
-import { lineageOf, orderedAt } from "@quorate/lifecycle";
+import { lineageOf, OBSTACLE_TEXTS, orderedAt } from "@quorate/lifecycle";
 import { becomeOwnerOf, carryOutOrder, readOrder, removeOrder } from "@quorate/member";
-import { anchorOf, readSuccessionOrder, removeSuccessionOrder, type DataPlace } from "@quorate/member-folder";
-import { carryOutSuccession } from "@quorate/raft-node";
+import { anchorOf, readInPlaceOrder, removeInPlaceOrder, type DataPlace } from "@quorate/member-folder";
+import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 import { holderOf } from "./survey";
 
@@ -18,7 +18,7 @@ export interface Expected {
 }
 
 export function hasUnfinished({ folder, nodeDir }: DataPlace): boolean {
-  return readOrder(folder) !== undefined || readSuccessionOrder(nodeDir) !== undefined;
+  return readOrder(folder) !== undefined || readInPlaceOrder(nodeDir) !== undefined;
 }
 
 /**
@@ -40,13 +40,13 @@ export async function finishRecovery(
       ? await carryOutOrder(folder).catch(unchanged)
       : awayMs < RESTART_MS
         ? "locked"
-        : await carryOutSuccession(place).catch(unchanged);
+        : await recoverInPlace(place).catch(unchanged);
     if (typeof outcome === "object" && outcome.obstacle !== undefined)
-      obstacle = `The reason: ${outcome.obstacle}. Run the command again`;
+      obstacle = `The reason: ${OBSTACLE_TEXTS[outcome.obstacle]}. Run the command again`;
     if (outcome === "running" || outcome === "locked") waitedMs += POLL_MS;
     if (waitedMs < STOP_MS) continue;
     if (outcome === "running") removeOrder(folder);
-    else removeSuccessionOrder(nodeDir);
+    else removeInPlaceOrder(nodeDir);
     throw new CommandError(
       `The member in ${folder} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
     );
@@ -66,7 +66,7 @@ export async function finishRecovery(
 }
 
 function expectedIn({ folder, nodeDir }: DataPlace): Expected {
-  const lineage = readSuccessionOrder(nodeDir)?.lineage;
+  const lineage = readInPlaceOrder(nodeDir)?.lineage;
   return lineage === undefined
     ? { clusterId: parseHexId(readOrder(folder)?.clusterId ?? "0"), at: 0 }
     : { clusterId: lineage.clusterId, at: orderedAt(lineage) };

@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { hexId, maxOf } from "@quorate/base";
 import {
   ANY_MARK,
-  successionOf,
+  orderFor,
   urlsAfterRecovery,
   withLossConfirmed,
   type Ancestor,
   type FoundData,
   type KnownMember,
-  type Succession,
+  type InPlaceOrder,
   type Survey,
 } from "@quorate/lifecycle";
 import { memberLogin, type RecoveryOrder } from "@quorate/member";
@@ -29,15 +29,15 @@ export interface Choice {
   readonly bump: number | undefined;
   readonly cluster: string | undefined;
   /** The other side of a split brain, whose writes the operator gives up. */
-  readonly rival: Ancestor | undefined;
+  readonly otherSide: Ancestor | undefined;
 }
 
 /** Whether the chosen copy's log can go on where it is. Otherwise its state is restored as a new member. */
-export function isInPlace({ place, chosen, found, rival }: Choice): boolean {
+export function isInPlace({ place, chosen, found, otherSide }: Choice): boolean {
   if (chosen.folder === undefined || chosen.quarantined !== undefined || chosen.isLogShort === true)
     return false;
   // Members of an earlier build can join only a restored cluster. On shared brokers they would take no notice of that one either.
-  return found.canFollow === true || rival !== undefined || memberLogin(place.folder) === undefined;
+  return found.canFollow === true || otherSide !== undefined || memberLogin(place.folder) === undefined;
 }
 
 /** Returns the member that runs in the chosen directory. */
@@ -59,33 +59,36 @@ export function memberOf({ place, chosen, found: { members }, name: given }: Cho
       `Say with --name which member runs in ${place.folder}: ${members.map((each) => each.name).join(", ")}.`,
     );
   // The flags of a raft-node may name its id.
-  const memberId = id ?? (place.isApart ? member.id : randomBytes(8).readBigUInt64BE());
+  const memberId = id ?? (place.isSeparateNode ? member.id : randomBytes(8).readBigUInt64BE());
   return { ...member, id: memberId, name: name ?? member.name };
 }
 
-export function revisionOf({ found: { copies, members }, chosen, bump, rival }: Choice, now: number): number {
+export function revisionOf(
+  { found: { copies, members }, chosen, bump, otherSide }: Choice,
+  now: number,
+): number {
   // A copy may lack the entry of its last recovery, whose revisions clients have seen.
   const known = copies.flatMap(({ revision, lineage }) => [
     revision,
     lineage.ancestors[0]?.nextRevision ?? 0,
   ]);
-  const newest = maxOf([rival?.nextRevision ?? 0, ...known]);
+  const newest = maxOf([otherSide?.nextRevision ?? 0, ...known]);
   // Another cluster may have gone on since these copies were made, and clients may know its revisions.
-  const isLast = members.length === 1 && rival === undefined && chosen.folder !== undefined;
+  const isLast = members.length === 1 && otherSide === undefined && chosen.folder !== undefined;
   const byClock = revisionAfterFailover(newest, now, isLast);
   if (bump === undefined) return byClock;
-  return Math.max(newest + bump, rival !== undefined || members.some(isStandby) ? byClock : 0);
+  return Math.max(newest + bump, otherSide !== undefined || members.some(isStandby) ? byClock : 0);
 }
 
 /** Returns the order for a recovery in place. @param at The time of the operator's confirmation. */
-export function successionFor(
+export function inPlaceOrderFor(
   choice: Choice,
   revision: number,
   at: number,
   clusterId = drawClusterId(true),
-): Succession {
-  const { chosen, rival } = choice;
-  const succession = successionOf({
+): InPlaceOrder {
+  const { chosen, otherSide } = choice;
+  const order = orderFor({
     ...{ clusterId, source: chosen.lineage, at, revision, isFailover: false },
     fork: { ...chosen.last, revision: chosen.committed?.revision ?? chosen.revision },
     others: replacedBy(choice).map(({ lineage: { clusterId, mark = ANY_MARK } }) => ({
@@ -95,9 +98,9 @@ export function successionFor(
     })),
     ...urlsOf(choice),
   });
-  return rival === undefined
-    ? succession
-    : { ...succession, lineage: withLossConfirmed(succession.lineage, rival, at) };
+  return otherSide === undefined
+    ? order
+    : { ...order, lineage: withLossConfirmed(order.lineage, otherSide, at) };
 }
 
 /** Returns the order for a recovery that restores the chosen copy. */
@@ -120,12 +123,12 @@ export function restoreOrderFor(choice: Choice, revision: number): RecoveryOrder
   };
 }
 
-/** Other data that were set aside are of clusters that ended earlier. A restore may have brought such an id back on purpose. */
+/** Other quarantined data are of clusters that ended earlier. A restore may have brought such an id back on purpose. */
 function replacedBy({ chosen, found }: Choice): FoundData[] {
   return found.copies.filter((copy) => copy === chosen || copy.quarantined === undefined);
 }
 
 function urlsOf(choice: Choice): ReturnType<typeof urlsAfterRecovery> {
   const listed = choice.found.members.flatMap(({ peerUrls }) => peerUrls);
-  return urlsAfterRecovery(choice.place.read(), memberOf(choice).peerUrls, listed);
+  return urlsAfterRecovery(choice.place.read().addresses, memberOf(choice).peerUrls, listed);
 }

@@ -7,26 +7,27 @@ import {
   AFTERMATH,
   BACKUP,
   findSignOfLife,
-  isCautious,
   isSameCluster,
   KEEP_GRACE_MS,
   lineageOf,
   lossLines,
+  mayBeClone,
   mostUpToDateFirst,
   orderedAt,
   remedyText,
   reportLosses,
+  retirementIn,
   signOfLifeText,
-  splitOf,
+  splitBrainIn,
   withLossConfirmed,
   type Ancestor,
   type FoundData,
+  type InPlaceOrder,
   type Lineage,
-  type Succession,
   type Survey,
 } from "@quorate/lifecycle";
 import { becomeOwnerOf, defaultFolders, stage, stageFrom, writeOrder } from "@quorate/member";
-import { anchorOf, dataPlaceAt, writeSuccessionOrder, type DataPlace } from "@quorate/member-folder";
+import { anchorOf, dataPlaceAt, writeInPlaceOrder, type DataPlace } from "@quorate/member-folder";
 import { isStandby } from "@quorate/quorum";
 import { readSources } from "@quorate/raft-node";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
@@ -48,7 +49,7 @@ import {
   memberOf,
   restoreOrderFor,
   revisionOf,
-  successionFor,
+  inPlaceOrderFor,
   type Choice,
 } from "./plan-recovery";
 import { holderOf, survey, surveyLines } from "./survey";
@@ -80,8 +81,8 @@ interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
 interface Side {
   readonly place: DataPlace;
   readonly lineage: Lineage;
-  readonly isHeld: boolean;
-  readonly rival: Ancestor;
+  readonly isFenced: boolean;
+  readonly otherSide: Ancestor;
 }
 
 const DRY_RUN = "This was a dry run. Nothing was changed.";
@@ -91,7 +92,7 @@ const NEXT_STEPS =
 /** Members notice within two election timeouts that their leader has lost its majority. */
 const LEADER_LOSS_MS = 3000;
 
-/** `quorate recover`: makes the fullest copy the cluster after a majority is lost for good. */
+/** `quorate recover`: makes the most up-to-date copy the cluster after a majority is lost for good. */
 export function recoverCommand(): Command {
   return new Command("recover")
     .description(
@@ -172,7 +173,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
     throw new CommandError(
       `This cluster is one side of a split brain, so nothing was changed. Add --keep to keep this side, or run that command at the other side.`,
     );
-  if (side?.isHeld === false) return await keepServingSide(side, flags);
+  if (side?.isFenced === false) return await keepServingSide(side, flags);
 
   await using stack = new AsyncDisposableStack();
   const backups = await findBackups(folders, flags, stack);
@@ -183,30 +184,30 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const chosen = choose(found, flags, side !== undefined);
   const place = dataPlaceAt(chosen.folder ?? folders[0]!);
   const backup = backups.find(({ copy }) => copy?.where === chosen.where)?.point;
-  const rival = keep ? (side?.rival ?? rivalAmong(found, chosen)) : undefined;
+  const otherSide = keep ? (side?.otherSide ?? otherSideAmong(found, chosen)) : undefined;
   const name = flags.name ?? process.env["ETCD_NAME"];
-  const choice = { place, chosen, found, name, bump, cluster: backup?.clusterOf, rival };
-  if (rival !== undefined && !isInPlace(choice))
+  const choice = { place, chosen, found, name, bump, cluster: backup?.clusterOf, otherSide };
+  if (otherSide !== undefined && !isInPlace(choice))
     throw new CommandError(
       "--keep needs the whole data of a member of this side. Run it on the machine of another member.",
     );
   const revision = revisionOf(choice, Date.now());
-  const mayBeCopy = isCautious(place.read());
+  const mayBeCloned = mayBeClone(place.read().addresses);
   using _files = await useS3Files(witnessFilesOf(place));
-  const reading = await watchWitness(found, mayBeCopy);
+  const reading = await watchWitness(found, mayBeCloned);
   const finding = judgeWitness(reading, chosen, found.members);
   const stops = harmlessStops(reading, chosen, found.members);
   const gaps = found.gaps.filter(({ memberId }) => !stops.some(({ member }) => member === memberId));
   say(
-    ...planLines({ ...choice, found: { ...found, gaps } }, revision, finding !== undefined && !mayBeCopy),
+    ...planLines({ ...choice, found: { ...found, gaps } }, revision, finding !== undefined && !mayBeCloned),
     ...witnessLines(finding, chosen),
   );
-  if (mayBeCopy)
+  if (mayBeCloned)
     say(
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
         remedyText({ kind: "separate-copy" }),
     );
-  if (!isComplete(reading) && use === undefined && !keep && !mayBeCopy)
+  if (!isComplete(reading) && use === undefined && !keep && !mayBeCloned)
     throw unlessNamed(
       "The witness can't be read, so another voter may have more, or still serve. Repair the access to it, or stop the other voters.",
       chosen,
@@ -220,9 +221,9 @@ async function recover(flags: RecoverFlags): Promise<void> {
         "A fuller copy has appeared meanwhile. Nothing was changed. Run the command again.",
       );
     const latest = await readWitness(found);
-    if (!mayBeCopy) refuseAfterNewNote(reading, latest, found);
+    if (!mayBeCloned) refuseAfterNewNote(reading, latest, found);
     const news = judgeWitness(latest, chosen, found.members);
-    if (!mayBeCopy && provesLoss(news) && !isDeepStrictEqual(news, finding))
+    if (!mayBeCloned && provesLoss(news) && !isDeepStrictEqual(news, finding))
       throw new CommandError(
         "The other half has claimed the witness meanwhile. Nothing was changed. Run the command again.",
       );
@@ -230,10 +231,10 @@ async function recover(flags: RecoverFlags): Promise<void> {
   await becomeOwnerOf(place.folder);
   const wasRunning = holderOf(place.folder) !== undefined;
   const { expected, aside } = isInPlace(choice)
-    ? { expected: orderSuccession(choice, revision), aside: undefined }
+    ? { expected: orderInPlaceRecovery(choice, revision), aside: undefined }
     : await orderRestore(choice, revision, backup, wasRunning);
   // This comes before the wait, which an operator may interrupt. The next call finds only the order.
-  say(...(await deleteWitnessObjects(found, mayBeCopy)));
+  say(...(await deleteWitnessObjects(found, mayBeCloned)));
   await finishRecovery(place, expected, wasRunning);
   const former = aside !== undefined && existsSync(aside) ? ` Its former data are in ${aside}.` : "";
   say(
@@ -242,14 +243,14 @@ async function recover(flags: RecoverFlags): Promise<void> {
   );
 }
 
-/** @param mayBeCopy The notes may then be those of the original, which a recovery of its copy leaves alone. */
-async function watchWitness(found: Survey, mayBeCopy: boolean): Promise<WitnessReading> {
+/** @param mayBeCloned The notes may then be those of the original, which a recovery of its copy leaves alone. */
+async function watchWitness(found: Survey, mayBeCloned: boolean): Promise<WitnessReading> {
   const first = await readWitness(found);
   const before = isComplete(first) ? first : await readWitness(found);
   if (!isComplete(before) || !mayBeAlive(before, found)) return before;
   say(`Watching the witness for ${WATCH_MS / 1000} s, to make sure that the other voters don't run.`);
   const after = await awaitNextNote(before, found);
-  if (!mayBeCopy) refuseAfterNewNote(before, after, found);
+  if (!mayBeCloned) refuseAfterNewNote(before, after, found);
   else if (newNote(before, after) !== undefined)
     say("Warning: a voter has just written to the witness. So the cluster of these data lives.");
   return after;
@@ -268,7 +269,7 @@ function refuseAfterNewNote(before: WitnessReading, after: WitnessReading, { mem
 }
 
 export function planLines(choice: Choice, revision: number, deletesWitness: boolean): string[] {
-  const { place, chosen, found, rival } = choice;
+  const { place, chosen, found, otherSide } = choice;
   const [name, staysInPlace] = [memberOf(choice).name, isInPlace(choice)];
   const hasStandbys = found.members.some(isStandby);
   return [
@@ -276,8 +277,9 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
     `It goes on at revision ${revision}. ${AFTERMATH}`,
     `The other members ${staysInPlace ? "join it, and set their data aside if it lacks any of their writes" : "set their data aside and join it"}. ` +
       `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
-    rival !== undefined && rivalLossText(rival, revisionsOfRival(rival, chosen.lineage, found.copies)),
-    ...lossLines(reportLosses(chosen, found, rival !== undefined)),
+    otherSide !== undefined &&
+      otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, chosen.lineage, found.copies)),
+    ...lossLines(reportLosses(chosen, found, otherSide !== undefined)),
     hasStandbys &&
       !staysInPlace &&
       "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
@@ -288,7 +290,7 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
   ].filter((line) => line !== false);
 }
 
-export function rivalLossText({ clusterId }: Ancestor, revisions: string): string {
+function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
   return (
     `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${revisions}, and any that it takes within the next ` +
     `${KEEP_GRACE_MS / 1000} s. Its members set them aside, and join this side.`
@@ -296,27 +298,30 @@ export function rivalLossText({ clusterId }: Ancestor, revisions: string): strin
 }
 
 /** Names the revisions that only the other side has: those after the fork if it is the older cluster, and else all since its recovery. */
-export function revisionsOfRival(rival: Ancestor, own: Lineage, copies: readonly FoundData[] = []): string {
-  const isRival = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean => clusterId === rival.clusterId;
-  const ofRival = copies.filter(({ lineage }) => isRival(lineage));
+function revisionsOfOtherSide(otherSide: Ancestor, own: Lineage, copies: readonly FoundData[] = []): string {
+  const isOtherSide = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean =>
+    clusterId === otherSide.clusterId;
+  const ofOtherSide = copies.filter(({ lineage }) => isOtherSide(lineage));
   const after =
-    own.ancestors.find(isRival)?.fork?.revision ??
-    rival.nextRevision ??
-    ofRival[0]?.lineage.ancestors[0]?.nextRevision;
+    own.ancestors.find(isOtherSide)?.fork?.revision ??
+    otherSide.nextRevision ??
+    ofOtherSide[0]?.lineage.ancestors[0]?.nextRevision;
   const last =
-    ofRival.length === 0 ? "" : `, up to revision ${maxOf(ofRival.map(({ revision }) => revision))} at least`;
+    ofOtherSide.length === 0
+      ? ""
+      : `, up to revision ${maxOf(ofOtherSide.map(({ revision }) => revision))} at least`;
   return `${after === undefined ? "since the two parted" : `after revision ${after}`}${last}`;
 }
 
-function orderSuccession(choice: Choice, revision: number): Expected {
-  const succession = successionFor(choice, revision, Date.now());
-  noteFormerVoters(choice, succession.lineage.clusterId);
-  return orderInPlace(choice.place, succession);
+function orderInPlaceRecovery(choice: Choice, revision: number): Expected {
+  const order = inPlaceOrderFor(choice, revision, Date.now());
+  noteFormerVoters(choice, order.lineage.clusterId);
+  return orderInPlace(choice.place, order);
 }
 
-function orderInPlace({ nodeDir }: DataPlace, succession: Succession): Expected {
-  writeSuccessionOrder(nodeDir, succession);
-  return { clusterId: succession.lineage.clusterId, at: orderedAt(succession.lineage) };
+function orderInPlace({ nodeDir }: DataPlace, order: InPlaceOrder): Expected {
+  writeInPlaceOrder(nodeDir, order);
+  return { clusterId: order.lineage.clusterId, at: orderedAt(order.lineage) };
 }
 
 async function orderRestore(
@@ -325,9 +330,9 @@ async function orderRestore(
   backup: OpenRestorePoint | undefined,
   isRunning: boolean,
 ): Promise<{ readonly expected: Expected; readonly aside: string }> {
-  const { folder, isApart } = choice.place;
+  const { folder, isSeparateNode } = choice.place;
   const { chosen } = choice;
-  if (isApart && isRunning)
+  if (isSeparateNode && isRunning)
     throw new CommandError(
       `This copy must be restored, and the raft-node here runs. Nothing was changed. Stop it, and run the command again with --use ${shellWord(chosen.name)}.`,
     );
@@ -345,14 +350,15 @@ async function orderRestore(
 
 /** The side that serves needs no new cluster. One of its members only notes that the operator has given up the other side. */
 async function keepServingSide(
-  { place, lineage, rival }: Side,
+  { place, lineage, otherSide }: Side,
   { dryRun, yes, use }: RecoverFlags,
 ): Promise<void> {
   if (use !== undefined) throw usageError(`This side serves, so --use can't choose a copy. ${OTHER_SIDE}`);
-  const { fork, replacedAt } = lineage.ancestors.find(({ clusterId }) => clusterId === rival.clusterId) ?? {};
+  const { fork, replacedAt } =
+    lineage.ancestors.find(({ clusterId }) => clusterId === otherSide.clusterId) ?? {};
   say(
     `This side stays the cluster, with its revisions and leases. The member in ${place.folder} starts again.`,
-    rivalLossText(rival, revisionsOfRival(rival, lineage)),
+    otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, lineage)),
     ...(replacedAt === undefined
       ? []
       : [`Those until ${timeText(replacedAt)} were given up already, if there were any.`]),
@@ -366,27 +372,27 @@ async function keepServingSide(
   if (yes !== true) await confirm("Keep this side? Type yes: ");
   await becomeOwnerOf(place.folder);
   const wasRunning = holderOf(place.folder) !== undefined;
-  const succession = { lineage: withLossConfirmed(lineage, rival, Date.now()), isSource: false };
-  await finishRecovery(place, orderInPlace(place, succession), wasRunning);
+  const order = { lineage: withLossConfirmed(lineage, otherSide, Date.now()), isSource: false };
+  await finishRecovery(place, orderInPlace(place, order), wasRunning);
   say("Kept: the members of the other side join this one once they reach this member.");
 }
 
 /** Returns what the member in a directory knows of a split brain. @param clusterId That of its data. */
 export function sideIn(place: DataPlace, clusterId: bigint | undefined): Side | undefined {
   const record = place.read();
-  const split = clusterId === undefined ? undefined : splitOf(record, clusterId);
-  if (split === undefined || record.retirement?.clusterId === clusterId) return undefined;
-  const { orderedAt: replacedAt, ...rival } = split.rival;
+  const side = splitBrainIn(record, clusterId);
+  if (side === undefined || retirementIn(record, clusterId) !== undefined) return undefined;
+  const { orderedAt: replacedAt, ...otherSide } = side.otherSide;
   return {
     place,
-    isHeld: split.isHeld,
-    lineage: lineageOf(record, split.clusterId),
-    rival: { ...rival, replacedAt },
+    isFenced: side.state === "fenced",
+    lineage: lineageOf(record, side.clusterId),
+    otherSide: { ...otherSide, replacedAt },
   };
 }
 
 /** A member that has been stopped since the failover doesn't know of it. But the other side answers. */
-export function rivalAmong({ copies }: Survey, chosen: FoundData): Ancestor | undefined {
+export function otherSideAmong({ copies }: Survey, chosen: FoundData): Ancestor | undefined {
   const other = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
   );
@@ -429,10 +435,10 @@ function witnessFilesOf({ folder }: DataPlace): S3Files | undefined {
   }
 }
 
-/** @param isHeld This side of a split brain has stopped serving, however many of its members run. */
-async function lookAround(ask: () => Promise<Survey>, isHeld: boolean, keep: boolean): Promise<Survey> {
+/** @param isFenced This side of a split brain has stopped serving, however many of its members run. */
+async function lookAround(ask: () => Promise<Survey>, isFenced: boolean, keep: boolean): Promise<Survey> {
   let found = await ask();
-  if (isHeld && found.led === undefined) return found;
+  if (isFenced && found.led === undefined) return found;
   if (found.led !== undefined && findSignOfLife({ ...found, led: undefined }) === undefined) {
     await pause(LEADER_LOSS_MS);
     found = await ask();
@@ -454,10 +460,19 @@ async function lookAround(ask: () => Promise<Survey>, isHeld: boolean, keep: boo
   );
 }
 
+/** The most up-to-date copy is that of a member on another machine. */
+export class CopyElsewhereError extends CommandError {
+  constructor(readonly member: string) {
+    super(
+      `The copy of ${member} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`,
+    );
+  }
+}
+
 export function choose(
   { copies, gaps }: Survey,
   { use, keep }: Pick<RecoverFlags, "use" | "keep">,
-  isHeld: boolean,
+  isFenced: boolean,
 ): FoundData {
   const own =
     keep === true
@@ -474,15 +489,12 @@ export function choose(
     );
   const unasked = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
   // The members of the other side may run at the addresses of this side's list.
-  if (unasked.length > 0 && use === undefined && !isHeld)
+  if (unasked.length > 0 && use === undefined && !isFenced)
     throw new CommandError(
       `${unasked.join(", ")} runs, and may have a fuller copy. Start the member here, which then asks it, or give --user, --cacert, --cert and ` +
         `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellWord(chosen.name)}.`,
     );
-  if (chosen.folder === undefined && chosen.madeAt === undefined)
-    throw new CommandError(
-      `The copy of ${chosen.name} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`,
-    );
+  if (chosen.folder === undefined && chosen.madeAt === undefined) throw new CopyElsewhereError(chosen.name);
   const needs = gaps.flatMap(({ need }) => need ?? []);
   if (needs.length > 0 && use === undefined && keep !== true) throw unlessNamed(needs.join(" "), chosen);
   return chosen;

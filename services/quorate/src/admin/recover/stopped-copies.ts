@@ -8,7 +8,7 @@ import {
   hasBegun,
   readRecord,
   replacedNodeDirectories,
-  setAsideIn,
+  quarantinedIn,
 } from "@quorate/member-folder";
 import { isStandby, objectsOf, roleIn } from "@quorate/quorum";
 import { openMemberCopy, writtenAtIn, type CopyContents } from "@quorate/raft-node";
@@ -62,7 +62,7 @@ export async function readQuarantined(folder: string): Promise<SurveyAnswer[]> {
     ...replacedNodeDirectories(folder),
   ];
   const answers: SurveyAnswer[] = [];
-  for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(setAsideIn)]) {
+  for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(quarantinedIn)]) {
     const place = relative(folder, directory).replace(/\/member$/, "");
     try {
       if (!hasBegun(directory)) continue;

@@ -72,7 +72,7 @@ export async function survey(
     members = [],
     joint,
     witnessObjects,
-  } = fullestWithMembers(found) ?? fullestWithMembers(backups) ?? fullestWithMembers(quarantined) ?? {};
+  } = newestWithMembers(found) ?? newestWithMembers(backups) ?? newestWithMembers(quarantined) ?? {};
   // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
   const isFound = (member: KnownMember): boolean =>
     found.some((finding) => idOf(finding) === member.id) ||
@@ -113,7 +113,7 @@ function eachOnce(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
     .filter((answer, at, all) => all.findIndex((other) => keyOf(other) === keyOf(answer)) === at);
 }
 
-/** Numbers the copies that share a name, so that `--use` can choose each. The fullest of them keeps the plain name. */
+/** Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the plain name. */
 function withOwnNames(copies: readonly FoundData[]): FoundData[] {
   const ranked = mostUpToDateFirst(copies);
   return copies.map((copy) => {
@@ -122,7 +122,7 @@ function withOwnNames(copies: readonly FoundData[]): FoundData[] {
   });
 }
 
-/** A member that was admitted and has fetched nothing yet belongs to the newest cluster, but must not pass for its fullest copy. */
+/** A member that was admitted and has fetched nothing yet belongs to the newest cluster, but must not pass for its most up-to-date copy. */
 function unlessBlank(answer: SurveyAnswer): SurveyAnswer {
   const { copy, members } = answer;
   if (copy === undefined || members?.length !== 0) return answer;
@@ -131,11 +131,11 @@ function unlessBlank(answer: SurveyAnswer): SurveyAnswer {
   };
 }
 
-function fullestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | undefined {
-  const [fullest] = mostUpToDateFirst(
+function newestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | undefined {
+  const [newest] = mostUpToDateFirst(
     answers.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])),
   );
-  return fullest && answers.find(({ copy }) => copy === fullest);
+  return newest && answers.find(({ copy }) => copy === newest);
 }
 
 export function surveyLines({ copies, gaps }: Survey): string[] {
@@ -162,7 +162,7 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
   const { nodeDir } = place;
   if (!hasBegun(nodeDir)) return [];
   const record = place.read();
-  const memberId = (place.isApart ? anchorOf(nodeDir) : record.identity)?.memberId;
+  const memberId = (place.isSeparateNode ? anchorOf(nodeDir) : record.identity)?.memberId;
   if (memberId === undefined) return [];
   const name = record.identity?.name ?? hexId(memberId);
   // The secret in a member's folder lets its owner ask the members themselves, without a user or a certificate.

@@ -44,9 +44,9 @@ export function findingText(finding: WitnessFinding, { name, revision }: Chosen)
 /** Deletes the objects, so that a former member that starts later can't serve alone. @returns Warnings. */
 export async function deleteWitnessObjects(
   { witnessObjects = [] }: Survey,
-  mayBeCopy: boolean,
+  mayBeCloned: boolean,
 ): Promise<string[]> {
-  if (mayBeCopy)
+  if (mayBeCloned)
     return witnessObjects.map(
       (object) =>
         `Warning: ${object} is kept, because the original of these data may still need it. If there is no such cluster, delete it.`,

@@ -77,7 +77,8 @@ export async function forceNewCluster(
         restoredIndex: isWhole ? 0 : index,
         origin: { ...former, index, revision: position.revision },
       };
-      changeRecord(dataDir, { lineage: { ancestors: [], ...options.lineage, clusterId, ...made } });
+      const lineage = { ancestors: [], ...options.lineage, clusterId, ...made };
+      changeRecord(dataDir, (record) => ({ ...record, lineage }));
       log.refound(plan.identity, plan.write);
       reanchor(dataDir, log, plan.identity, plan.write.hardState ?? log.start.hardState);
       return logger.error(

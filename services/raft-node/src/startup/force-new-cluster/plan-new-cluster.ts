@@ -1,5 +1,5 @@
 import { SYSTEM } from "@quorate/auth";
-import type { Succession } from "@quorate/lifecycle";
+import type { InPlaceOrder } from "@quorate/lifecycle";
 import { crcChainHash, type LogIndex, type Term, type HardState } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, MembershipChange } from "@quorate/state-machine";
 import type { LogIdentity, LogStart, LogWrite, Anchor, LogStorage } from "@quorate/storage";
@@ -106,9 +106,9 @@ export function planNewCluster(
  *
  * @returns `undefined` if the log belongs to the new cluster already.
  */
-export function planSuccession(
+export function planInPlaceRecovery(
   start: LogStart,
-  { lineage, isSource, sites = [], peerUrls = [] }: Succession,
+  { lineage, isSource, sites = [], peerUrls = [] }: InPlaceOrder,
   tokenKey: string,
 ): Pick<Extract<NewClusterPlan, { kind: "due" }>, "identity" | "write"> | undefined {
   const { clusterId, ancestors } = lineage;

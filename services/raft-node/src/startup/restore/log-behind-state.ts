@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { lineageMarkOf, type Agreement } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, lineageMarkOf, type Agreement } from "@quorate/lifecycle";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, writeRecord } from "@quorate/member-folder";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
@@ -64,6 +64,6 @@ export async function continueCluster(directory: string, continued: ContinuedClu
   await createLogBehindState(directory, { identity, configuration, at, seed });
   // etcd gives a restored cluster its former id again.
   const lineage = { clusterId, mark: lineageMarkOf(directories), ancestors: [] };
-  writeRecord(directory, { directoryId, agreement: { clusterId, directories }, lineage, hasBegun: true });
+  writeRecord(directory, { ...ACTIVE_RECORD, directoryId, agreement: { clusterId, directories }, lineage });
   syncDirectory(directory);
 }

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { cp, mkdir, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32, hexId, utf8 } from "@quorate/base";
-import type { MemberRecord, Origin } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, type MemberRecord, type Origin } from "@quorate/lifecycle";
 import { writeRecord, markHalfRestored, markRestored, RestoreTargetError } from "@quorate/member-folder";
 import type { Configuration, MemberId } from "@quorate/raft";
 import { restoreState, type RestoreRequest } from "@quorate/restore";
@@ -86,7 +86,7 @@ export async function restoreMembers(
       restoredIndex: restored.position.index,
       origin,
     };
-    writeRecord(directory, { hasBegun: true, lineage, ...request.record });
+    writeRecord(directory, { ...ACTIVE_RECORD, lineage, ...request.record });
     markRestored(directory);
   }
   return restored;

@@ -1,0 +1,147 @@
+import { activeWith, effectsOf, NO_EFFECT, reviewed, runningFactsOf } from "../../testing/running-member";
+import {
+  advised,
+  factsOf,
+  FLAGS,
+  greeting,
+  IDENTITY,
+  LEADER,
+  LINEAGE,
+  next,
+  usedWith,
+} from "../../testing/starting-member";
+import type { Greeting, Notice, RunningFacts } from "../facts";
+import { observe } from "../observations";
+import type { Vacated } from "../record";
+import { leftUrls, mergeVacated, noteMove, stillVacated } from "./moves";
+
+const own = (...urls: string[]) => urls.map((url) => ({ memberId: 1n, url }));
+const moving = (from: string[], to: string[], vacated = own()) =>
+  factsOf({ peerUrls: to }, usedWith({ addresses: { own: from, vacated } }));
+
+describe("a starting member", () => {
+  it("has left the addresses that neither it nor another member has now", () => {
+    expect(leftUrls(moving(["a", "b", "http://m2"], ["b", "c"]), IDENTITY)).toEqual(["a"]);
+  });
+
+  it("has left none if it starts at the address of another member", () => {
+    expect(leftUrls(moving(["a"], ["c", "http://m2"]), IDENTITY)).toEqual([]);
+  });
+
+  it("has returned if one of its addresses is a vacated one", () => {
+    expect(noteMove(moving(["b"], ["c", "a"], own("a")), IDENTITY)).toHaveProperty("addresses", {
+      own: ["b"],
+      vacated: undefined,
+    });
+  });
+
+  it("notes eight addresses at most", () => {
+    const after = (count: number) =>
+      noteMove(moving(["a"], ["b"], own(...Array.from("12345678").slice(0, count))), IDENTITY);
+    expect([after(7)?.addresses.vacated?.length, after(8)]).toEqual([8, undefined]);
+  });
+});
+
+describe("a member with data at a new address", () => {
+  const vacated = own("http://old");
+  const withVacated = (known: Vacated[] | undefined) =>
+    usedWith({ addresses: { own: ["http://old"], vacated: known } });
+
+  it("notes the old one first, and then says that its data may be a clone", () => {
+    expect(next({}, withVacated(undefined))).toEqual({ kind: "write", ...withVacated(vacated) });
+    expect(advised({}, withVacated(vacated))).toMatchObject({
+      warnings: [{ kind: "moved", from: ["http://old"] }],
+      texts: [expect.stringMatching(/http:..old.*--force-new-cluster/)],
+    });
+  });
+
+  it("forgets all vacated addresses when it returns to one", () => {
+    const folder = withVacated([...vacated, { memberId: 2n, url: "http://m2" }]);
+    expect(next({ peerUrls: ["http://old"] }, folder)).toEqual({ kind: "write", ...withVacated(undefined) });
+  });
+});
+
+it("all members list the vacated addresses in one order, so that none rewrites its record for ever", () => {
+  expect(mergeVacated([{ sender: 1n, vacated: own("b", "a", "c", "a") }])).toEqual(own("a", "b", "c"));
+});
+
+describe("a running member", () => {
+  const members = [
+    { id: 1n, peerUrls: ["new"] },
+    { id: 2n, peerUrls: ["m2"] },
+  ];
+  const notices = [{ ...LEADER, peerUrls: ["other", "m2"] }];
+  const flags = { ...FLAGS, peerUrls: ["new"], givenPeers: [] };
+
+  it.each<[string, Partial<RunningFacts>, boolean]>([
+    ["all members are where the list says", { heard: { notices } }, false],
+    [
+      "its flags still name the address",
+      { heard: { notices }, flags: { ...flags, givenPeers: ["http://old"] } },
+      true,
+    ],
+    ["it knows no members yet", { members: [] }, true],
+    ["a member of an earlier build doesn't say where it is", { heard: { notices: [LEADER] } }, true],
+    ["another member is at a listed address", { heard: { notices: [{ ...notices[0]!, sender: 3n }] } }, true],
+    ["another process answers there", { heard: { greetings: [greeting("old")] } }, true],
+    [
+      "the list has given the address to another member",
+      { members: [...members, { id: 3n, peerUrls: ["http://old"] }] },
+      false,
+    ],
+  ])("knows whether a move is over if %s", (_, more, isKept) => {
+    const record = activeWith({ vacated: own("http://old") });
+    const facts = runningFactsOf({ flags, members, record, lineage: LINEAGE, ...more });
+    expect(stillVacated(facts, observe(facts))).toEqual(isKept ? own("http://old") : []);
+  });
+});
+
+describe("a running member that has moved", () => {
+  const [mine, other] = [1n, 2n].map((memberId) => ({ memberId, url: `http://m${memberId}` })) as [
+    Vacated,
+    Vacated,
+  ];
+  const members = [mine, other].map(({ memberId, url }) => ({ id: memberId, peerUrls: [url] }));
+  const at = (name: string, more = {}): Greeting => greeting(name, { brokerCluster: "c~9", ...more });
+  const notice = (url: string, ...vacated: Vacated[]): Notice => ({
+    sender: 2n,
+    name: "m2",
+    term: 1,
+    leader: 1n,
+    peerUrls: [url],
+    vacated,
+  });
+  const moved = (heard: RunningFacts["heard"], more: Partial<RunningFacts> = {}) =>
+    reviewed({ record: activeWith({ vacated: [mine] }), members, heard, ...more });
+  const changed = (...vacated: Vacated[]) => ({
+    changes: [{ kind: "set-addresses", addresses: { vacated } }],
+    restarts: false,
+  });
+
+  it("calls a peer that answers, unless its original does too", () => {
+    expect(moved({ greetings: [at("m2")] })).toMatchObject({ calls: ["http://m2"], otherCluster: undefined });
+    expect(moved({ greetings: [at("m1"), at("m2")] })).toMatchObject({
+      calls: [],
+      otherCluster: { twin: "original", mayBeIdle: true },
+    });
+  });
+
+  it("remembers what another member has vacated, until that one says otherwise", () => {
+    const record = activeWith({ vacated: [mine, other] });
+    expect(effectsOf(moved({ notices: [notice("http://new2", other)] }))).toEqual(changed(mine, other));
+    expect(effectsOf(moved({}, { record }))).toEqual(NO_EFFECT);
+    expect(effectsOf(moved({ notices: [notice("http://new2")] }, { record }))).toEqual(changed(mine));
+  });
+
+  it("forgets an address at which it answers itself, or that another member has now", () => {
+    expect(effectsOf(moved({ greetings: [at("m1", { isSelf: true })] }))).toEqual(changed());
+    expect(effectsOf(moved({ notices: [notice("http://m1")] }))).toEqual(changed());
+    expect(effectsOf(moved({}, { members: [{ id: 2n, peerUrls: [mine.url] }] }))).toEqual(changed());
+  });
+
+  it("forgets the move once it hears all members at their listed addresses", () => {
+    const updated = { members: [{ id: 1n, peerUrls: ["http://new1"] }, members[1]!] };
+    expect(effectsOf(moved({}, updated))).toEqual(NO_EFFECT);
+    expect(effectsOf(moved({ notices: [notice("http://m2")] }, updated))).toEqual(changed());
+  });
+});

@@ -1,0 +1,16 @@
+// What is the operator told? The decisions return values, and all texts are made here.
+export * from "./admission-texts";
+export * from "./folder-texts";
+export * from "./notes";
+export * from "./recovery-texts";
+export * from "./refusals";
+export * from "./remedy";
+export { retirementText, type Unfitness } from "./unfit-data";
+export {
+  copiesText,
+  describeWait,
+  noLeaderText,
+  type AdmissionDelay,
+  type WaitDescription,
+  type WaitReason,
+} from "./waits";

@@ -1,0 +1,161 @@
+import { hexId } from "@quorate/base";
+import type { Flags, FoundCopy, Verdict } from "../facts";
+import type { Retired } from "../record";
+import { remedyText, type Remedy } from "./remedy";
+import { retirementText, unfitnessText, type Unfitness } from "./unfit-data";
+import { copiesText, joinProblemsText, type UrlProblem } from "./waits";
+
+export type LeaderRefusal = Extract<Verdict, { kind: "refused" | "expired" }>;
+
+/** Why a member doesn't start, or doesn't go on. */
+export type RefusalReason =
+  // The directory
+  | { readonly kind: "half-restored" | "half-taken-over" | "other-files" }
+  | { readonly kind: "other-cluster-name"; readonly stored: string }
+  | { readonly kind: "clone-of-running-member"; readonly name: string; readonly url: string }
+  | { readonly kind: "force-needs-data" }
+  | { readonly kind: "needs-initial-backup" }
+  // Data that can't vote. `memberId` is the id that must not come back.
+  | { readonly kind: "corrupt" | "force-needs-whole-data"; readonly explanation: string }
+  | { readonly kind: "retired"; readonly retirement: Retired; readonly memberId: bigint }
+  | { readonly kind: "log-lost"; readonly memberId: bigint | undefined }
+  | { readonly kind: "emptied"; readonly memberId: bigint }
+  | { readonly kind: "empty-but-existing" }
+  // The cluster's answer
+  | { readonly kind: "has-run-before"; readonly memberId: bigint }
+  | { readonly kind: "not-listed" }
+  | { readonly kind: "name-in-use" }
+  | { readonly kind: "admission-refused" | "rejoin-refused"; readonly verdict: LeaderRefusal }
+  | { readonly kind: "healing-refused"; readonly verdict: LeaderRefusal; readonly unfitness: Unfitness }
+  | { readonly kind: "join-refused" | "join-unanswered"; readonly problems: readonly UrlProblem[] }
+  | { readonly kind: "brokers-unanswered" }
+  | {
+      readonly kind: "voters-began-other-cluster";
+      readonly cluster: string;
+      readonly voters: readonly FoundCopy[];
+      readonly own: FoundCopy;
+    };
+
+export interface RefusalDescription {
+  /** Chooses the exit code. */
+  readonly code: "member-identity" | "member-claimed" | "fenced" | "join-refused" | "join-unanswered";
+  /** Ends with the text of `remedy`. */
+  readonly text: string;
+  readonly remedy?: Remedy | undefined;
+}
+
+/** @param path The raft-node's directory. */
+export function describeRefusal(reason: RefusalReason, flags: Flags, path: string): RefusalDescription {
+  const text = textOf(reason, flags, path);
+  const remedy = remedyOf(reason, flags);
+  return {
+    code: CODES[reason.kind] ?? "member-identity",
+    text: remedy === undefined ? text : `${text} ${remedyText(remedy)}`,
+    remedy,
+  };
+}
+
+const CODES: Partial<Record<RefusalReason["kind"], RefusalDescription["code"]>> = {
+  "clone-of-running-member": "member-claimed",
+  corrupt: "fenced",
+  "force-needs-whole-data": "fenced",
+  retired: "fenced",
+  "healing-refused": "fenced",
+  "join-refused": "join-refused",
+  "join-unanswered": "join-unanswered",
+  "brokers-unanswered": "join-unanswered",
+};
+
+function remedyOf(reason: RefusalReason, { name, peerUrls }: Flags): Remedy | undefined {
+  if (reason.kind === "not-listed") return { kind: "add-member", name, peerUrls };
+  if (reason.kind === "voters-began-other-cluster") return { kind: "choose-data" };
+  const memberId = "memberId" in reason ? reason.memberId : undefined;
+  return memberId === undefined ? undefined : { kind: "replace-member", name, peerUrls, id: hexId(memberId) };
+}
+
+function textOf(reason: RefusalReason, flags: Flags, path: string): string {
+  const { name, peerUrls, givenCluster: token } = flags;
+  const clusterFlag = flags.isSeparateNode ? "--cluster" : "--initial-cluster-token";
+  const waited = `within ${flags.joinWaitMs / 1000} s (--broker-wait-ms)`;
+  const emptied = `Cannot start ${name} as a member of an existing cluster: ${path} is empty. A member that lost its directory must not come back under its id`;
+  switch (reason.kind) {
+    case "half-restored":
+      return `Cannot start from ${path}: a restore into it was interrupted, so it holds only a part of the backup. Empty it and restore again.`;
+    case "half-taken-over":
+      return (
+        `Cannot start ${name}: a takeover into ${path} did not finish, so it holds only a part of the data of etcd. Start ` +
+        "`quorate member` on the data directory of etcd again."
+      );
+    case "other-files":
+      return `Cannot use ${path}: it holds other files, but no member. Choose an empty directory, or the directory of a member.`;
+    case "other-cluster-name":
+      return `${path} belongs to a member of the cluster ${reason.stored}, not of ${flags.cluster} (${clusterFlag}).`;
+    case "clone-of-running-member":
+      return (
+        `Member ${reason.name} is already running at ${reason.url}, and ${path} is a copy of its data. If this process is meant ` +
+        "to take its place, stop that one first. For one more member, start with an empty directory and another --name. " +
+        remedyText({ kind: "separate-copy" })
+      );
+    case "force-needs-data":
+      return `--force-new-cluster needs a member that has run before, and ${path} is empty: there is no member in it. Leave the flag out. If the member has lost its data, add --auto-heal: it then replaces itself.`;
+    case "needs-initial-backup":
+      return (
+        `Cannot start ${name}: its cluster begins with a backup, which this member has not restored yet. Give it the same ` +
+        "--initial-backup as the other initial members. For a cluster without data, stop all of them and empty their directories."
+      );
+    case "corrupt":
+      return `Cannot start: ${reason.explanation}`;
+    case "force-needs-whole-data":
+      return `Cannot start: --force-new-cluster can't use damaged data. Leave the flag out. ${reason.explanation}`;
+    case "retired": {
+      const reading = reason.retirement.extraWrites
+        ? ` ${remedyText({ kind: "read-kept-writes", path })}`
+        : "";
+      return (
+        `Cannot start ${name}: ${retirementText(reason.retirement)}. Its data are kept as they are.${reading} It must not come back under its id. ` +
+        "If the majority is lost for good, use `quorate recover`. The following advice needs a majority."
+      );
+    }
+    case "log-lost":
+      return (
+        `Cannot start ${name}: ${path} belongs to a member, but its log in raft/ is gone. Keep what is left: if no ` +
+        "other member has the data, it may be the only copy. It must not come back under its id."
+      );
+    case "emptied":
+      return `${emptied}.`;
+    case "empty-but-existing":
+      return (
+        `${emptied}; use --initial-cluster-state new only for a cluster that never ran, and join only for a member that was just ` +
+        "added and never ran. With --auto-heal it replaces itself."
+      );
+    case "has-run-before":
+      return `Cannot start ${name} without data: member ${hexId(reason.memberId)} has run before, and has voted and acknowledged what is now lost.`;
+    case "not-listed":
+      return flags.whenEmpty === "found" || peerUrls.length === 0
+        ? `Cannot start ${name}: the cluster runs, and does not know it.`
+        : `Cannot start ${name}: no member has the peer URL ${peerUrls.join()}.`;
+    case "name-in-use":
+      return `Cannot join as ${name}: a member of this name runs. Choose another --name.`;
+    case "admission-refused":
+      return `Cannot start ${name} without data: ${reason.verdict.why}.`;
+    case "rejoin-refused":
+      return `Cannot join the recovered cluster: ${reason.verdict.why}. The former data are kept. To join as a new member, move its data directory away first.`;
+    // The explanation of a corruption advises healing, which the leader has just refused. So it is left out.
+    case "healing-refused":
+      return `Cannot heal: ${reason.verdict.why}. Its data are kept: ${unfitnessText(reason.unfitness)}. Keep this directory until the cluster is whole: it may hold the only copy of the newest writes.`;
+    case "join-refused":
+      return `--join ${joinProblemsText({ ...reason, token })}.`;
+    case "join-unanswered":
+      return `no member of --join has answered ${waited}. ${joinProblemsText({ ...reason, token })}. Give --join the peer URL of a member that runs.`;
+    case "brokers-unanswered":
+      return (
+        `no member of the cluster ${flags.cluster} has answered at the brokers ${waited}. ` +
+        `With --nats-url, --join needs the ${clusterFlag} of the others, and a user of their account.`
+      );
+    case "voters-began-other-cluster":
+      return (
+        `${copiesText(reason.voters)} began another cluster named ${reason.cluster}, without the data of ` +
+        `${copiesText([reason.own])}. These data are kept, and may be the only copy.`
+      );
+  }
+}

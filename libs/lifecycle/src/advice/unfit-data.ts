@@ -1,0 +1,23 @@
+import type { Retired } from "../record";
+import { keptRevisionsText } from "./remedy";
+
+/** Why a member can't go on with its data. */
+export type Unfitness =
+  | { readonly kind: "retired"; readonly retirement: Retired }
+  | { readonly kind: "corrupt"; readonly why: string }
+  | { readonly kind: "log-lost" };
+
+/** Returns a part of a sentence. */
+export function unfitnessText(unfitness: Unfitness): string {
+  if (unfitness.kind === "retired") return retirementText(unfitness.retirement);
+  return unfitness.kind === "corrupt" ? unfitness.why : "its log is gone";
+}
+
+export function retirementText({ state, extraWrites }: Pick<Retired, "state" | "extraWrites">): string {
+  if (state === "removed" && extraWrites === undefined)
+    return "the cluster went on without this member, and has removed its id";
+  if (state === "rolled-back" && extraWrites === undefined)
+    return "another member knows a later start of this member. So its disk has gone back in time, or a copy of it has run";
+  const writes = extraWrites === undefined ? "writes" : keptRevisionsText(extraWrites);
+  return `it holds ${writes}, which the cluster had acknowledged and now lacks. The disk of another member may have gone back in time`;
+}

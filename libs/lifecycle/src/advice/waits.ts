@@ -1,0 +1,141 @@
+import { hexId } from "@quorate/base";
+import type { FoundCopy } from "../facts";
+import type { NoLeader } from "../observations";
+import type { Remedy } from "./remedy";
+import { unfitnessText, type Unfitness } from "./unfit-data";
+
+/** What came back from a peer URL. Without a `problem`, a member of another cluster than the wanted one has answered. */
+export interface UrlProblem {
+  readonly url: string;
+  readonly problem: string | undefined;
+}
+
+/** What a starting member waits for. */
+export type WaitReason =
+  /** `mayLeaveOut`: the flag `--initial-cluster-without` exists here. */
+  | { readonly kind: "founders-missing"; readonly names: readonly string[]; readonly mayLeaveOut: boolean }
+  | { readonly kind: "cluster-has-run"; readonly hasLostData: boolean; readonly copies: readonly FoundCopy[] }
+  | {
+      readonly kind: "cluster-silent";
+      readonly cluster: string;
+      readonly clusterId: bigint;
+      readonly hearsOther: boolean;
+    }
+  | { readonly kind: "node-id-unknown"; readonly cluster: string }
+  | { readonly kind: "member-id-unknown" }
+  | { readonly kind: "two-clusters" }
+  | { readonly kind: "initial-cluster-silent"; readonly problems: readonly UrlProblem[] }
+  | {
+      readonly kind: "join-silent";
+      readonly problems: readonly UrlProblem[];
+      readonly token: string | undefined;
+    }
+  | { readonly kind: "rejoin-silent"; readonly problems: readonly UrlProblem[] }
+  | { readonly kind: "no-room"; readonly hindrance: string }
+  /** `unfitness`: the member still has its old data. */
+  | { readonly kind: "admission"; readonly delay: AdmissionDelay; readonly unfitness?: Unfitness };
+
+export type AdmissionDelay =
+  /** `hearsOtherLeader`: a cluster other than the member's own has a leader. */
+  | (NoLeader & { readonly hearsOtherLeader: boolean })
+  | { readonly kind: "leader-waits"; readonly why: string };
+
+export interface WaitDescription {
+  readonly text: string;
+  readonly remedy?: Remedy | undefined;
+  /** The wait is usual at first, as for founders, which rarely start at the same moment. */
+  readonly isUsual?: boolean;
+}
+
+const RESTORE_MAJORITY: Remedy = { kind: "restore-majority" };
+const CHOOSE_CLUSTER: Remedy = { kind: "choose-cluster" };
+
+export function describeWait(reason: WaitReason): WaitDescription {
+  switch (reason.kind) {
+    case "founders-missing":
+      return {
+        text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every founder has said that it is empty`,
+        remedy: { kind: "start-founders", members: reason.names, mayLeaveOut: reason.mayLeaveOut },
+        isUsual: true,
+      };
+    case "cluster-has-run": {
+      const where = reason.copies.length === 0 ? "" : `. They are on ${copiesText(reason.copies)}`;
+      const data = reason.hasLostData ? "has lost its data" : "has none of its data";
+      const text = `waiting for the cluster to serve: it has run, and this member ${data}${where}`;
+      return { text, remedy: RESTORE_MAJORITY, isUsual: true };
+    }
+    case "cluster-silent":
+      return {
+        text: `waiting for the cluster: no member of ${reason.cluster} with the id ${hexId(reason.clusterId)} answers`,
+        remedy: reason.hearsOther ? CHOOSE_CLUSTER : RESTORE_MAJORITY,
+        isUsual: true,
+      };
+    case "node-id-unknown":
+      return {
+        text: `waiting for the cluster ${reason.cluster}, which knows the id of this member`,
+        remedy: RESTORE_MAJORITY,
+        isUsual: true,
+      };
+    case "member-id-unknown":
+      return {
+        text: "waiting for the cluster, which knows the id of this member. With --nats-url, --initial-cluster-token must be that of the other members",
+        remedy: RESTORE_MAJORITY,
+      };
+    case "two-clusters":
+      return { text: "waiting: TWO CLUSTERS of this name run", remedy: CHOOSE_CLUSTER };
+    case "initial-cluster-silent":
+      return {
+        text: `waiting for the cluster: no member of --initial-cluster answers. ${problemsText(reason.problems, "")}`,
+        remedy: RESTORE_MAJORITY,
+      };
+    case "join-silent":
+      return { text: `waiting for the cluster: no member of --join answers. ${joinProblemsText(reason)}` };
+    case "rejoin-silent":
+      return {
+        text: `waiting for the recovered cluster. ${problemsText(reason.problems, "it belongs to the cluster that was replaced")}`,
+        remedy: RESTORE_MAJORITY,
+      };
+    case "no-room":
+      return { text: `healing waits: ${reason.hindrance}` };
+    case "admission": {
+      const { delay, unfitness } = reason;
+      const data = unfitness ? `. This member can't go on with its data: ${unfitnessText(unfitness)}` : "";
+      if (delay.kind === "leader-waits") return { text: `healing waits: ${delay.why}${data}` };
+      // The member's own cluster may be gone for good, with another one in its place.
+      const remedy =
+        delay.kind === "two-leaders" || delay.hearsOtherLeader ? CHOOSE_CLUSTER : RESTORE_MAJORITY;
+      return { text: `healing waits: ${noLeaderText(delay)}${data}`, remedy };
+    }
+  }
+}
+
+export function noLeaderText(found: NoLeader): string {
+  if (found.kind === "two-leaders")
+    return `TWO CLUSTERS of this name run, led by ${found.names.join(" and by ")}`;
+  const running =
+    found.heard.length === 0 ? "No member with data answers" : `Only ${found.heard.join(", ")} can be heard`;
+  return `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. A witness can stand in for that majority, unless this member has served alone`;
+}
+
+/** Lists the members that have data of the cluster, and how much. */
+export function copiesText(copies: readonly FoundCopy[]): string {
+  return copies
+    .map(({ name, copy }) =>
+      copy === undefined ? name : `${name} (revision ${copy.revision}, raft index ${copy.lastIndex})`,
+    )
+    .join(", ");
+}
+
+export function joinProblemsText(join: {
+  readonly problems: readonly UrlProblem[];
+  readonly token: string | undefined;
+}): string {
+  return problemsText(
+    join.problems,
+    `its cluster is not ${join.token}, which --initial-cluster-token asks for`,
+  );
+}
+
+function problemsText(problems: readonly UrlProblem[], ofOtherCluster: string): string {
+  return problems.map(({ url, problem = ofOtherCluster }) => `${url}: ${problem}`).join("; ");
+}

@@ -1,0 +1,86 @@
+/**
+ * Decides whether founders with empty disks may begin a new cluster. The founders are the members in `--initial-cluster`.
+ *
+ * An empty disk looks the same before the first start and after a loss, and the flags are the same too. In etcd, a majority of empty
+ * founders can begin. Suppose that A and B lose their disks while C is down. They then begin an empty cluster and serve it, although C
+ * still has the data.
+ *
+ * Here a cluster begins only when *every* founder has said that it is empty. The price is that the first start waits for all of them. An
+ * operator can leave some out with `--initial-cluster-without`, as long as a majority is present.
+ *
+ * Founders don't begin at the same moment, so an empty founder may find that others have begun. It must then tell whether it is only late,
+ * or has run and lost its disk. For this, each data directory gets a random id, and the founders store an *agreement* that lists these ids.
+ * A founder that finds its present id in an agreement is only late, and begins too. One that is listed with another id has lost its disk,
+ * and must never vote under its old identity.
+ *
+ * The founder with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
+ */
+import { isMajority } from "@quorate/quorum";
+import type { AskedFounder, FounderAnswer } from "../facts";
+import type { ClusterHasRun } from "../join";
+import type { Agreement, MemberRecord } from "../record";
+
+export interface FoundingSituation {
+  readonly self: bigint;
+  /** The id of this founder's data directory, which is empty. */
+  readonly directoryId: string;
+  /** The founders in `--initial-cluster-without`. This founder may begin although they do not answer. */
+  readonly without: readonly bigint[];
+  readonly hasInitialBackup?: boolean | undefined;
+  readonly others: readonly AskedFounder[];
+  readonly clusterIdOf: (directories: ReadonlyMap<bigint, string>) => bigint;
+}
+
+export type FoundingDecision =
+  /** `isNew`: no founder has begun yet. */
+  | { readonly kind: "begin"; readonly agreement: Agreement; readonly isNew: boolean }
+  /** `missing` founders have not answered. Empty while another founder is about to begin. */
+  | { readonly kind: "wait"; readonly missing: readonly string[] }
+  | ({ readonly kind: "has-run" } & ClusterHasRun);
+
+/** Decides whether a founder with an empty disk may begin. It may if the cluster began with this disk, or if every founder is empty. */
+export function decideFounding(situation: FoundingSituation): FoundingDecision {
+  const { self, directoryId, others, clusterIdOf } = situation;
+  const begun = others.flatMap(({ name, answer }) => (answer?.kind === "begun" ? [{ name, ...answer }] : []));
+  const knownAs = begun.map(({ agreement }) => agreement?.directories.get(self));
+  const followed = begun[knownAs.indexOf(directoryId)]?.agreement;
+  if (followed !== undefined) return { kind: "begin", agreement: followed, isNew: false };
+  if (begun.length > 0) {
+    const hasLostData = knownAs.some((known) => known !== undefined);
+    return { kind: "has-run", hasLostData, copies: begun.map(({ name, copy }) => ({ name, copy })) };
+  }
+
+  const present = [{ ...situation, id: self }, ...others.flatMap(emptyOne)];
+  // The flag of any one founder counts for all.
+  const leftOut = new Set(present.flatMap(({ without }) => without));
+  const silent = others.filter(({ answer }) => answer === undefined);
+  const missing = isMajority(present.length, others.length + 1)
+    ? silent.filter(({ id }) => !leftOut.has(id))
+    : silent;
+  if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
+
+  const directories = new Map(present.map((founder) => [founder.id, founder.directoryId]));
+  const deciding = present.map(({ id }) => id).filter((id) => !leftOut.has(id));
+  if (deciding.some((id) => id < self) || !deciding.includes(self)) return { kind: "wait", missing: [] };
+  const hasInitialBackup = present.some((founder) => founder.hasInitialBackup) || undefined;
+  return {
+    kind: "begin",
+    agreement: { clusterId: clusterIdOf(directories), directories, hasInitialBackup },
+    isNew: true,
+  };
+}
+
+/** Returns what a founder says before it runs. */
+export function founderAnswer(
+  { directoryId = "", agreement, identity }: MemberRecord,
+  { without, hasInitialBackup }: Pick<FoundingSituation, "without" | "hasInitialBackup">,
+): FounderAnswer {
+  const isEmpty = agreement === undefined && identity === undefined;
+  return isEmpty
+    ? { kind: "empty", directoryId, without, hasInitialBackup }
+    : { kind: "begun", agreement, copy: undefined };
+}
+
+function emptyOne({ id, answer }: AskedFounder) {
+  return answer?.kind === "empty" ? [{ id, ...answer }] : [];
+}

@@ -1,0 +1,125 @@
+import { answering, begunWith, EMPTY_ANSWER, FOUNDERS, founderStep } from "../../testing/empty-founder";
+import {
+  advised,
+  AGREEMENT,
+  asks,
+  EMPTY,
+  emptyWith,
+  IDENTITY,
+  LEADER,
+  next,
+  RAFT_NODE,
+  says,
+  UNUSED,
+} from "../../testing/starting-member";
+import type { Answers, Facts, Flags } from "../facts";
+import { lineageMarkOf } from "../lineage";
+import { NO_RECORD } from "../record";
+
+describe("the only founder", () => {
+  it("begins a cluster if it hears nobody", () => {
+    expect(next({}, EMPTY)).toMatchObject({ record: { agreement: { clusterId: 8n } } });
+  });
+
+  it.each<[string, Partial<Flags>, Partial<Answers>, Partial<Facts>]>([
+    ["others may still call", { loneWaitMs: 3500 }, {}, {}],
+    ["it hears a member", {}, { notices: [{ ...LEADER, leader: undefined }] }, {}],
+    ["it has heard a member before", {}, {}, { met: ["m2"] }],
+  ])("begins none if %s", (_why, flags, heard, more) => {
+    expect(next(flags, EMPTY, heard, more).kind).toBe("wait");
+  });
+});
+
+describe("an empty founder", () => {
+  it("gives its directory an id, asks the others, agrees with them, and stores who it is", () => {
+    expect(next({ founders: FOUNDERS }, UNUSED)).toEqual({
+      kind: "write",
+      record: { ...NO_RECORD, directoryId: "new" },
+    });
+    expect(founderStep({ founders: undefined })).toEqual(asks("founders", { self: 1n }));
+    expect(founderStep({ ...answering(EMPTY_ANSWER, EMPTY_ANSWER), notices: undefined })).toEqual(
+      asks("notices"),
+    );
+    expect(founderStep(answering(EMPTY_ANSWER, EMPTY_ANSWER))).toHaveProperty("record.lineage", {
+      clusterId: 8n,
+      ancestors: [],
+    });
+    expect(next({ founders: FOUNDERS }, emptyWith({ agreement: AGREEMENT }))).toHaveProperty(
+      "record.identity",
+      {
+        ...IDENTITY,
+        hasRun: false,
+        peers: [],
+      },
+    );
+  });
+
+  it("marks a cluster whose id comes from the flags", () => {
+    expect(next(RAFT_NODE, EMPTY)).toHaveProperty(
+      "record.lineage.mark",
+      lineageMarkOf(AGREEMENT.directories),
+    );
+  });
+
+  it("follows an agreement that names its directory, although the cluster runs", () => {
+    expect(founderStep({ ...answering(begunWith("d"), undefined), notices: [LEADER] })).toHaveProperty(
+      "record.agreement",
+      AGREEMENT,
+    );
+  });
+
+  it("begins with the initial backup, or not at all", () => {
+    const folder = emptyWith({ agreement: { ...AGREEMENT, hasInitialBackup: true } });
+    expect(next({ hasInitialBackup: true }, folder)).toEqual({ kind: "finish", work: "initial-backup" });
+    expect(advised({}, folder)).toMatchObject({
+      reason: { kind: "needs-initial-backup" },
+      ...says(/same --initial-backup/),
+    });
+  });
+
+  it("waits for calls only if it is the only founder, on the brokers of a new cluster", () => {
+    const patient = { loneWaitMs: 3500 };
+    expect(next(patient, EMPTY, {}, { elapsedMs: 1000 })).toEqual({ kind: "wait", ms: 2500 });
+    expect(next(patient, EMPTY, {}, { elapsedMs: 3500 }).kind).toBe("write");
+    expect(founderStep(answering(EMPTY_ANSWER, EMPTY_ANSWER), patient)).toHaveProperty("kind", "write");
+    const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
+    expect(advised(patient, EMPTY, {}, { network })).toMatchObject({
+      reason: { kind: "cluster-has-run" },
+      ...says(/it has run/),
+    });
+  });
+
+  it("names the founders that are missing, and waits in silence for the one that decides", () => {
+    const reason = { kind: "founders-missing", names: ["m3"], mayLeaveOut: true };
+    const remedy = { kind: "start-founders", members: ["m3"], mayLeaveOut: true };
+    expect(founderStep(answering(EMPTY_ANSWER, undefined))).toMatchObject({
+      kind: "wait",
+      reason,
+      remedy,
+      isUsual: true,
+    });
+    expect(founderStep(answering(EMPTY_ANSWER, undefined), RAFT_NODE)).toMatchObject({
+      reason: { mayLeaveOut: false },
+      remedy: { mayLeaveOut: false },
+    });
+    expect(founderStep({ ...answering(EMPTY_ANSWER, undefined), notices: [LEADER] })).toMatchObject({
+      reason: { kind: "cluster-has-run" },
+      ...says(/it has run/),
+    });
+    const first = { founders: [{ id: 0n, name: "m0", answer: EMPTY_ANSWER }], notices: undefined };
+    expect(founderStep(first)).toEqual({ kind: "wait" });
+  });
+
+  it("waits for a member that it has met with data, until that one is empty or given up", () => {
+    const met = { met: ["m3"] };
+    expect(founderStep(answering(EMPTY_ANSWER, undefined), {}, met)).toMatchObject({
+      reason: { kind: "cluster-has-run", hasLostData: false, copies: [{ name: "m3" }] },
+      ...says(/has none of its data. They are on m3$/),
+    });
+    expect(founderStep(answering(EMPTY_ANSWER, EMPTY_ANSWER), {}, met)).toHaveProperty("kind", "write");
+    expect(founderStep(answering(EMPTY_ANSWER, undefined), { without: [3n] }, met)).toHaveProperty(
+      "kind",
+      "write",
+    );
+  });
+});

@@ -1,0 +1,3 @@
+// May founders with empty disks begin a new cluster?
+export { founderAnswer } from "./agreement";
+export { bootstrap } from "./bootstrap";

@@ -1,0 +1,27 @@
+import { CORRUPTION, greeting, next, RUN } from "../../testing/starting-member";
+
+describe("a member with data at a new address", () => {
+  const vacated = [{ memberId: 1n, url: "http://old" }];
+  const moved = { ...RUN, addresses: { own: ["http://old"], vacated } };
+  const at = (url: string) => greeting("x", { url });
+
+  it.each([
+    ["no peer that is silent", [], ["http://m2", "http://old"]],
+    ["a peer that answers", [at("http://m2")], ["http://old"]],
+    ["nobody if its original answers", [at("http://m2"), at("http://old")], ["http://m2", "http://old"]],
+  ])("calls %s", (_, greetings, avoided) => {
+    expect(next({}, { record: moved }, { greetings }, { network: undefined })).toHaveProperty(
+      "network.avoided",
+      avoided,
+    );
+  });
+
+  it("connects anew if a peer answers while it waits for a healing", () => {
+    const network = { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], avoided: ["http://m2"] };
+    const folder = { record: moved, corruption: CORRUPTION };
+    expect(next({ autoHeal: true }, folder, {}, { network }).kind).toBe("wait");
+    expect(next({ autoHeal: true }, folder, { greetings: [at("http://m2")] }, { network }).kind).toBe(
+      "connect",
+    );
+  });
+});

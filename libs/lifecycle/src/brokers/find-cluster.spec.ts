@@ -1,0 +1,221 @@
+import {
+  advised,
+  asks,
+  DRAWS_NEW_ID,
+  EMPTY,
+  emptyWith,
+  factsOf,
+  FOLLOWER,
+  greeting,
+  JOINING,
+  LEADER,
+  next,
+  NODE_WITHOUT_IDS,
+  OFFLINE,
+  says,
+  withAdvice,
+  type Heard,
+} from "../../testing/starting-member";
+import type { Facts, Flags, Network } from "../facts";
+import { NO_RECORD, type MemberRecord } from "../record";
+import { findCluster } from "./find-cluster";
+
+const PEERS = ["http://m2", "http://m3"];
+const FORCED = { cluster: "c", brokerCluster: "c~7" };
+const RECOVERED = { cluster: "c", brokerCluster: "c~9", ancestors: [{ clusterId: 8n }] };
+const OTHER = { cluster: "d", brokerCluster: "d" };
+const silent = (name: string, isFinal = false) => ({ url: `http://${name}`, problem: "down", isFinal });
+const on = (brokers: Partial<Network> = {}): Partial<Facts> => ({
+  network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [], ...brokers },
+});
+const connects = (brokerCluster: string, more = {}) => ({
+  kind: "connect",
+  network: { brokerCluster, ...more },
+});
+
+/** The member is connected nowhere, unless `more` says so. */
+function find(
+  flags: Partial<Flags>,
+  heard: Heard = {},
+  record: Partial<MemberRecord> = {},
+  more: Partial<Facts> = {},
+) {
+  return findCluster(
+    factsOf({ givenPeers: PEERS, ...flags }, emptyWith(record), heard, { ...OFFLINE, ...more }),
+  );
+}
+
+describe("an empty founder", () => {
+  const own = { kind: "connect", network: on().network };
+
+  it("listens to the other founders and for callers, and then connects under its own name", () => {
+    expect(find({}, { greetings: undefined })).toEqual(asks("greetings", { urls: PEERS, purpose: "check" }));
+    expect(find({}, { callers: undefined })).toEqual(asks("callers"));
+    expect(find({})).toEqual(own);
+    expect(find({}, {}, {}, on())).toBeUndefined();
+  });
+
+  it("asks nobody if it has no broker of its own, or has agreed with the others", () => {
+    const agreement = { clusterId: 8n, directories: new Map() };
+    expect(find({ hasOwnBroker: false }, { greetings: undefined })).toEqual(own);
+    expect(find({}, { greetings: undefined }, { agreement })).toEqual(own);
+  });
+
+  it("ignores a cluster of another name", () => {
+    expect(find({}, { greetings: [greeting("m2", { ...RECOVERED, cluster: "d" })] })).toEqual(own);
+  });
+
+  it("changes to a forced cluster that greets or calls, although older brokers run too", () => {
+    const greetings = [greeting("m2"), greeting("m3", FORCED)];
+    expect(find({}, { greetings }, {}, on())).toMatchObject(connects("c~7", { peers: PEERS }));
+    expect(find({}, { callers: [FORCED] }, {}, on())).toMatchObject(connects("c~7", { ancestors: [] }));
+  });
+
+  it("notes the members of the newest recovered cluster before it joins them", () => {
+    const twice = { cluster: "c", brokerCluster: "c~11", ancestors: [{ clusterId: 9n }, { clusterId: 8n }] };
+    expect(find({}, { greetings: [greeting("m2", RECOVERED), greeting("m3", twice)] })).toEqual({
+      kind: "write",
+      record: { ...EMPTY.record, addresses: { rejoin: ["http://m3"] } },
+    });
+  });
+
+  it("never goes back to older brokers, where it could begin an empty cluster", () => {
+    expect(find({}, { greetings: [greeting("m2")] }, {}, on(FORCED))).toBeUndefined();
+  });
+
+  it("changes between two forced clusters only once its own is gone", () => {
+    const other = greeting("m2", { brokerCluster: "c~5" });
+    const step = (heard: Heard) => find({}, { greetings: [other], ...heard }, {}, on(FORCED));
+    expect(step({})).toMatchObject(connects("c~5"));
+    expect(step({ notices: undefined })).toEqual(asks("notices"));
+    expect(step({ notices: [LEADER] })).toBeUndefined();
+    expect(step({ greetings: [other, greeting("m3", FORCED)] })).toBeUndefined();
+  });
+});
+
+describe("a member that a person has added", () => {
+  const added = { whenEmpty: "added" } as const;
+
+  it("waits for a member of --initial-cluster", () => {
+    expect(find(added, { greetings: undefined })).toEqual(
+      asks("greetings", { urls: PEERS, purpose: "find" }),
+    );
+    expect(withAdvice(find(added, { greetings: [silent("m2"), silent("m3")] }))).toMatchObject({
+      ...{ kind: "wait", remedy: { kind: "restore-majority" } },
+      reason: { kind: "initial-cluster-silent", problems: PEERS.map((url) => ({ url, problem: "down" })) },
+      ...says(/http:..m2: down; http:..m3: down$/),
+    });
+  });
+
+  it("connects under its own name if its flags name no other member", () => {
+    expect(find({ ...added, givenPeers: [] })).toMatchObject(connects("c"));
+  });
+
+  it("takes the name of its token, or else the name that most members tell", () => {
+    const heard = { greetings: [greeting("m2"), greeting("m3", OTHER), greeting("m4", OTHER)] };
+    expect(find(added, heard)).toMatchObject(connects("d", { cluster: "d" }));
+    expect(find({ ...added, givenCluster: "c" }, heard)).toMatchObject(connects("c"));
+  });
+
+  it("follows the members to newer or older brokers, but no caller", () => {
+    expect(find(added, { greetings: [greeting("m2", RECOVERED)] }, {}, on())).toMatchObject(connects("c~9"));
+    expect(find(added, { greetings: [greeting("m2")] }, {}, on(FORCED))).toMatchObject(connects("c"));
+    expect(find(added, { callers: [FORCED] }, {}, on())).toBeUndefined();
+  });
+});
+
+describe("a member with --join", () => {
+  const join = { mustJoin: true, joinWaitMs: 5000 };
+
+  it("joins the newest cluster that greets, whatever its name", () => {
+    expect(find(join, { greetings: undefined })).toEqual(asks("greetings", { urls: PEERS, purpose: "join" }));
+    const greetings = [greeting("m2", OTHER), greeting("m3", RECOVERED)];
+    expect(find(join, { greetings })).toMatchObject(connects("c~9", { ancestors: RECOVERED.ancestors }));
+    expect(find({ ...join, givenCluster: "d" }, { greetings })).toMatchObject(connects("d"));
+  });
+
+  it("joins a cluster that calls if no address answers", () => {
+    expect(find(join, { callers: undefined })).toEqual(asks("callers"));
+    expect(find(join, { callers: [OTHER] })).toMatchObject(connects("d", { hasCalled: true }));
+  });
+
+  it("doesn't follow a caller once it is connected", () => {
+    expect(find(join, { callers: [FORCED] }, {}, on())).toBeUndefined();
+  });
+
+  it("ends at once if no address can ever be right", () => {
+    const greetings = [silent("m2", true), greeting("m3")];
+    const flags = { ...join, givenCluster: "d" };
+    expect(withAdvice(find(flags, { greetings }), flags)).toMatchObject({
+      reason: {
+        kind: "join-refused",
+        problems: [
+          { url: "http://m2", problem: "down" },
+          { url: "http://m3", problem: undefined },
+        ],
+      },
+      code: "join-refused",
+      ...says(/m2: down; http:..m3: its cluster is not d/),
+    });
+  });
+
+  it.each([[[]], [[silent("m2", true), silent("m3")]]])(
+    "waits for %j until its time is over",
+    (greetings) => {
+      expect(find(join, { greetings }, {}, { elapsedMs: 4999 })).toMatchObject({ kind: "wait" });
+      expect(withAdvice(find(join, { greetings }, {}, { elapsedMs: 5000 }), join)).toMatchObject({
+        reason: { kind: "join-unanswered" },
+        code: "join-unanswered",
+        ...says(/within 5 s/),
+      });
+    },
+  );
+
+  it("waits a while for any member at shared brokers", () => {
+    const flags = { mustJoin: true, hasOwnBroker: false, joinWaitMs: 5000 };
+    expect(next(flags, EMPTY, { notices: undefined })).toEqual(asks("notices"));
+    expect(next(flags, EMPTY, {}, { elapsedMs: 4999 })).toEqual({ kind: "wait" });
+    expect(advised(flags, EMPTY, {}, { elapsedMs: 5000 })).toMatchObject({
+      reason: { kind: "brokers-unanswered" },
+      code: "join-unanswered",
+      ...says(/within 5 s/),
+    });
+    expect(next(flags, EMPTY, { notices: [FOLLOWER] })).toMatchObject(DRAWS_NEW_ID);
+    const joining = emptyWith({ membership: JOINING });
+    expect(next(flags, joining, {}, { elapsedMs: 5000 }).kind).toBe("wait");
+    expect(next({ ...flags, hasOwnBroker: true }, EMPTY)).toMatchObject(DRAWS_NEW_ID);
+  });
+
+  it("does not join as a raft-node under the name of a member that runs", () => {
+    expect(
+      advised({ ...NODE_WITHOUT_IDS, mustJoin: true, name: LEADER.name }, EMPTY, { notices: [LEADER] }),
+    ).toMatchObject({ reason: { kind: "name-in-use" }, ...says(/another --name/) });
+  });
+});
+
+describe("a former member of a recovered cluster", () => {
+  const record = { addresses: { rejoin: ["http://m4"] } };
+
+  it("looks for it at the noted addresses too, and waits without a limit", () => {
+    expect(find({}, { greetings: undefined }, record)).toMatchObject(
+      asks("greetings", { urls: ["http://m4", ...PEERS] }),
+    );
+    expect(withAdvice(find({}, { greetings: [greeting("m2")] }, record))).toMatchObject({
+      ...{ kind: "wait", remedy: { kind: "restore-majority" } },
+      reason: { kind: "rejoin-silent", problems: [{ url: "http://m2", problem: undefined }] },
+      ...says(/m2: it belongs to the cluster that was replaced/),
+    });
+    expect(find({}, { greetings: [greeting("m4", RECOVERED)] }, record)).toMatchObject(connects("c~9"));
+  });
+
+  it("waits for it in a new directory, although the one that it has left answers", () => {
+    const left = { ...EMPTY, record: { ...NO_RECORD, addresses: { rejoin: ["http://m2"] } } };
+    const greetings = [{ url: "http://m3", cluster: "c", brokerCluster: "c", ancestors: [] }];
+    expect(next({}, left, { greetings }, { network: undefined }).kind).toBe("wait");
+  });
+
+  it("stays with it, although the replaced cluster answers", () => {
+    for (const one of [greeting("m2"), greeting("m4", RECOVERED)])
+      expect(find({}, { greetings: [one] }, record, on(RECOVERED))).toBeUndefined();
+  });
+});

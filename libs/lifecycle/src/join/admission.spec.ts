@@ -1,0 +1,163 @@
+import {
+  ADMITTED,
+  advised,
+  asks,
+  DRAWS_NEW_ID,
+  EMPTY,
+  emptyWith,
+  factsOf,
+  IDENTITY,
+  JOINING,
+  LEADER,
+  LINEAGE,
+  next,
+  NODE_WITHOUT_IDS,
+  OFFLINE,
+  RAFT_NODE,
+  says,
+  withAdvice,
+  type Heard,
+} from "../../testing/starting-member";
+import type { Facts, Flags } from "../facts";
+import { NO_RECORD, type MemberRecord } from "../record";
+import { requestedRoleOf } from "./admission";
+
+const NETWORK = { cluster: "d", brokerCluster: "d", ancestors: [], peers: [] };
+const ANCESTORS = [{ clusterId: 3n }];
+
+describe("a member that asks for admission", () => {
+  const joining = emptyWith({ membership: JOINING });
+  const told = (kind: string, askedId = 7n): Heard => ({
+    notices: [LEADER],
+    admission: { kind, why: "no", clusterId: 8n, askedId },
+  });
+  const step = (heard: Heard, flags = {}) => next(flags, joining, heard);
+
+  it("asks the leader of the cluster in its flags", () => {
+    expect(step({ notices: undefined })).toEqual(asks("notices"));
+    expect(step({ notices: [LEADER] }, RAFT_NODE)).toEqual(
+      asks("admission", { leader: LEADER, request: { id: 7n, requestedRole: "return", clusterId: 8n } }),
+    );
+    expect(withAdvice(step({ notices: [{ ...LEADER, leader: undefined }] }))).toMatchObject({
+      reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: false } },
+      remedy: { kind: "restore-majority" },
+    });
+    const other = { ...LEADER, lineage: { clusterId: 9n, ancestors: [] } };
+    const notices = [{ ...other, sender: 3n }, other];
+    expect(withAdvice(step({ notices }, RAFT_NODE))).toMatchObject({
+      reason: { kind: "admission", delay: { kind: "no-leader", hearsOtherLeader: true } },
+      remedy: { kind: "choose-cluster" },
+    });
+  });
+
+  it("joins neither of two clusters", () => {
+    const notices = [LEADER, { ...LEADER, lineage: { clusterId: 9n, ancestors: [] } }];
+    expect(advised({}, joining, { notices })).toMatchObject({
+      kind: "wait",
+      reason: { kind: "admission", delay: { kind: "two-leaders" } },
+      remedy: { kind: "choose-cluster" },
+    });
+  });
+
+  it("asks under the stored id after a restart, and under a new one if that was removed", () => {
+    expect(next({}, joining, { notices: [LEADER] })).toMatchObject({
+      question: { request: { id: 7n } },
+    });
+    const admission = { kind: "expired", why: "", askedId: 7n };
+    expect(next({}, joining, { notices: [LEADER], admission })).toMatchObject({
+      record: { membership: { state: "joining", memberId: 77n } },
+    });
+  });
+
+  it.each(["granted", "expired"])("ignores that an earlier id was %s", (kind) => {
+    expect(step(told(kind, 6n))).toMatchObject(asks("admission"));
+  });
+
+  it("waits, or forgets its id and ends, as the leader says", () => {
+    expect(withAdvice(step(told("wait")))).toEqual({
+      kind: "wait",
+      reason: { kind: "admission", delay: { kind: "leader-waits", why: "no" } },
+      text: "healing waits: no",
+    });
+    expect(withAdvice(step(told("refused")))).toMatchObject({
+      reason: { kind: "admission-refused", verdict: { why: "no" } },
+      record: EMPTY.record,
+      ...says(/: no\.$/),
+    });
+  });
+
+  it("stores its admission, and then creates its data", () => {
+    const stored = step(told("granted"));
+    const identity = { ...IDENTITY, memberId: 7n, origin: "joined", hasRun: false, peers: [] };
+    expect(withAdvice(stored)).toEqual({
+      ...{ kind: "write", note: { kind: "admitted", memberId: 7n }, ...says(/admitted/) },
+      record: { ...EMPTY.record, identity, lineage: LINEAGE, membership: ADMITTED },
+    });
+    const { record } = stored as { record: MemberRecord };
+    expect(next({}, emptyWith(record), told("granted"))).toEqual({
+      kind: "run",
+      identity,
+      lineage: LINEAGE,
+      data: "create",
+      warnings: [],
+    });
+    expect(next({}, emptyWith({ ...record, membership: JOINING }), told("granted"))).toEqual(stored);
+    expect(advised({ forceNewCluster: true }, emptyWith(record), told("granted"))).toMatchObject({
+      ...{
+        identity: { forced: { clusterId: 8n } },
+        warnings: [{ kind: "force-ignored", because: "joining" }],
+      },
+      texts: [expect.stringMatching(/no effect/)],
+    });
+  });
+
+  it("gives up a granted id with its directory, because it may have voted under it", () => {
+    expect(next({}, emptyWith({ membership: ADMITTED, directoryId: undefined }))).toMatchObject(DRAWS_NEW_ID);
+    expect(next({}, emptyWith({ membership: JOINING, directoryId: undefined })).kind).toBe("wait");
+  });
+
+  it("quarantines the log of a start under another id", () => {
+    expect(next({ mustJoin: true }, { ...EMPTY, contents: "unused-log" })).toMatchObject({
+      kind: "quarantine",
+      part: "data",
+    });
+  });
+
+  it.each<[string, Flags["requestedRole"], Partial<MemberRecord>, Partial<Facts>, string]>([
+    ["what its flags say", "voter", {}, OFFLINE, "voter"],
+    [
+      "only its former place from a caller",
+      "voter",
+      {},
+      { network: { ...NETWORK, hasCalled: true } },
+      "return",
+    ],
+    ["a vote as a former member", "return", { addresses: { rejoin: [] } }, {}, "voter"],
+    [
+      "a vote from a recovered cluster",
+      "return",
+      {},
+      { network: { ...NETWORK, ancestors: ANCESTORS } },
+      "voter",
+    ],
+    ["no vote as a spare", "spare", { addresses: { rejoin: [] } }, {}, "spare"],
+  ])("asks for %s", (_, requestedRole, record, more, role) => {
+    expect(requestedRoleOf(factsOf({ requestedRole }, emptyWith(record), { notices: undefined }, more))).toBe(
+      role,
+    );
+  });
+
+  it("returns as a standby if it is a raft-node that has quarantined its data after a failover", () => {
+    const notices = [
+      { ...LEADER, lineage: { clusterId: 9n, ancestors: [{ clusterId: 8n, isFailover: true }] } },
+    ];
+    const record = { ...NO_RECORD, membership: JOINING };
+    expect(
+      next(
+        { ...NODE_WITHOUT_IDS, requestedRole: "voter" },
+        { ...EMPTY, record, hasQuarantined: true },
+        { notices },
+      ),
+    ).toMatchObject(asks("admission", { request: { requestedRole: "standby" } }));
+  });
+});

@@ -1,0 +1,129 @@
+import { answering, begunWith, EMPTY_ANSWER, founderStep } from "../../testing/empty-founder";
+import {
+  advised,
+  asks,
+  DRAWS_NEW_ID,
+  EMPTY,
+  FOLLOWER,
+  joinsAs,
+  LEADER,
+  list,
+  listed,
+  next,
+  NODE_WITHOUT_IDS,
+  RAFT_NODE,
+  says,
+} from "../../testing/starting-member";
+import type { Facts } from "../facts";
+import { NO_RECORD } from "../record";
+import { decide } from "../start";
+
+describe("an empty founder", () => {
+  it("says where the data are while the cluster doesn't serve", () => {
+    const copy = { revision: 5, lastIndex: 9 };
+    expect(
+      founderStep({ ...answering(begunWith("lost", copy), begunWith()), notices: [FOLLOWER] }),
+    ).toMatchObject({
+      ...{ kind: "wait", remedy: { kind: "restore-majority" }, isUsual: true },
+      reason: { kind: "cluster-has-run", hasLostData: true, copies: [{ name: "m2", copy }, { name: "m3" }] },
+      ...says(/has lost its data. They are on m2 \(revision 5, raft index 9\), m3$/),
+    });
+    expect(founderStep({ ...answering(EMPTY_ANSWER, EMPTY_ANSWER), notices: [FOLLOWER] })).toMatchObject({
+      reason: { kind: "cluster-has-run", hasLostData: false, copies: [] },
+      ...says(/none of its data$/),
+    });
+  });
+
+  it.each<[string, string | undefined, object[], object]>([
+    ["joins if it has never run", undefined, [listed(1n, "old", false)], joinsAs(1n)],
+    ["joins under the id with which it was added again", "lost", [listed(5n, "m1", false)], joinsAs(5n)],
+    [
+      "ends if it has run",
+      undefined,
+      [listed(1n, "m1", true)],
+      { reason: { kind: "has-run-before", memberId: 1n }, remedy: { kind: "replace-member", id: "1" } },
+    ],
+    [
+      "ends if it has lost its directory",
+      "lost",
+      [listed(1n, "m1", false)],
+      { reason: { kind: "has-run-before", memberId: 1n }, remedy: { kind: "replace-member" } },
+    ],
+    [
+      "ends if it is not listed",
+      undefined,
+      [],
+      { reason: { kind: "not-listed" }, remedy: { kind: "add-member" }, ...says(/does not know it/) },
+    ],
+  ])("beside a cluster that serves %s", (_, directory, members, expected) => {
+    const heard = { ...answering(begunWith(directory), undefined), members: list(...members) };
+    expect(founderStep(heard)).toMatchObject(expected);
+  });
+
+  it.each<[string, string | undefined, object, object]>([
+    ["joins if it has never run", undefined, listed(1n, "old", false), joinsAs(1n)],
+    ["joins if it was added again", "lost", listed(5n, "m1", false), joinsAs(5n)],
+    ["waits if it has lost its directory", "lost", listed(1n, "m1", false), { kind: "wait" }],
+    ["waits if it has run", undefined, listed(1n, "m1", true), { kind: "wait" }],
+    ["waits if another one is missing", undefined, listed(5n, "m5", false), { kind: "wait" }],
+  ])("beside a cluster that needs one more voter %s", (_, directory, member, expected) => {
+    const heard = answering(begunWith(directory), undefined);
+    expect(founderStep({ ...heard, members: undefined })).toEqual(asks("members"));
+    expect(founderStep({ ...heard, reports: undefined })).toEqual(asks("reports"));
+    expect(
+      founderStep({ ...heard, reports: [{ ...list(member), memberId: 2n, appliedIndex: 3 }] }),
+    ).toMatchObject(expected);
+  });
+
+  it("as a raft-node is replaced only once the cluster has a leader", () => {
+    const lost = answering(begunWith("lost"), begunWith("lost", { hasLeader: false }));
+    const healing = { ...RAFT_NODE, autoHeal: true };
+    expect(founderStep({ ...lost, notices: [FOLLOWER] }, healing)).toHaveProperty("kind", "wait");
+    expect(founderStep({ ...lost, notices: [FOLLOWER, LEADER] }, healing)).toMatchObject(DRAWS_NEW_ID);
+    const led = answering(begunWith("lost"), begunWith("lost", { hasLeader: true }));
+    expect(founderStep(led, RAFT_NODE)).toMatchObject({
+      reason: { kind: "has-run-before", memberId: 1n },
+      remedy: { id: "1" },
+    });
+  });
+});
+
+describe("an empty founder that a recovered cluster has called", () => {
+  it("asks again if the brokers have connected only after its question for the notices", () => {
+    const founders = [1n, 2n, 3n].map((id) => ({ id, name: `m${id}` }));
+    const flags = { name: "m2", cluster: "c", whenEmpty: "found", hasOwnBroker: true, founders };
+    const brokers = { cluster: "c", brokerCluster: "c~9" };
+    const facts = {
+      flags: { ...flags, peerUrls: ["http://m2"], givenPeers: [], without: [] },
+      folder: { contents: "empty", record: { ...NO_RECORD, directoryId: "new" } },
+      network: { ...brokers, ancestors: [], peers: [] },
+      met: [],
+      heard: {
+        ...{ greetings: [], callers: [brokers], notices: [], founders: [founders[0], founders[2]] },
+        members: { clusterId: 9n, members: [{ id: 7n, peerUrls: ["http://m1"], clientUrls: [] }] },
+      },
+    };
+    expect(decide(facts as unknown as Facts)).toEqual({ kind: "wait" });
+  });
+});
+
+describe("a raft-node without data and ids", () => {
+  it("waits for the answer of a founder that runs", () => {
+    const founders = [{ id: LEADER.sender, name: LEADER.name, answer: undefined }];
+    expect(next(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], founders, reports: undefined })).toMatchObject({
+      kind: "wait",
+    });
+  });
+
+  it("takes its id as a late founder only if it has never run", () => {
+    const reports = [{ clusterId: 8n, members: [{ id: 1n, peerUrls: [] }] }];
+    const after = (past: string) => advised(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], reports, past });
+    expect(after("unknown")).toMatchObject({ kind: "wait" });
+    expect(after("never-ran")).toMatchObject({ record: { identity: { memberId: 1n, origin: "joined" } } });
+    for (const past of ["has-run", "has-founded"])
+      expect(after(past)).toMatchObject({
+        reason: { kind: "has-run-before", memberId: 1n },
+        ...says(/has run before/),
+      });
+  });
+});

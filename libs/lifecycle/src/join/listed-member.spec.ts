@@ -1,0 +1,187 @@
+import { roleOfLearnerFlag } from "@quorate/quorum";
+import {
+  advised,
+  asks,
+  DRAWS_NEW_ID,
+  EMPTY,
+  emptyWith,
+  FLAGS,
+  FOLLOWER,
+  IDENTITY,
+  joinsAs,
+  LEADER,
+  LINEAGE,
+  list,
+  listed,
+  next,
+  RAFT_NODE,
+  says,
+  UNUSED,
+} from "../../testing/starting-member";
+import type { Answers, MemberReport } from "../facts";
+import { reportForAwaitedVoter } from "./listed-member";
+
+/** `members` has a letter for each member: "s" is the one that asks, "t" has never run either, and a capital is a learner. */
+function report(from: string, members: string, appliedIndex = 5): MemberReport {
+  const idOf = (name: string) => BigInt(name.toLowerCase().charCodeAt(0));
+  const entries = Array.from(members, (name) => ({
+    id: idOf(name),
+    peerUrls: [],
+    clientUrls: "st".includes(name) ? [] : ["http://client:1"],
+    role: roleOfLearnerFlag(name < "a"),
+  }));
+  return { clusterId: 1n, memberId: idOf(from), appliedIndex, members: entries };
+}
+
+const chosen = (reports: MemberReport[]) =>
+  reportForAwaitedVoter(reports, ({ id }) => id === BigInt("s".charCodeAt(0)));
+
+describe("a new voter without a confirmed list of members", () => {
+  it.each([
+    ["as", "a", true],
+    ["abs", "a", true],
+    ["abs", "ab", false],
+    ["abcs", "ab", true],
+    ["abcs", "a", false],
+    ["abcds", "ab", true],
+    ["abcds", "abc", false],
+    ["abcst", "a", true],
+    ["abcst", "at", true],
+    ["abcdst", "a", false],
+    ["aS", "a", false],
+    ["abS", "a", false],
+    ["abCs", "c", false],
+    ["ab", "a", false],
+    ["as", "s", false],
+    ["as", "", false],
+  ])("among %s, of which %s answer, starts: %s", (members, answering, starts) => {
+    expect(chosen(Array.from(answering, (from) => report(from, members))) !== undefined).toBe(starts);
+  });
+
+  it("goes by the member that has applied most", () => {
+    expect(chosen([report("a", "abc", 4), report("b", "abcs", 5)])?.appliedIndex).toBe(5);
+    expect(chosen([report("a", "abc", 6), report("b", "abcs", 5)])).toBeUndefined();
+  });
+});
+
+describe("an empty member that a person has added", () => {
+  const added = { whenEmpty: "added" } as const;
+
+  it("waits for the list of members, and takes the id at its peer URLs, in any order", () => {
+    expect(next(added, EMPTY, { members: undefined })).toEqual(asks("members"));
+    expect(advised(added, EMPTY)).toMatchObject({
+      kind: "wait",
+      reason: { kind: "member-id-unknown" },
+      remedy: { kind: "restore-majority" },
+    });
+    const members = list({ ...listed(4n, "", false), peerUrls: ["c", "a", "b"] });
+    expect(next({ ...added, peerUrls: ["b", "c", "a"] }, EMPTY, { members })).toMatchObject(joinsAs(4n));
+  });
+
+  it.each([
+    [[], "write"],
+    [["http://m1:2379"], "refuse"],
+  ])("takes that id only if it has never run: %j", (clientUrls, kind) => {
+    const members = {
+      clusterId: 8n,
+      members: [{ id: 4n, peerUrls: FLAGS.peerUrls, clientUrls, role: "voter" }],
+    };
+    expect(next({ whenEmpty: "added" }, EMPTY, { members, notices: [LEADER] }).kind).toBe(kind);
+  });
+
+  it("is admitted without being listed only with --auto-heal, or by a recovered cluster", () => {
+    const members = list();
+    expect(next(added, EMPTY, { members, notices: undefined })).toEqual(asks("notices"));
+    expect(advised(added, EMPTY, { members })).toMatchObject({
+      reason: { kind: "not-listed" },
+      ...says(/no member has the peer URL http:..m1/),
+    });
+    expect(next({ ...added, autoHeal: true }, EMPTY, { members })).toMatchObject(DRAWS_NEW_ID);
+    const notices = [{ ...LEADER, lineage: { ...LINEAGE, ancestors: [{ clusterId: 3n }] } }];
+    expect(next(added, EMPTY, { members, notices })).toMatchObject(DRAWS_NEW_ID);
+    const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
+    expect(next(added, EMPTY, { members, notices: [LEADER] }, { network }).kind).toBe("refuse");
+  });
+
+  describe("as a raft-node", () => {
+    const node = { ...RAFT_NODE, ...added };
+    const healing = { ...node, autoHeal: true };
+    const stranger = { ...LEADER, sender: 9n, lineage: { clusterId: 9n, ancestors: [] } };
+
+    it("asks the members of its own cluster for its past", () => {
+      expect(next(node, UNUSED, { notices: undefined })).toEqual(asks("notices"));
+      expect(advised(node, UNUSED)).toMatchObject({
+        reason: { kind: "cluster-silent", hearsOther: false },
+        remedy: { kind: "restore-majority" },
+        isUsual: true,
+      });
+      expect(advised(node, UNUSED, { notices: [stranger] })).toMatchObject({
+        reason: { kind: "cluster-silent", hearsOther: true },
+        remedy: { kind: "choose-cluster" },
+      });
+      expect(next(node, UNUSED, { notices: [stranger, LEADER] })).toEqual(
+        asks("past", { self: 1n, asked: [2n], clusterIdentity: { clusterId: 8n } }),
+      );
+    });
+
+    it("repeats a first start unless it has run elsewhere since", () => {
+      const begun = emptyWith({ identity: { ...IDENTITY, hasRun: false, origin: "joined" } });
+      expect(next(healing, begun, { notices: [LEADER], past: "never-ran" })).toMatchObject(joinsAs(1n));
+      expect(advised(node, begun, { notices: [LEADER], past: "has-run" })).toMatchObject({
+        reason: { kind: "has-run-before", memberId: 1n },
+        remedy: { id: "1" },
+      });
+    });
+
+    it("begins if the founders may have agreed on this directory", () => {
+      expect(next(node, EMPTY, { notices: [LEADER], past: "has-founded" })).toMatchObject(joinsAs(1n));
+      expect(advised(node, UNUSED, { notices: [LEADER], past: "has-run" })).toMatchObject({
+        reason: { kind: "has-run-before", memberId: 1n },
+        remedy: { id: "1" },
+      });
+    });
+
+    it.each([
+      [undefined, asks("dryRun", { request: { id: 77n, requestedRole: "return", clusterId: 8n } })],
+      [{ kind: "granted" }, DRAWS_NEW_ID],
+      [{ kind: "refused" }, joinsAs(1n)],
+      [{ kind: "expired" }, joinsAs(1n)],
+    ])("with --auto-heal asks the leader whether it has had a later id: %j", (dryRun, expected) => {
+      expect(next(healing, UNUSED, { notices: [FOLLOWER, LEADER], past: "never-ran", dryRun })).toMatchObject(
+        expected,
+      );
+    });
+  });
+});
+
+describe("an empty raft-node that a person has added", () => {
+  const flags = {
+    whenEmpty: "added",
+    hasOwnBroker: false,
+    isSeparateNode: true,
+    givenIds: { memberId: 3n, clusterId: 8n },
+  } as const;
+  const leaderless = { ...LEADER, leader: undefined };
+  const begins = { kind: "write", record: { identity: { memberId: 3n }, lineage: LINEAGE } };
+
+  it.each<readonly [string, boolean, Partial<Answers>, object]>([
+    ["waits while no member tells it the mark", false, {}, { kind: "wait" }],
+    ["begins beside earlier builds", false, { notices: [LEADER], past: "unknown" }, begins],
+    ["ends if it has run before", false, { notices: [LEADER], past: "has-run" }, { kind: "refuse" }],
+    [
+      "ends if it was a founder in another directory",
+      false,
+      { notices: [leaderless, LEADER], past: "has-founded" },
+      { kind: "refuse" },
+    ],
+    ["begins if the majority needs it", true, { notices: [leaderless], past: "never-ran" }, begins],
+    [
+      "waits for a leader if nobody knows its past",
+      true,
+      { notices: [leaderless], past: "unknown" },
+      { kind: "wait" },
+    ],
+  ])("%s", (_, autoHeal, heard, step) => {
+    expect(next({ ...flags, autoHeal }, UNUSED, heard)).toMatchObject(step);
+  });
+});

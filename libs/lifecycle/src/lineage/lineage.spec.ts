@@ -1,0 +1,20 @@
+import { AFTER_FAILOVER, REQUEST } from "../../testing/recovered-cluster";
+import { orderFor } from "../recovery";
+import { awaitedRecovery, lineageMarkOf, lossIndexOf } from "./lineage";
+
+it("a mark depends on the directories, and not on their order", () => {
+  const markOf = (...ids: string[]) => lineageMarkOf(new Map(ids.map((id, at) => [BigInt(at), id])));
+  expect(markOf("a", "b")).toBe(markOf("b", "a"));
+  expect(markOf("a", "b")).not.toBe(markOf("a", "c"));
+});
+
+it("a recovery ends the leases up to the fork, unless an earlier build has done it", () => {
+  expect(lossIndexOf(orderFor({ ...REQUEST, isFailover: false }).lineage)).toBe(10);
+  expect(lossIndexOf(AFTER_FAILOVER)).toBe(0);
+  expect(lossIndexOf({ ...AFTER_FAILOVER, restoredIndex: 40 })).toBe(40);
+});
+
+it("a member that follows a recovery takes no part until it has an entry of the new cluster", () => {
+  expect(awaitedRecovery(AFTER_FAILOVER, { term: 2, index: 10 })).toEqual({ term: 3, index: 0 });
+  expect(awaitedRecovery(AFTER_FAILOVER, { term: 3, index: 11 })).toBeUndefined();
+});

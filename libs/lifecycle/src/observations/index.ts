@@ -1,0 +1,9 @@
+// What can a member see of other clusters? This is the adapter from broker names, greetings and notices to typed observations.
+export * from "./at-start";
+export { clusterIdIn, greeted, safeUrls } from "./greetings";
+export * from "./leaders";
+export { advertisedPeerUrls, listedUrls, type Peers, type Place } from "./peers";
+export type { Stranger } from "./strangers";
+export type { Successor } from "./successors";
+export { observeVoters } from "./voters";
+export * from "./while-running";

@@ -1,0 +1,38 @@
+import type { Notice } from "../facts";
+import { isSameCluster, type ClusterIdentity } from "../lineage";
+
+/** Why there is no leader to ask. */
+export type NoLeader =
+  | { readonly kind: "no-leader"; readonly heard: readonly string[] }
+  | { readonly kind: "two-leaders"; readonly names: readonly [string, string] };
+
+/** Whether a notice may come from a member of this cluster. Earlier builds don't name theirs. */
+export function isOfCluster(
+  { lineage }: Pick<Notice, "lineage">,
+  clusterIdentity: ClusterIdentity | undefined,
+): boolean {
+  return lineage === undefined || clusterIdentity === undefined || isSameCluster(lineage, clusterIdentity);
+}
+
+export function isFromLeader({ sender, leader }: Notice): boolean {
+  return sender === leader;
+}
+
+/**
+ * Returns the notice of the leader that a request must go to.
+ *
+ * @param clusterIdentity The asker's own. `undefined`: it takes whatever cluster runs, if only one has a leader.
+ */
+export function findLeader(
+  notices: readonly Notice[],
+  clusterIdentity: ClusterIdentity | undefined,
+): { readonly kind: "leader"; readonly notice: Notice } | NoLeader {
+  const own = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
+  const leaders = own.filter(isFromLeader).sort((a, b) => b.term - a.term);
+  const [newest] = leaders;
+  if (newest === undefined) return { kind: "no-leader", heard: own.map(({ name }) => name).sort() };
+  const other = leaders.find((leader) => !isOfCluster(leader, newest.lineage));
+  return other === undefined
+    ? { kind: "leader", notice: newest }
+    : { kind: "two-leaders", names: [newest.name, other.name] };
+}

@@ -1,0 +1,74 @@
+import { activeWith, OWN_LINEAGE, reviewed } from "../../testing/running-member";
+import { greeting } from "../../testing/starting-member";
+
+describe("a forced member", () => {
+  it.each([
+    [3, ["m2"], true],
+    [3, ["m2", "m3"], false],
+    [5, ["m2", "m3"], true],
+    [5, ["m2", "m3", "m4"], false],
+    [1, ["m2"], true],
+  ])("of %i founders takes %p for a minority: %p", (founders, names, mayBeIdle) => {
+    const greetings = names.map((name) => greeting(name));
+    expect(reviewed({ heard: { greetings } }, founders).otherCluster).toMatchObject({ mayBeIdle });
+  });
+
+  it.each([
+    [["m2", "m3", "spare"], true],
+    [["m2", "m3", "m4"], false],
+  ])("counts %p among the voters that it has left, whatever its flags say", (names, mayBeIdle) => {
+    const voters = [1, 2, 3, 4, 5].map((n) => ({ name: `m${n}`, peerUrls: [] }));
+    const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
+    const greetings = names.map((name) => greeting(name, { brokerCluster: "c~7" }));
+    expect(reviewed({ record, heard: { greetings } }, 1).otherCluster).toMatchObject({ mayBeIdle });
+  });
+
+  it("ignores a cluster with another name", () => {
+    const greetings = [greeting("m2", { cluster: "d", brokerCluster: "d" })];
+    expect(reviewed({ heard: { greetings } })).toEqual({ meetsOtherBrokers: false, changes: [] });
+  });
+});
+
+describe("a running member", () => {
+  it("takes a forced cluster that calls for one with a leader, after eight seconds", () => {
+    const callers = ["c~9", "c~5"].map((brokerCluster) => ({ cluster: "c", brokerCluster }));
+    expect(reviewed({ heard: { callers }, metMs: 8000 }).rival).toEqual({
+      url: "the brokers c~5",
+      isSuccessor: false,
+      isUnrelated: true,
+      mayBeIdle: false,
+    });
+  });
+
+  it("takes a single member of a cluster that it has replaced for one with a leader", () => {
+    const lineage = { clusterId: 9n, ancestors: [{ clusterId: 7n }, { clusterId: 4n }] };
+    expect(reviewed({ lineage, heard: { greetings: [greeting("m2")] } }).rival).toMatchObject({
+      isUnrelated: false,
+    });
+    const other = greeting("m2", { brokerCluster: "c~5" });
+    expect(reviewed({ lineage, heard: { greetings: [other] } }).rival).toMatchObject({ isUnrelated: true });
+  });
+
+  it("stays ready after a restore beside one member of a cluster that was recovered before", () => {
+    const greetings = [greeting("m3", { brokerCluster: "c~5", ancestors: [{ clusterId: 4n }] })];
+    const met = (restoredIndex?: number) =>
+      reviewed({ lineage: { ...OWN_LINEAGE, restoredIndex }, heard: { greetings } });
+    expect([met(7).otherCluster?.mayBeIdle, met().otherCluster?.mayBeIdle]).toEqual([true, false]);
+  });
+
+  it("counts the voters that it has left only for their own cluster", () => {
+    const voters = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: [] }));
+    const record = activeWith({ forcedFrom: { clusterId: 7n, voters } });
+    const greetings = [greeting("m2", { brokerCluster: "c~5" })];
+    expect(reviewed({ record, heard: { greetings } }).otherCluster).toMatchObject({ mayBeIdle: false });
+  });
+
+  it("reports a clone that has called, and stays ready", () => {
+    expect(reviewed({ isCalledByClone: true }).otherCluster).toMatchObject({
+      twin: "copy",
+      isSuccessor: false,
+      isUnrelated: true,
+      mayBeIdle: true,
+    });
+  });
+});

@@ -1,0 +1,111 @@
+import type { Greeting } from "../facts";
+import {
+  ANY_MARK,
+  compareLogEnds,
+  continuesLog,
+  hasOutlived,
+  isSameCluster,
+  isSourceOf,
+  orderedAt,
+  rankedBy,
+  recoveryIdOf,
+  replacementOf,
+  supersedes,
+  type Ancestor,
+  type Fork,
+  type Lineage,
+} from "../lineage";
+import type { MemberRecord, OtherSide } from "../record";
+import { clusterIdIn } from "./greetings";
+
+/** A member of another cluster. */
+export interface Sighting {
+  readonly lineage: Lineage;
+  /** Its peer URL, or on shared brokers its name. */
+  readonly where: string;
+  /** `undefined` on shared brokers, where no member can be found by an address. */
+  readonly peerUrl?: string | undefined;
+}
+
+/** A member of a cluster that the operator has put in the place of this one. */
+export interface Successor extends Sighting {
+  readonly order: OtherSide;
+  /** The operator has given up this cluster's writes up to this time. `undefined`: an early build has noted no time. */
+  readonly confirmedUntil: number | undefined;
+  /** The last entry of this cluster's log that the successor has, if that is known. */
+  readonly fork: Fork | undefined;
+  /** The successor's log goes on from this cluster's, so a member can follow it with its data. */
+  readonly continuesLog: boolean;
+  readonly isFailover: boolean;
+  /**
+   * The data that the successor began with.
+   * - "predecessor-log": this cluster's log up to `fork`.
+   * - "common-ancestor": no more than this cluster began with, which was recovered from the same ancestor.
+   * - "unknown": anything else, such as a later cluster. A successor of an earlier build is always that, because it can't go back.
+   */
+  readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
+  /** The recovery may have meant another cluster with the same id: it knew this one only by its id, or by a backup. */
+  readonly mayMeanOther: boolean;
+}
+
+export function sightingsAt(greetings: readonly Greeting[]): Sighting[] {
+  return greetings.map((greeting) => ({
+    lineage: { clusterId: clusterIdIn(greeting) ?? 0n, ancestors: greeting.ancestors },
+    where: greeting.url,
+    peerUrl: greeting.url,
+  }));
+}
+
+/**
+ * Returns those whose cluster replaces `own`. The newest cluster comes first, and there the member that knows the latest order. Clusters
+ * that `own` has outlived come last, or they would hide an order that it has yet to answer.
+ */
+export function successorsAmong(sightings: readonly Sighting[], own: Lineage): Successor[] {
+  const successors = sightings
+    .flatMap((one) => {
+      const replaced = replacementOf(one.lineage, own);
+      return replaced === undefined ? [] : [describe(one, replaced, own)];
+    })
+    .sort(
+      (a, b) =>
+        Number(a.fork === undefined) - Number(b.fork === undefined) ||
+        (b.confirmedUntil ?? 0) - (a.confirmedUntil ?? 0) ||
+        orderedAt(b.lineage) - orderedAt(a.lineage),
+    );
+  return rankedBy(successors, (one, other) => supersedes(one.lineage, other.lineage)).sort(
+    (a, b) => Number(hasOutlived(own, a.lineage)) - Number(hasOutlived(own, b.lineage)),
+  );
+}
+
+/** Whether a cluster must react to this successor. One that was restored on purpose doesn't, if the recovery may have meant another. */
+export function isBinding({ mayMeanOther }: Successor, { etcdRestore }: MemberRecord, own: Lineage): boolean {
+  return !mayMeanOther || etcdRestore.revivedClusterId !== own.clusterId;
+}
+
+/** @param replaced What the successor's lineage says about `own`. */
+function describe(sighting: Sighting, replaced: Ancestor, own: Lineage): Successor {
+  const { lineage } = sighting;
+  return {
+    ...sighting,
+    order: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
+    confirmedUntil: replaced.replacedAt,
+    fork: replaced.fork,
+    // A later recovery may have restored a copy, and so have begun a new log.
+    continuesLog: isSourceOf(lineage, replaced) && continuesLog(replaced),
+    isFailover: replaced.isFailover === true,
+    beganWith: firstDataOf(lineage, replaced, own),
+    mayMeanOther: replaced.mark === ANY_MARK || !continuesLog(replaced),
+  };
+}
+
+function firstDataOf(successor: Lineage, replaced: Ancestor, own: Lineage): Successor["beganWith"] {
+  const [source] = successor.ancestors;
+  if (source?.nextRevision === undefined || source.fork === undefined) return "unknown";
+  if (isSourceOf(successor, replaced)) return "predecessor-log";
+  const [ownSource] = own.ancestors;
+  const hasAsMuch =
+    ownSource?.fork !== undefined &&
+    isSameCluster(ownSource, source) &&
+    compareLogEnds(ownSource.fork, source.fork) >= 0;
+  return hasAsMuch ? "common-ancestor" : "unknown";
+}

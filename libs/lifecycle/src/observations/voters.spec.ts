@@ -1,0 +1,61 @@
+import { OWN_LINEAGE, runningFactsOf } from "../../testing/running-member";
+import type { RunningFacts } from "../facts";
+import { ACTIVE_RECORD } from "../record";
+import { observeVoters } from "./voters";
+
+describe("a founder that has restored the initial backup", () => {
+  const agreement = { clusterId: 4n, directories: new Map([[2n, "second"]]) };
+  const empty = { clusterId: 4n, revision: 1, lastIndex: 1, appliedIndex: 1, hasLeader: false };
+
+  it.each([
+    ["still restores it for one of its cluster", undefined, 0],
+    ["has begun without it for one of another cluster", empty, 1],
+  ])("takes a founder that %s", (_, copy, others) => {
+    const founders = [{ id: 2n, name: "m2", answer: { kind: "begun", agreement, copy } }] as const;
+    const facts = runningFactsOf({ heard: { founders }, record: { ...ACTIVE_RECORD, agreement } });
+    expect(observeVoters(facts).inOtherCluster).toHaveLength(others);
+  });
+});
+
+describe("a member without a leader", () => {
+  const agreed = (clusterId: bigint, directory: string) => ({
+    clusterId,
+    directories: new Map([[2n, directory]]),
+  });
+  const begun = (clusterId: bigint, agreement?: object) => ({
+    kind: "begun",
+    agreement,
+    copy: { clusterId, revision: 1, lastIndex: 2 },
+  });
+  const asked = (...answers: (object | undefined)[]) =>
+    answers.map((answer, at) => ({ id: 2n, name: `m${9 - at}`, answer })) as NonNullable<
+      RunningFacts["heard"]["founders"]
+    >;
+
+  it("sorts the other voters by their answers", () => {
+    const empty = { kind: "empty" };
+    const starting = (agreement?: object) => ({ kind: "begun", agreement });
+    const founders = asked(
+      ...[
+        begun(9n),
+        begun(9n, agreed(9n, "a")),
+        starting(),
+        begun(9n, agreed(9n, "b")),
+        starting(agreed(4n, "a")),
+      ],
+      ...[empty, empty, undefined],
+    );
+    const facts = {
+      heard: { founders },
+      lineage: OWN_LINEAGE,
+      record: { ...ACTIVE_RECORD, agreement: agreed(9n, "a") },
+    };
+    const named = (...names: string[]) => names.map((name) => ({ name }));
+    expect(observeVoters(runningFactsOf(facts))).toMatchObject({
+      ...{ copies: named("m9", "m8", "m7"), inOtherCluster: named("m6", "m5") },
+      ...{ empty: ["m3", "m4"], silent: ["m2"] },
+    });
+    const joined = { ...facts, heard: { founders: founders.slice(0, 4) }, record: ACTIVE_RECORD };
+    expect(observeVoters(runningFactsOf(joined)).inOtherCluster).toEqual([]);
+  });
+});

@@ -1,0 +1,52 @@
+import {
+  asks,
+  GRANTED,
+  LEADER,
+  next,
+  OFFLINE,
+  retired,
+  RUN,
+  says,
+  successor,
+  withAdvice,
+  type Heard,
+} from "../../testing/starting-member";
+
+describe("a member of a replaced cluster", () => {
+  it.each([
+    [{ kind: "wait", why: "" }, { kind: "wait" }],
+    [{ kind: "refused", why: "" }, { kind: "refuse" }],
+    [
+      { kind: "granted", clusterId: 9n },
+      { kind: "quarantine", part: "member" },
+    ],
+  ])("quarantines its data only if the recovered cluster would admit it: %p", (dryRun, step) => {
+    const record = {
+      ...RUN,
+      retirement: { state: "replaced", clusterId: 8n },
+      addresses: { rejoin: ["http://m2"] },
+    } as const;
+    const network = { cluster: "c", brokerCluster: "c~9", ancestors: successor(5).ancestors, peers: [] };
+    expect(next({}, { record }, { notices: [LEADER], dryRun }, { network })).toMatchObject(step);
+  });
+
+  it("asks the successor for a vote, and says which writes it quarantines", () => {
+    const extraWrites = { fromRevision: 7, toRevision: 8 };
+    const { record } = retired("replaced", { extraWrites });
+    const folder = {
+      record: {
+        ...record,
+        addresses: { rejoin: ["http://m2"] },
+        agreement: { clusterId: 8n, directories: new Map() },
+      },
+    };
+    const step = (heard: Heard, more = {}) => next({}, folder, { notices: [LEADER], ...heard }, more);
+    expect(step({ greetings: [successor(5)] }, OFFLINE)).toHaveProperty("network.brokerCluster", "c~9");
+    expect(step({})).toMatchObject(asks("dryRun", { request: { id: 77n, requestedRole: "voter" } }));
+    expect(step({ dryRun: { kind: "expired", why: "" } }).kind).toBe("refuse");
+    expect(withAdvice(step(GRANTED))).toMatchObject({
+      note: { kind: "member-quarantined", after: "recovery", extraWrites },
+      ...says(/hold revisions 7 to 8/),
+    });
+  });
+});

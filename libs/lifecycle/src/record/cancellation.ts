@@ -1,0 +1,20 @@
+import type { RecoveryId } from "../lineage";
+import type { StateMachine } from "./state-machine";
+
+/** Whether a member of a recovered cluster goes back to the predecessor, which has served on. Only a recovery without writes is cancelled. */
+export type Cancellation =
+  | { readonly state: "none" }
+  /** The predecessor runs at these peer URLs. A write may still arrive while Raft runs, so the next start checks the log. */
+  | { readonly state: "checking"; readonly predecessorUrls: readonly string[] }
+  /** That check has found a client's write in the log, which the applied state may not show yet. */
+  | { readonly state: "ruled-out" }
+  /** The member is on its way back, and ignores the brokers of this recovery. The state outlasts a quarantine. */
+  | { readonly state: "cancelled"; readonly recovery: RecoveryId };
+
+export const CANCELLATION: StateMachine<Cancellation> = [
+  [["none", "cancelled"], "checking", "the predecessor has served on"],
+  [["checking"], "ruled-out", "its log has a client's write"],
+  [["checking"], "cancelled", "its log has none"],
+  [["none", "ruled-out"], "cancelled", "the recovery that it waits to join is cancelled"],
+  [["checking", "ruled-out", "cancelled"], "none", "it runs in another cluster"],
+];

@@ -1,0 +1,94 @@
+// The changes of a record that more than one place makes: the decisions, the hosts and the simulation.
+import { ANCESTORS_MAX, type Lineage, type RecoveryId } from "../lineage";
+import type { Addresses } from "./addresses";
+import type { Identity } from "./identity";
+import { NONE, type MemberRecord } from "./member-record";
+import { admittedIdOf } from "./membership";
+import type { InPlaceOrder } from "./recovery";
+import type { RetirementCause } from "./retirement";
+import type { OtherSide } from "./split-brain";
+
+/** A change that a running member decides on. It is a value, because other parts of the member write the record at the same time. */
+export type RecordChange =
+  | { readonly kind: "outlive"; readonly own: Lineage; readonly recovery: RecoveryId }
+  | { readonly kind: "fence"; readonly own: Lineage; readonly otherSide: OtherSide }
+  | { readonly kind: "serve-in-split-brain"; readonly clusterId: bigint; readonly otherSide: OtherSide }
+  | { readonly kind: "end-split-brain" }
+  | { readonly kind: "check-cancellation"; readonly predecessorUrls: readonly string[] }
+  | { readonly kind: "note-successor"; readonly successor: Lineage }
+  | { readonly kind: "set-addresses"; readonly addresses: Addresses }
+  /** The member has a leader. So that leader lists it, and no proposed failover has replaced its cluster. */
+  | { readonly kind: "found-leader" };
+
+export function applyChange(record: MemberRecord, change: RecordChange): MemberRecord {
+  switch (change.kind) {
+    case "outlive": {
+      const outlived = [change.recovery, ...(change.own.outlived ?? [])].slice(0, ANCESTORS_MAX);
+      return { ...record, lineage: { ...change.own, outlived }, notedSuccessor: undefined };
+    }
+    case "fence": {
+      const { own, otherSide } = change;
+      // Gateways and backups must prefer the side that serves, so this cluster no longer counts as having outlived it.
+      const outlived = own.outlived?.filter(({ clusterId }) => clusterId !== otherSide.clusterId);
+      const lineage = { ...own, outlived: outlived?.length ? outlived : undefined };
+      const splitBrain = { state: "fenced", clusterId: own.clusterId, otherSide } as const;
+      return { ...record, lineage, splitBrain, notedSuccessor: undefined };
+    }
+    case "serve-in-split-brain":
+      return {
+        ...record,
+        splitBrain: { state: "serving", clusterId: change.clusterId, otherSide: change.otherSide },
+      };
+    case "end-split-brain":
+      return { ...record, splitBrain: NONE };
+    case "check-cancellation":
+      return { ...record, cancellation: { state: "checking", predecessorUrls: change.predecessorUrls } };
+    case "note-successor":
+      return { ...record, notedSuccessor: change.successor };
+    case "set-addresses":
+      return withAddresses(record, change.addresses);
+    case "found-leader": {
+      const { recovery } = record;
+      return {
+        ...record,
+        recovery: recovery.state === "applying" ? { ...recovery, next: "none" } : NONE,
+        proposedFailovers: undefined,
+      };
+    }
+  }
+}
+
+/** Replaces the given lists, and keeps the others. */
+export function withAddresses(record: MemberRecord, addresses: Addresses): MemberRecord {
+  return { ...record, addresses: { ...record.addresses, ...addresses } };
+}
+
+/** The member has created its Raft log, and may vote from now on. */
+export function markActive(record: MemberRecord): MemberRecord {
+  return { ...record, membership: { state: "active", admittedId: admittedIdOf(record.membership) } };
+}
+
+/** The member runs in its cluster, so it is no longer on its way to one. */
+export function markRunning(
+  record: MemberRecord,
+  identity: Identity,
+  peerUrls: readonly string[],
+): MemberRecord {
+  const { cancellation } = record;
+  return {
+    ...withAddresses(record, { own: peerUrls, rejoin: undefined }),
+    identity: { ...identity, hasRun: true },
+    cancellation: cancellation.state === "cancelled" ? NONE : cancellation,
+  };
+}
+
+export function markRetired(record: MemberRecord, cause: RetirementCause, clusterId: bigint): MemberRecord {
+  return { ...record, retirement: { ...cause, clusterId } };
+}
+
+/** Stores an order, which the next step carries out. If it is dropped, the member goes on as it was. */
+export function markOrdered(record: MemberRecord, order: InPlaceOrder): MemberRecord {
+  const { recovery } = record;
+  const next = recovery.state === "applying" ? recovery.next : recovery.state;
+  return { ...record, recovery: { state: "applying", order, next } };
+}

@@ -1,0 +1,78 @@
+import { invariant } from "@quorate/base";
+import { CANCELLATION } from "./cancellation";
+import { retirementIn, splitBrainIn, type MemberRecord } from "./member-record";
+import { MEMBERSHIP } from "./membership";
+import { RECOVERY } from "./recovery";
+import { RETIREMENT } from "./retirement";
+import { SPLIT_BRAIN } from "./split-brain";
+import type { StateMachine } from "./state-machine";
+
+export const STATE_MACHINES = {
+  membership: MEMBERSHIP,
+  retirement: RETIREMENT,
+  recovery: RECOVERY,
+  cancellation: CANCELLATION,
+  splitBrain: SPLIT_BRAIN,
+} as const;
+
+type Name = keyof typeof STATE_MACHINES;
+export type States = { readonly [Machine in Name]: MemberRecord[Machine]["state"] };
+
+type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
+
+/** What holds when a machine enters a state. It may not hold for ever, because an operator or an earlier build may change the files. */
+const ON_ENTRY: { readonly [Machine in Name]: Partial<Record<States[Machine], Invariant>> } = {
+  membership: {
+    admitted: [
+      "an admitted directory has an id, and the identity that it was admitted under",
+      ({ membership, directoryId, identity }) =>
+        directoryId !== undefined &&
+        membership.state === "admitted" &&
+        identity?.memberId === membership.memberId,
+    ],
+  },
+  retirement: {
+    replaced: ["a replaced member knows where to rejoin", ({ addresses }) => addresses.rejoin !== undefined],
+  },
+  recovery: {
+    applying: [
+      "an order names the cluster that it replaces",
+      ({ recovery }) => recovery.state === "applying" && recovery.order.lineage.ancestors.length > 0,
+    ],
+  },
+  cancellation: {
+    cancelled: ["a member that goes back knows where to", ({ addresses }) => addresses.rejoin !== undefined],
+  },
+  splitBrain: {
+    fenced: [
+      "a fenced cluster doesn't rank above the side that serves",
+      ({ splitBrain: side, lineage }) =>
+        side.state === "fenced" &&
+        !lineage?.outlived?.some((one) => one.clusterId === side.otherSide.clusterId),
+    ],
+  },
+};
+
+/** Returns the state of each machine, for data that belong to this cluster. */
+export function statesOf(record: MemberRecord, clusterId: bigint | undefined): States {
+  return {
+    membership: record.membership.state,
+    retirement: retirementIn(record, clusterId)?.state ?? "none",
+    recovery: record.recovery.state,
+    cancellation: record.cancellation.state,
+    splitBrain: splitBrainIn(record, clusterId)?.state ?? "none",
+  };
+}
+
+/** Checks a new record against the tables and the invariants. @throws {InvariantError} */
+export function checkTransitions(before: States, after: States, record: MemberRecord): void {
+  for (const machine of Object.keys(STATE_MACHINES) as Name[]) {
+    const [from, to] = [before[machine], after[machine]];
+    if (from === to) continue;
+    const transitions: StateMachine<{ state: string }> = STATE_MACHINES[machine];
+    const isListed = transitions.some(([sources, target]) => target === to && sources.includes(from));
+    invariant(isListed, "a record changes only as its tables allow", { machine, from, to });
+    const entered = (ON_ENTRY[machine] as Partial<Record<string, Invariant>>)[to];
+    if (entered !== undefined) invariant(entered[1](record), entered[0]);
+  }
+}

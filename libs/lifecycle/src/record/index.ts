@@ -1,0 +1,10 @@
+// What does a member remember between two starts?
+export * from "./addresses";
+export * from "./changes";
+export * from "./check-record";
+export type * from "./identity";
+export * from "./member-record";
+export { admittedIdOf, hasAskedForId } from "./membership";
+export type { InPlaceOrder } from "./recovery";
+export type { ExtraWrites, Retired, RetirementCause } from "./retirement";
+export type { OtherSide, Side } from "./split-brain";

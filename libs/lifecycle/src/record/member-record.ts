@@ -1,0 +1,90 @@
+/**
+ * What a data directory says about its member.
+ *
+ * The record has five state machines, each in a file of its own. They are independent: a member that follows one recovery may at the same
+ * time be retired by the next, or be a side of a split brain. The rest of the record are facts without states.
+ *
+ * The files of the record have another form, which earlier builds read too. The codec in libs/member-folder maps between the two.
+ */
+import type { Lineage } from "../lineage";
+import type { Addresses } from "./addresses";
+import type { Cancellation } from "./cancellation";
+import type { Agreement, Identity } from "./identity";
+import type { Membership } from "./membership";
+import type { Recovery } from "./recovery";
+import type { Retired, Retirement } from "./retirement";
+import type { Side, SplitBrain } from "./split-brain";
+
+export interface MemberRecord {
+  readonly membership: Membership;
+  /** Read it with {@link retirementIn}. */
+  readonly retirement: Retirement;
+  readonly recovery: Recovery;
+  readonly cancellation: Cancellation;
+  /** Read it with {@link splitBrainIn}. */
+  readonly splitBrain: SplitBrain;
+
+  /** A random id, drawn at the first start. The directories of a restore and of the oldest builds have none. */
+  readonly directoryId?: string | undefined;
+  /** `undefined`: the founders or the cluster have not said yet who this member is. */
+  readonly identity?: Identity | undefined;
+  /** Read it with {@link lineageOf}. */
+  readonly lineage?: Lineage | undefined;
+  /** Only for a founder. */
+  readonly agreement?: Agreement | undefined;
+  readonly addresses: Addresses;
+  /** A successor that the running member has met on shared brokers. Its next start could not find that one by an address. */
+  readonly notedSuccessor?: Lineage | undefined;
+  /** The cluster ids of failovers that were proposed to this member, and may have begun. The next failover replaces them too. */
+  readonly proposedFailovers?: readonly bigint[] | undefined;
+  readonly etcdRestore: EtcdRestore;
+}
+
+/** What a member knows about a restore with etcd's tools into its folder. */
+export interface EtcdRestore {
+  /** Set if the restore has brought back a cluster id that a recovery had replaced. These data are here on purpose, and don't give way. */
+  readonly revivedClusterId?: bigint | undefined;
+  /** The last start has marked the restored database, if the folder had one. So a database without the mark has come since. */
+  readonly isMarked?: boolean | undefined;
+  /** When that database was written, in milliseconds. A backup from before the mark has the same time, and is no new restore. */
+  readonly writtenAt?: number | undefined;
+}
+
+export const NONE = { state: "none" } as const;
+
+/** The record of an empty directory. */
+export const NO_RECORD: MemberRecord = {
+  membership: { state: "blank" },
+  retirement: NONE,
+  recovery: NONE,
+  cancellation: NONE,
+  splitBrain: NONE,
+  addresses: {},
+  etcdRestore: {},
+};
+
+/** The record of a directory that a restore has filled, without its facts. */
+export const ACTIVE_RECORD: MemberRecord = { ...NO_RECORD, membership: { state: "active" } };
+
+// Data can change their cluster while the record stays. So these three ignore what the record says about any other cluster.
+
+export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage {
+  return lineage?.clusterId === clusterId ? lineage : { clusterId, ancestors: [] };
+}
+
+export function retirementIn(
+  { retirement }: MemberRecord,
+  clusterId: bigint | undefined,
+): Retired | undefined {
+  return retirement.state !== "none" && retirement.clusterId === clusterId ? retirement : undefined;
+}
+
+export function splitBrainIn({ splitBrain }: MemberRecord, clusterId: bigint | undefined): Side | undefined {
+  return splitBrain.state !== "none" && splitBrain.clusterId === clusterId ? splitBrain : undefined;
+}
+
+/** Returns the other side, if this member is fenced by a split brain. */
+export function fencedBy(record: MemberRecord, clusterId: bigint | undefined): Side["otherSide"] | undefined {
+  const side = splitBrainIn(record, clusterId);
+  return side?.state === "fenced" ? side.otherSide : undefined;
+}

@@ -1,0 +1,23 @@
+import type { Ancestor, RecoveryId } from "../lineage";
+import type { StateMachine } from "./state-machine";
+
+/** In a split brain, a cluster and the one that a recovery has made of it each have writes that the other lacks. */
+export type SplitBrain = { readonly state: "none" } | Side;
+
+export interface Side {
+  /** The newer cluster is "serving". The older one is "fenced": it neither votes nor serves until `quorate recover --keep` chooses a side. */
+  readonly state: "serving" | "fenced";
+  /** This member's cluster. The state holds only there, and not in one that `--force-new-cluster` makes of the data. */
+  readonly clusterId: bigint;
+  readonly otherSide: OtherSide;
+}
+
+/** `quorate recover --keep` must go on above `nextRevision`, because clients of the other side have seen it. */
+export type OtherSide = RecoveryId & Pick<Ancestor, "nextRevision">;
+
+export const SPLIT_BRAIN: StateMachine<SplitBrain> = [
+  [["none", "serving"], "fenced", "it and its successor both have new writes"],
+  [["none"], "serving", "its predecessor reports new writes"],
+  [["serving"], "none", "those reports end, or the operator keeps a side"],
+  [["fenced"], "none", "the operator keeps a side"],
+];

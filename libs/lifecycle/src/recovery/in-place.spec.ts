@@ -1,0 +1,46 @@
+import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
+import { CORRUPTION, FORK, LINEAGE, RUN } from "../../testing/starting-member";
+import { OBSTACLE_TEXTS } from "../advice";
+import type { Folder } from "../facts";
+import { findObstacle, orderFor, type Obstacle } from "./in-place";
+
+describe("the source of a recovery", () => {
+  const obstacle = (isFailover: boolean, log: object = {}, folder: Partial<Folder> = {}) =>
+    findObstacle(
+      orderFor({ ...REQUEST, isFailover }),
+      { record: RUN, ...folder },
+      { memberId: 1n, cluster: "c", clusterId: 8n, last: FORK, readAt: 6000, ...log },
+    );
+
+  it("carries its order out, also a second time after a crash", () => {
+    expect(obstacle(true)).toBeUndefined();
+    expect(
+      obstacle(true, { clusterId: 0x19n, last: { term: 3, index: 12 }, readAt: 900_000 }),
+    ).toBeUndefined();
+  });
+
+  it.each<[string, object, Partial<Folder>, Obstacle]>([
+    ["its log has lost entries", { last: { term: 2, index: 9 } }, {}, "log-changed"],
+    ["its log has grown", { last: { term: 2, index: 11 } }, {}, "log-changed"],
+    ["its data are of another cluster", { clusterId: 6n }, {}, "other-cluster"],
+    ["its data are corrupt", {}, { corruption: CORRUPTION }, "corrupt"],
+  ])("drops its order if %s", (_, log, folder, expected) => {
+    expect(obstacle(false, log, folder)).toBe(expected);
+  });
+
+  it("drops a failover that has waited on a stopped machine, but finishes quorate recover", () => {
+    expect(obstacle(true, { readAt: 66_000 })).toBe("late");
+    expect(OBSTACLE_TEXTS.late).toContain("more than 60 s ago");
+    expect(obstacle(false, { readAt: 66_000 })).toBeUndefined();
+  });
+
+  it("keeps the first cluster among its ancestors, and not an abandoned one", () => {
+    const lineage = {
+      ...LINEAGE,
+      ancestors: [...[4n, 3n, 1n].map((clusterId) => ({ ...FAILED_OVER, clusterId })), { clusterId: 2n }],
+    };
+    expect(orderFor({ ...REQUEST, source: lineage, isFailover: true }).lineage.ancestors).toMatchObject(
+      [8n, 4n, 3n, 1n].map((clusterId) => ({ clusterId })),
+    );
+  });
+});

@@ -1,0 +1,104 @@
+/**
+ * Makes one copy the cluster after quorum loss, without copying any data. `quorate recover` and `quorate site failover` both end here.
+ *
+ * The members have nearly the same log already, so the log simply goes on under a new cluster id:
+ *
+ * 1. The order is stored at the most up-to-date member, the *source*. It has the whole lineage of the new cluster. So whoever carries it
+ *    out, and however often, the result is the same.
+ * 2. While its Raft is stopped, the source appends one entry that counts as committed, makes it the only voter, and lets the revision jump.
+ *    That single synced write is the recovery.
+ * 3. Every other member finds the new cluster by itself: see `split-brain/`. If its log ends at or before the *fork*, the source's last old
+ *    entry, it only changes the cluster id of its data, and Raft sends it the rest. Until it has the source's entry it is in repair mode, so
+ *    it neither serves the old revisions nor helps to elect a leader under an old list of voters.
+ * 4. Any other member quarantines its data, and joins.
+ *
+ * Changing the data of all members together would need an agreement that survives a crash of each. Here nobody but the source decides
+ * anything, and a member that was down follows whenever it returns.
+ */
+import type { Answers, Folder } from "../facts";
+import { ancestorIn, ancestorsOf, compareLogEnds, type Fork, type Lineage } from "../lineage";
+import { NONE, retirementIn, withAddresses, type InPlaceOrder, type MemberRecord } from "../record";
+
+/** The source of a failover that has not begun within this time drops its order, because the operator has probably gone on in another way. */
+export const FAILOVER_ORDER_MS = 60_000;
+
+/** What the operator has confirmed. */
+export interface RecoveryRequest extends Pick<InPlaceOrder, "sites" | "peerUrls" | "formerPeers"> {
+  /** The id of the new cluster. */
+  readonly clusterId: bigint;
+  /** The cluster of the chosen copy, and the end of that copy. */
+  readonly source: Lineage;
+  readonly fork: Fork;
+  /** Further clusters whose members shall join the new one. */
+  readonly others: readonly Lineage[];
+  /** In milliseconds since 1970. */
+  readonly at: number;
+  /** `undefined`: some members run a build that knows only the failover of cluster version 10, which takes its revision from `at`. */
+  readonly revision: number | undefined;
+  readonly isFailover: boolean;
+}
+
+/** Why an order must be dropped: the data are not those that the operator was shown. */
+export type Obstacle =
+  "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "removed" | "late";
+
+/** Returns the order for the source. */
+export function orderFor(request: RecoveryRequest): InPlaceOrder {
+  const { clusterId, source, fork, others, at, revision, isFailover, sites, peerUrls, formerPeers } = request;
+  const [first, ...rest] = ancestorsOf(source, fork, others, at).map((one) =>
+    isFailover && one.replacedAt === at ? { ...one, isFailover } : one,
+  );
+  const ancestors = [{ ...first!, isInPlace: true, nextRevision: revision }, ...rest];
+  return { lineage: { clusterId, ancestors }, isSource: true, sites, peerUrls, formerPeers };
+}
+
+/** @returns `undefined` if the order may be carried out. */
+export function findObstacle(
+  { lineage, isSource }: InPlaceOrder,
+  { record, corruption }: Pick<Folder, "record" | "corruption">,
+  log: Answers["log"],
+): Obstacle | undefined {
+  if (log === "unreadable") return "unreadable";
+  // An earlier attempt has changed the log already.
+  if (log.clusterId === lineage.clusterId) return undefined;
+  const { clusterId, fork, replacedAt = 0, isFailover, nextRevision } = lineage.ancestors[0]!;
+  if (!isSource && ancestorIn(lineage, { clusterId: log.clusterId }) !== undefined) return undefined;
+  if (log.clusterId !== clusterId) return "other-cluster";
+  if (corruption !== undefined) return "corrupt";
+  if (compareLogEnds(log.last, fork!) !== 0) return "log-changed";
+  if (isFailover !== true) return undefined;
+  if (retirementIn(record, clusterId) !== undefined) return "retired";
+  // The failover of cluster version 10 commits the removal, and would leave no voter.
+  if (log.isRemoved === true && nextRevision === undefined) return "removed";
+  return Math.abs(log.readAt - replacedAt) > FAILOVER_ORDER_MS ? "late" : undefined;
+}
+
+/** Returns the record once the data belong to the new cluster. A stored order stays in it until {@link withoutOrder}. */
+export function afterRecovery(record: MemberRecord, order: InPlaceOrder): MemberRecord {
+  const { identity, addresses, recovery, cancellation } = record;
+  const { lineage, formerPeers = addresses.formerPeers } = order;
+  const { clusterId } = lineage;
+  // A `--force-new-cluster` that is still among the flags must stay without effect.
+  const forced = identity?.forced && { ...identity.forced, clusterId };
+  const next = order.mayBeUnlisted === true ? "following" : "none";
+  return {
+    ...withAddresses(record, { formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
+    identity: identity && { ...identity, clusterId, forced },
+    lineage,
+    recovery: recovery.state === "applying" ? { ...recovery, next } : { state: next },
+    cancellation: cancellation.state === "cancelled" ? cancellation : NONE,
+    splitBrain: NONE,
+    notedSuccessor: undefined,
+    proposedFailovers: undefined,
+  };
+}
+
+/** Returns the record after its order was carried out or dropped. */
+export function withoutOrder(record: MemberRecord): MemberRecord {
+  const { recovery } = record;
+  return recovery.state === "applying" ? { ...record, recovery: { state: recovery.next } } : record;
+}
+
+export function storedOrderOf({ recovery }: MemberRecord): InPlaceOrder | undefined {
+  return recovery.state === "applying" ? recovery.order : undefined;
+}

@@ -1,0 +1,2 @@
+// What does a running member do about the clusters that it meets?
+export * from "./review";

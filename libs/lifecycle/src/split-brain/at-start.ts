@@ -1,0 +1,98 @@
+// Raft is stopped at a start, so no write can arrive between the verdict and its effect. So only a start gives way to another cluster.
+import type { Answers, Facts } from "../facts";
+import { compareWithCluster, recoveryIdOf, type Lineage } from "../lineage";
+import { lookForSuccessors, type Successor } from "../observations";
+import { extraWritesIn } from "../quarantine";
+import {
+  applyChange,
+  fencedBy,
+  lineageOf,
+  markOrdered,
+  retirementIn,
+  withAddresses,
+  type ExtraWrites,
+  type Identity,
+  type MemberRecord,
+} from "../record";
+import { ask, write, type Step } from "../step";
+import { changeFor, hasJudged, judgePredecessor, mayHaveGoneBack } from "./verdicts";
+
+/** Looks for a cluster that has replaced this member's. @returns `undefined` if the member goes on with its data. */
+export function meetSuccessorAtStart(facts: Facts, identity: Identity): Step | undefined {
+  const { record } = facts.folder;
+  const own = lineageOf(record, identity.clusterId);
+  const successors = lookForSuccessors(facts, identity);
+  if ("about" in successors) return ask(successors);
+  const [successor] = successors;
+  if (successor === undefined) return undefined;
+  // The earlier verdict stands, so the start goes on.
+  if (hasJudged(record, own, successor))
+    return record.notedSuccessor === undefined ? undefined : write({ ...record, notedSuccessor: undefined });
+
+  const { ownData } = facts.heard;
+  const { fork } = successor;
+  const isMeasured = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
+  if (ownData === undefined || !isMeasured) return ask({ about: "ownData", fromIndex: undefined, fork });
+  const data = ownData === "unreadable" || retirementIn(record, own.clusterId) ? undefined : ownData;
+  const urls = successors.flatMap(({ peerUrl }) => peerUrl ?? []);
+  const verdict = judgePredecessor(
+    { data, isFenced: fencedBy(record, own.clusterId) !== undefined },
+    successor,
+  );
+  switch (verdict) {
+    case "follow": {
+      const formerPeers = [...new Set([...(record.addresses.formerPeers ?? []), ...urls])];
+      // A failover keeps its members listed. But the operator may have removed the voters of the lost site since.
+      const mayBeUnlisted = !successor.isFailover || data!.isLearner !== true || undefined;
+      return write(
+        markOrdered(record, { lineage: successor.lineage, isSource: false, formerPeers, mayBeUnlisted }),
+      );
+    }
+    case "retire":
+      return write(retire(record, own, urls, writesBeyond(successor, own, ownData)));
+    case "outlive":
+    case "fence":
+      return write(applyChange(record, changeFor(verdict, own, successor)));
+  }
+}
+
+/** Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write after all. */
+export function checkCancellation(
+  { folder: { record }, heard }: Facts,
+  { clusterId }: Identity,
+): Step | undefined {
+  const { cancellation } = record;
+  const { ownData } = heard;
+  if (cancellation.state !== "checking") return undefined;
+  if (ownData === undefined) return ask({ about: "ownData", fromIndex: undefined });
+  if (ownData === "unreadable" || !ownData.isUnused)
+    return write({ ...record, cancellation: { state: "ruled-out" } });
+  const own = lineageOf(record, clusterId);
+  const retired = retire(record, own, cancellation.predecessorUrls, undefined);
+  return write(
+    { ...retired, cancellation: { state: "cancelled", recovery: recoveryIdOf(own) } },
+    { kind: "recovery-cancelled" },
+  );
+}
+
+function retire(
+  record: MemberRecord,
+  { clusterId }: Lineage,
+  rejoin: readonly string[],
+  found: ExtraWrites | undefined,
+): MemberRecord {
+  // Writes that an earlier cluster lacked are missing in its successor too.
+  const earlier = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
+  return {
+    ...withAddresses(record, { rejoin }),
+    retirement: { state: "replaced", clusterId, extraWrites: earlier ?? found },
+  };
+}
+
+/** Returns the writes that the data may have, and the successor lacks. */
+function writesBeyond(successor: Successor, own: Lineage, data: Answers["ownData"]): ExtraWrites | undefined {
+  if (data === "unreadable" || mayHaveGoneBack(data, successor)) return extraWritesIn(data);
+  const { fork } = successor;
+  const hasMore = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";
+  return hasMore ? extraWritesIn(data, fork && fork.revision + 1) : undefined;
+}

@@ -1,0 +1,30 @@
+import { CORRUPTION, factsOf, IDENTITY, LINEAGE, retired, RUN } from "../../testing/starting-member";
+import type { Folder } from "../facts";
+import type { Step } from "../step";
+import { checkStep } from "./check-step";
+
+const run = (changes: object = {}) => ({
+  kind: "run",
+  identity: IDENTITY,
+  lineage: LINEAGE,
+  data: "open",
+  ...changes,
+});
+
+describe("a step", () => {
+  it.each<[string, Partial<Folder>, object]>([
+    ["corrupt data", { corruption: CORRUPTION }, run()],
+    ["lineage of its own", {}, run({ lineage: { clusterId: 2n } })],
+    ["created exactly", {}, run({ data: "create" })],
+    ["created exactly", { contents: "log-lost" }, run()],
+    ["retired data", retired("removed"), run()],
+    // A member never forgets that it may have voted.
+    ["its tables", {}, { kind: "write", record: { ...RUN, membership: { state: "blank" } } }],
+    ["its tables", {}, { kind: "refuse", record: { ...RUN, membership: { state: "blank" } } }],
+    ["would admit", {}, { kind: "quarantine", part: "data" }],
+    ["recovered cluster", {}, { kind: "quarantine", part: "member" }],
+    ["recovered cluster", retired("replaced"), { kind: "quarantine", part: "member" }],
+  ])("is stopped if it breaks the rule about %s", (rule, folder, step) => {
+    expect(() => checkStep(factsOf({}, folder), step as Step)).toThrow(rule);
+  });
+});

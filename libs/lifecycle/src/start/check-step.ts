@@ -1,0 +1,39 @@
+import { invariant } from "@quorate/base";
+import type { Facts } from "../facts";
+import { checkTransitions, retirementIn, statesOf } from "../record";
+import type { Run, Step } from "../step";
+import { identityOf } from "./identity";
+
+/** The rules that every step obeys, whichever branch of `decide` has chosen it. A broken one could lose an acknowledged write. */
+export function checkStep(facts: Facts, step: Step): void {
+  const { folder, heard } = facts;
+  const { contents, record } = folder;
+  if (step.kind === "run") checkRun(folder, step);
+  if ((step.kind === "write" || step.kind === "refuse") && step.record !== undefined) {
+    const clusterId = identityOf(facts)?.clusterId;
+    checkTransitions(statesOf(record, clusterId), statesOf(step.record, clusterId), step.record);
+  }
+  if (step.kind === "quarantine" && step.part === "data" && contents === "member")
+    invariant(
+      heard.dryRun?.kind === "granted",
+      "a log is quarantined only if the leader would admit its member again",
+    );
+  if (step.kind === "quarantine" && step.part === "member")
+    invariant(
+      record.retirement.state === "replaced" && heard.dryRun?.kind === "granted",
+      "a whole member is quarantined only for a recovered cluster that would admit it",
+    );
+}
+
+function checkRun({ contents, record, corruption }: Facts["folder"], { identity, lineage, data }: Run): void {
+  invariant(corruption === undefined, "a member with corrupt data never runs");
+  invariant(lineage.clusterId === identity.clusterId, "a member runs with the lineage of its own cluster");
+  invariant((data === "create") !== (contents === "member"), "data are created exactly if there are none", {
+    contents,
+  });
+  if (data === "open")
+    invariant(
+      retirementIn(record, identity.clusterId) === undefined,
+      "retired data never vote in their cluster again",
+    );
+}

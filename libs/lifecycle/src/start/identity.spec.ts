@@ -1,0 +1,79 @@
+import {
+  advised,
+  asks,
+  CORRUPTION,
+  IDENTITY,
+  JOINING,
+  next,
+  NODE_WITHOUT_IDS,
+  RAFT_NODE,
+  RUN,
+  says,
+  usedWith,
+  type Heard,
+} from "../../testing/starting-member";
+
+it("a raft-node takes its ids from its flags, unless healing has granted another", () => {
+  const identity = { ...IDENTITY, peers: [] };
+  const asking = usedWith({ membership: JOINING });
+  expect(next(RAFT_NODE, asking)).toHaveProperty("identity", identity);
+  expect(next({ ...RAFT_NODE, whenEmpty: "added" })).toHaveProperty("identity.origin", "joined");
+  const granted = usedWith({ membership: { state: "active", admittedId: 7n } });
+  expect(next(RAFT_NODE, granted)).toHaveProperty("identity", {
+    ...identity,
+    memberId: 7n,
+    origin: "joined",
+  });
+});
+
+describe("a raft-node with data, and no ids in its flags", () => {
+  const anchor = { memberId: 5n, clusterId: 6n };
+
+  it("runs as its record says, if the anchor agrees", () => {
+    expect(next(NODE_WITHOUT_IDS, { anchor: IDENTITY })).toMatchObject({
+      kind: "run",
+      identity: { memberId: 1n },
+    });
+  });
+
+  it.each([undefined, IDENTITY])("takes its ids and its cluster from the log otherwise", (identity) => {
+    const folder = { anchor, record: { ...RUN, identity } };
+    expect(next(NODE_WITHOUT_IDS, folder)).toMatchObject(asks("log"));
+    const log = { ...anchor, cluster: "stored" };
+    expect(next(NODE_WITHOUT_IDS, folder, { log })).toMatchObject({ record: { identity: log } });
+  });
+
+  it("does not open a corrupt log for that", () => {
+    expect(next(NODE_WITHOUT_IDS, { anchor, corruption: CORRUPTION })).toMatchObject({
+      record: { identity: anchor },
+    });
+  });
+
+  it("finishes an interrupted --force-new-cluster with the flag, and goes by the log without it", () => {
+    const identity = { ...IDENTITY, forced: { clusterId: 20n, token: "c" }, cluster: "former" };
+    const folder = { anchor: { memberId: 1n, clusterId: 20n }, record: { ...RUN, identity } };
+    expect(next({ ...NODE_WITHOUT_IDS, forceNewCluster: true }, folder)).toMatchObject({ data: "force" });
+    expect(next(NODE_WITHOUT_IDS, folder)).toMatchObject(asks("log"));
+  });
+
+  it("corrects a name of the cluster that it could not check", () => {
+    expect(
+      next({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption: CORRUPTION }),
+    ).toMatchObject({
+      record: { identity: { cluster: "d" } },
+    });
+  });
+
+  it.each([undefined, { ...CORRUPTION, part: "state" as const }])(
+    "refuses the sound log of another cluster",
+    (corruption) => {
+      const step = (heard: Heard) =>
+        advised({ ...NODE_WITHOUT_IDS, cluster: "d" }, { anchor: IDENTITY, corruption }, heard);
+      expect(step({})).toMatchObject(asks("log"));
+      expect(step({ log: IDENTITY })).toMatchObject({
+        reason: { kind: "other-cluster-name", stored: "c" },
+        ...says(/cluster c, not of d/),
+      });
+    },
+  );
+});

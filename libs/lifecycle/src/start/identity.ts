@@ -1,0 +1,48 @@
+import type { Facts } from "../facts";
+import { admittedIdOf, type Identity } from "../record";
+import { ask, write, type Step } from "../step";
+
+/**
+ * Returns who this member is, which its record says. Ids in the flags of a raft-node count instead, and are checked when its data are
+ * opened. Only an id that the leader has granted overrides the flag.
+ */
+export function identityOf({ flags, folder: { record } }: Facts): Identity | undefined {
+  const { givenIds, name, cluster } = flags;
+  if (givenIds === undefined) return record.identity;
+  const given = { ...givenIds, name, cluster, hasRun: true, peers: [] };
+  const admittedId = admittedIdOf(record.membership);
+  if (admittedId !== undefined) return { ...given, memberId: admittedId, origin: "joined" };
+  return { ...given, origin: flags.whenEmpty === "added" ? "joined" : "founder" };
+}
+
+/**
+ * Copies the ids of a separate raft-node from its Raft log into its record. The record may lack them, or have old ones, after a restore or
+ * after a run with `--member-id`. If the log can't be read, the ids come from the anchor file.
+ */
+export function adoptIdsOfData(facts: Facts): Step | undefined {
+  const { flags, folder } = facts;
+  const { log } = facts.heard;
+  const { anchor, record, contents, corruption } = folder;
+  const anchored = anchor && { ...anchor, cluster: flags.cluster };
+  if (!flags.isSeparateNode || flags.givenIds !== undefined || isInRecord(anchored, facts)) return undefined;
+  if (log === undefined && contents === "member" && corruption?.part !== "log") return ask({ about: "log" });
+  const owner = typeof log === "object" ? log : anchored;
+  if (owner === undefined || isInRecord(owner, facts)) return undefined;
+  const { memberId, clusterId, cluster } = owner;
+  const origin = flags.founders.some(({ id }) => id === memberId) ? "founder" : "joined";
+  return write({
+    ...record,
+    identity: { name: flags.name, memberId, clusterId, cluster, origin, hasRun: true, peers: [] },
+  });
+}
+
+function isInRecord(
+  ids: Pick<Identity, "memberId" | "clusterId" | "cluster"> | undefined,
+  { flags, folder }: Facts,
+): boolean {
+  const { identity } = folder.record;
+  if (identity === undefined || identity.memberId !== ids?.memberId) return false;
+  // `--force-new-cluster` changes the log before the identity, and a start with that flag finishes its work.
+  if (flags.forceNewCluster) return [identity.clusterId, identity.forced?.clusterId].includes(ids.clusterId);
+  return ids.clusterId === identity.clusterId && ids.cluster === identity.cluster;
+}

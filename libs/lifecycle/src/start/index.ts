@@ -1,0 +1,2 @@
+// What does a starting member do next?
+export { decide } from "./decide";

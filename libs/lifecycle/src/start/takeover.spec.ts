@@ -1,0 +1,63 @@
+import {
+  asks,
+  IDENTITY,
+  joinsAs,
+  next,
+  OFFLINE,
+  successor,
+  UNUSED,
+  usedWith,
+} from "../../testing/starting-member";
+import { ANY_MARK } from "../lineage";
+
+describe("a start on the data of etcd", () => {
+  const etcd = { memberId: 4n, clusterId: 8n, cluster: "e", peers: ["http://m2"] };
+  const folder = { ...UNUSED, etcd };
+  const on = (cluster: string) => ({
+    network: { cluster, brokerCluster: cluster, ancestors: [], peers: etcd.peers },
+  });
+  const identity = { ...etcd, name: "m1", origin: "joined", hasRun: false };
+
+  it("connects to etcd's peers, and takes over under etcd's ids", () => {
+    expect(next({}, folder, {}, OFFLINE)).toEqual({ kind: "connect", ...on("e") });
+    expect(next({}, folder, {}, on("e"))).toEqual({
+      kind: "take-over",
+      identity,
+      gaveUpPreferredName: false,
+    });
+    expect(next({}, folder, {}, { takeover: { kind: "done" } })).toMatchObject(joinsAs(4n));
+  });
+
+  it("changes to the name that the others use", () => {
+    const takeover = { kind: "renamed", cluster: "f", gaveUpPreferredName: true } as const;
+    expect(next({}, folder, {}, { takeover, ...on("f") })).toMatchObject({
+      identity: { cluster: "f" },
+      gaveUpPreferredName: true,
+    });
+  });
+
+  it("talks to nobody if it is forced", () => {
+    expect(next({ forceNewCluster: true, givenCluster: "c" }, folder, {}, OFFLINE)).toMatchObject({
+      identity: { ...identity, cluster: "c", forced: { clusterId: 21n, token: "c" } },
+    });
+  });
+});
+
+describe("a member that has just taken over from etcd", () => {
+  it("looks for a successor once", () => {
+    const done = { takeover: { kind: "done" } } as const;
+    expect(next({}, {}, { greetings: undefined }, { ...done, ...OFFLINE })).toEqual(
+      asks("greetings", { urls: IDENTITY.peers, purpose: "check" }),
+    );
+    expect(next({}, {}, {}, done).kind).toBe("run");
+    expect(
+      next({}, usedWith({ etcdRestore: { revivedClusterId: 8n } }), { greetings: [successor(5)] }, done).kind,
+    ).toBe("run");
+    expect(next({ hasOwnBroker: false }, {}, { greetings: undefined }, done).kind).toBe("run");
+  });
+
+  it("keeps its data if a recovery has replaced their cluster id", () => {
+    const step = next({}, {}, { greetings: [successor(ANY_MARK)] }, { takeover: { kind: "done" } });
+    expect(step).toMatchObject({ kind: "write", record: { etcdRestore: { revivedClusterId: 8n } } });
+  });
+});

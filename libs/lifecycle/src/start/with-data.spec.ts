@@ -1,0 +1,121 @@
+import { AFTER_FAILOVER, FAILED_OVER, ORDER_TO_FOLLOW } from "../../testing/recovered-cluster";
+import {
+  advised,
+  dataUpTo,
+  DRAWS_NEW_ID,
+  emptyWith,
+  greeting,
+  IDENTITY,
+  LEADER,
+  LINEAGE,
+  next,
+  OFFLINE,
+  RUN,
+  usedWith,
+} from "../../testing/starting-member";
+import { NO_RECORD, NONE } from "../record";
+import { afterRecovery } from "../recovery";
+
+describe("a start with sound data", () => {
+  it("connects to the known peers, and runs without a warning", () => {
+    expect(next({}, usedWith({ addresses: { formerPeers: ["http://m3"] } }), {}, OFFLINE)).toEqual({
+      kind: "connect",
+      network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: ["http://m2", "http://m3"] },
+    });
+    expect(next({}, {}, {}, OFFLINE)).toHaveProperty("network.peers", ["http://m2"]);
+    expect(next({ givenCluster: "c" })).toEqual({
+      kind: "run",
+      identity: IDENTITY,
+      lineage: LINEAGE,
+      data: "open",
+      warnings: [],
+    });
+  });
+
+  it("says once how to separate a clone that has another token or address", () => {
+    const advice = expect.stringMatching(/--force-new-cluster/);
+    const ignored = { kind: "token-ignored", cluster: "c" };
+    expect(advised({ givenCluster: "d" })).toMatchObject({
+      warnings: [{ ...ignored, hasMoved: false }],
+      texts: [advice],
+    });
+    const addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
+    expect(advised({ givenCluster: "d" }, usedWith({ addresses }))).toMatchObject({
+      warnings: [
+        { kind: "moved", from: ["http://old"] },
+        { ...ignored, hasMoved: true },
+      ],
+      texts: [advice, expect.stringMatching(/name already, c$/)],
+    });
+  });
+});
+
+describe("a member with data", () => {
+  it.each([
+    ["its own address", "http://m1", "m1", "member-claimed"],
+    ["the address of its last start", "http://old", "m1", "member-claimed"],
+    ["an address that it has left to another member", "http://old", "m4", undefined],
+  ])("is a clone if its name answers before it listens: %s", (_, url, name, code) => {
+    const greetings = [{ url, name, cluster: "c", brokerCluster: "c", ancestors: [] }];
+    const step = advised(
+      {},
+      usedWith({ addresses: { own: ["http://old"] } }),
+      { greetings },
+      { network: undefined },
+    );
+    expect(step).toMatchObject(
+      code
+        ? { kind: "refuse", reason: { kind: "clone-of-running-member", name, url }, code }
+        : { kind: "write" },
+    );
+  });
+
+  it("is no clone if it has swapped its volume with another member", () => {
+    const greetings = [{ url: "http://old", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
+    const record = { ...RUN, addresses: { own: ["http://old"] } };
+    const flags = { name: "m2", peerUrls: ["http://m2"] };
+    expect(next(flags, { record }, { greetings }, { network: undefined }).kind).toBe("connect");
+  });
+
+  it("is no clone if it is the only member, because its clone takes no vote from it", () => {
+    const greetings = [{ url: "http://m1", name: "m1", cluster: "c", brokerCluster: "c", ancestors: [] }];
+    const record = { ...RUN, identity: { ...IDENTITY, peers: [] } };
+    expect(next({}, { record }, { greetings }, { network: undefined }).kind).toBe("connect");
+  });
+
+  it.each([
+    ["under its name at another member's address", greeting("m1", { url: "http://m2" }), OFFLINE],
+    ["under its name in another cluster", greeting("m1", { brokerCluster: "c~9" }), OFFLINE],
+    ["at its address while it listens there itself", greeting("m1"), {}],
+  ])("is no clone of what answers %s", (_, answer, more) => {
+    expect(next({}, {}, { greetings: [answer] }, more).kind).not.toBe("refuse");
+  });
+});
+
+describe("a member that has followed a failover", () => {
+  it("keeps the log of a voter, which then asks for its place, and joins anew if it was removed", () => {
+    const greetings = [greeting("m2", { brokerCluster: "c~19", ancestors: [FAILED_OVER] })];
+    const ownData = { ...dataUpTo(10), isLearner: false, wroteAt: 4000 };
+    expect(next({}, {}, { greetings, ownData })).toMatchObject({
+      record: { recovery: { state: "applying", order: { mayBeUnlisted: true } } },
+    });
+    const record = afterRecovery(RUN, { ...ORDER_TO_FOLLOW, mayBeUnlisted: true });
+    const notices = [{ ...LEADER, lineage: AFTER_FAILOVER }];
+    const after = (verdict: object) =>
+      next({}, { record }, { notices, admission: { ...verdict, askedId: 1n } });
+    expect(after({ kind: "wait", why: "" })).toMatchObject({ kind: "wait" });
+    expect(after({ kind: "granted" })).toEqual({ kind: "write", record: { ...record, recovery: NONE } });
+    expect(after({ kind: "expired" })).toMatchObject({ record: { retirement: { state: "replaced" } } });
+  });
+});
+
+describe("healing", () => {
+  it("replaces a member whose directory is empty, unless it was the only one", () => {
+    // The identity is stored beside the directory, and outlasts it.
+    const emptied = { contents: "empty", record: { ...NO_RECORD, identity: IDENTITY } } as const;
+    expect(next({ autoHeal: true }, emptied)).toMatchObject(DRAWS_NEW_ID);
+    expect(next({ autoHeal: true }, emptied, {}, OFFLINE).kind).toBe("connect");
+    expect(next({ autoHeal: true }, emptyWith({ identity: { ...IDENTITY, peers: [] } })).kind).toBe("refuse");
+    expect(next({}, { ...emptied, hasQuarantined: true }).kind).toBe("write");
+  });
+});

@@ -1,0 +1,52 @@
+// The cluster 8 and the clusters that have replaced it: 9 by `quorate recover`, and 0x19 by a failover of an earlier build.
+import type { Greeting, RunningFacts, SideReport } from "../src/facts";
+import type { Ancestor, Lineage } from "../src/lineage";
+import type { Side } from "../src/record";
+import type { Review } from "../src/running";
+import { reviewed } from "./running-member";
+import { FORK, greeting, REPLACED_AT, RUN } from "./starting-member";
+
+export const OLD: Lineage = { clusterId: 8n, mark: 5, ancestors: [] };
+export const REPLACED: Ancestor = {
+  ...{ clusterId: 8n, mark: 5, fork: FORK, replacedAt: REPLACED_AT },
+  ...{ isInPlace: true, nextRevision: 1000 },
+};
+export const NEW: Lineage = { clusterId: 9n, ancestors: [REPLACED] };
+export const ORDER = { clusterId: 9n, orderedAt: REPLACED_AT };
+export const OUTLIVING = { ...OLD, outlived: [ORDER] };
+export const FENCED: Side = { state: "fenced", clusterId: 8n, otherSide: { ...ORDER, nextRevision: 1000 } };
+export const SERVING: Side = { state: "serving", clusterId: 9n, otherSide: { clusterId: 8n, orderedAt: 0 } };
+
+export const FAILED_OVER: Ancestor = {
+  clusterId: 8n,
+  mark: 5,
+  fork: FORK,
+  replacedAt: REPLACED_AT,
+  isFailover: true,
+};
+export const AFTER_FAILOVER = { clusterId: 0x19n, ancestors: [FAILED_OVER] };
+export const ORDER_TO_FOLLOW = { lineage: AFTER_FAILOVER, isSource: false };
+export const REQUEST = {
+  clusterId: 0x19n,
+  source: OLD,
+  fork: FORK,
+  others: [],
+  at: REPLACED_AT,
+  revision: 1000,
+};
+
+export function greetingOf({ ancestors }: Lineage): Greeting {
+  return greeting("m2", { brokerCluster: "c~9", ancestors });
+}
+
+/** "used" comes from the successor, and the other states from the predecessor. */
+export function sideReport(state: SideReport["state"]): SideReport {
+  return state === "used"
+    ? { state, from: 9n, about: 8n, orderedAt: 0 }
+    : { state, from: 8n, about: 9n, orderedAt: REPLACED_AT };
+}
+
+/** Reviews a member of one side, which has only just met the other. */
+export function reviewedIn(lineage: Lineage, more: Partial<RunningFacts>, hasLeader = true): Review {
+  return reviewed({ lineage, record: RUN, metMs: 0, ...more }, 1, hasLeader);
+}

@@ -1,0 +1,46 @@
+import type { Flags, Notice, RunningFacts } from "../src/facts";
+import { ACTIVE_RECORD, applyChange, type Addresses, type MemberRecord } from "../src/record";
+import { review, type Review } from "../src/running";
+import { FLAGS } from "./starting-member";
+
+export const OWN_LINEAGE = { clusterId: 9n, ancestors: [] };
+export const NO_EFFECT = { changes: [], restarts: false };
+const LONG_MS = 60_000;
+
+/** Returns the facts of m1. A cluster with an odd id has the brokers of a forced or recovered one. */
+export function runningFactsOf(more: Partial<RunningFacts>, founders = 3, hasLeader = true): RunningFacts {
+  const flags: Flags = {
+    ...FLAGS,
+    founders: Array.from({ length: founders }, (_, at) => ({ id: BigInt(at + 1), name: `m${at + 1}` })),
+    peerUrls: ["http://new1"],
+    brokersOf: (cluster, id) => (id % 2n === 1n ? `${cluster}~${id}` : cluster),
+  };
+  const { clusterId } = more.lineage ?? OWN_LINEAGE;
+  const own = { clusterId, revision: 5, lastIndex: 9, appliedIndex: 9, hasLeader };
+  return {
+    ...{ flags, own, record: ACTIVE_RECORD, cluster: "c", lineage: OWN_LINEAGE },
+    ...{ memberId: 1n, members: [], heard: {}, metMs: LONG_MS },
+    ...{ writes: { after: 0, isUnused: false, lacks: () => false }, ...more },
+  };
+}
+
+export function reviewed(...given: Parameters<typeof runningFactsOf>): Review {
+  return review(runningFactsOf(...given));
+}
+
+export function activeWith(addresses: Addresses): MemberRecord {
+  return { ...ACTIVE_RECORD, addresses };
+}
+
+export function noticeOfM2(more: Partial<Notice>): Notice {
+  return { sender: 2n, name: "m2", term: 1, leader: undefined, ...more };
+}
+
+/** Returns what a review makes the member do, without what it only reports. */
+export function effectsOf({ changes = [], restarts = false, refusal }: Review): Review {
+  return { changes, restarts, refusal };
+}
+
+export function recordAfter({ changes = [] }: Review, record: MemberRecord): MemberRecord {
+  return changes.reduce(applyChange, record);
+}

@@ -1,0 +1,126 @@
+import { join } from "node:path";
+import { maxOf } from "@quorate/base";
+import type { OwnData, Voter, Answers, Question } from "@quorate/lifecycle";
+import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
+import { hasVote, roleIn } from "@quorate/quorum";
+import { changeMembership } from "@quorate/state-machine";
+import type { LogStart } from "@quorate/storage";
+import { RocksLogStorage } from "@quorate/storage-rocksdb";
+import { decodeMembershipEntry } from "@quorate/wire";
+import { endOf } from "../log/log-end";
+import { openMemberCopy, type CopyContents, type MemberCopy } from "../startup/restore/member-copy";
+import { lookAtState, storedIdentityOf } from "../startup/stored-identity";
+import { newestWrite } from "../timeline/revision-spans";
+import { readTimeline } from "../timeline/timeline-file";
+import type { TimelineContents } from "../timeline/timeline-store";
+import { anchorChangedAt, readLogTimes, writtenBy, type LogTime } from "./log-times";
+
+export const LOG_START = { term: 0, index: 0 };
+
+/** Measures the data of a member that doesn't run, without changing them. */
+export async function measureOwnData(
+  path: string,
+  { fromIndex, fork }: Pick<Extract<Question, { about: "ownData" }>, "fromIndex" | "fork">,
+): Promise<OwnData | "unreadable"> {
+  try {
+    await using copy = await openMemberCopy(path, join(path, SCRATCH), {
+      fromIndex,
+      fork: fork ?? LOG_START,
+    });
+    const timeline = readTimeline({ ...copy.identity, dataDir: path }, copy.position.revision);
+    const logTimes = readLogTimes(path, copy.identity.directoryId);
+    return measuredOf(copy, fork, timeline, { anchoredAt: (await anchorChangedAt(path)) ?? 0, logTimes });
+  } catch {
+    return "unreadable";
+  }
+}
+
+/** @param copy Read with `fork`, or else with {@link LOG_START}. */
+export function measuredOf(
+  copy: CopyContents,
+  fork: OwnData["fork"],
+  timeline: TimelineContents,
+  { anchoredAt, logTimes }: { readonly anchoredAt: number; readonly logTimes: readonly LogTime[] },
+  now = Date.now(),
+): OwnData {
+  const committed = { term: copy.committed.term, index: copy.committed.index };
+  const { last, position, fromRevision, identity, isLearner, membership } = copy;
+  const { lacksFork, writes, lastWrite } = copy.sinceFork!;
+  const { earliest, latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
+  // The timeline is saved only after some seconds. The anchor follows each write, but also changes at each start and election.
+  const isTimed = isCovered && writes !== "without-revision";
+  const atLatest = isTimed ? latest : Math.max(latest, anchoredAt);
+  // This member's clock may be behind the leader's.
+  const beforeStart = Math.max(earliest, (lastWrite && writtenBy(logTimes, lastWrite)) ?? Infinity);
+  const wroteAt = Math.min(atLatest, beforeStart);
+  return {
+    ...{ last, committed, revision: position.revision, fromRevision, isLearner, fork, lacksFork },
+    // A state that names another cluster has nothing of its own cluster yet.
+    isUnused: membership.isUnused === true || membership.clusterId !== identity.clusterId,
+    ledAt: lastLeadership(timeline, now),
+    wroteAt: writes && wroteAt,
+  };
+}
+
+/** Returns when the leader wrote the newest revision of a stopped member, as far as that member has heard. */
+export function writtenAtIn(path: string, { identity, position }: MemberCopy): number | undefined {
+  const { spans = [] } = readTimeline({ ...identity, dataDir: path }, position.revision);
+  return newestWrite(spans, position.revision).latest;
+}
+
+/** Opens only the log, because the state may be damaged and must stay as it is. */
+export async function readLogEnd(path: string): Promise<Answers["log"]> {
+  try {
+    await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
+    return ownerAndEndOf(log.start);
+  } catch {
+    return "unreadable";
+  }
+}
+
+export async function logEndOf(path: string, start: LogStart): Promise<Answers["log"]> {
+  const isRemoved = await isRemovedByLog(path, start).catch(() => undefined);
+  return isRemoved === undefined ? "unreadable" : { ...ownerAndEndOf(start), isRemoved };
+}
+
+function ownerAndEndOf(start: LogStart): Exclude<Answers["log"], "unreadable"> {
+  const { term, index } = endOf(start).at;
+  const { memberId, clusterId, clusterName: cluster } = start.identity;
+  return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
+}
+
+async function isRemovedByLog(
+  path: string,
+  { tail, hardState, compacted, identity }: LogStart,
+): Promise<boolean> {
+  const changes = tail.filter(({ type }) => type === "configuration");
+  // A large state takes long to open.
+  if (changes.every(({ index }) => index <= hardState.commit)) return false;
+  const state = await lookAtState(path, compacted.index);
+  let { membership } = state;
+  for (const { data } of changes.filter(({ index }) => index > state.position.index)) {
+    const result = changeMembership(membership, decodeMembershipEntry(data));
+    if (result.ok) membership = result.membership;
+  }
+  return membership.removed.includes(identity.memberId);
+}
+
+/** Returns the voters that the data of a stopped member list. Damage is left to the start, which reports it. */
+export async function storedVoters(path: string): Promise<Voter[]> {
+  try {
+    const { members, configuration } = await storedIdentityOf(path);
+    return members
+      .filter(({ id }) => hasVote({ role: roleIn(configuration, id) }))
+      .map(({ name, peerUrls }) => ({ name, peerUrls }));
+  } catch {
+    return [];
+  }
+}
+
+/** The times of revisions are saved only after some seconds, but an election is saved at once. */
+function lastLeadership({ events = [], spans = [] }: TimelineContents, now: number): number {
+  const elections = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
+  const times = [0, ...elections, ...spans.map(([, , , latest]) => latest)];
+  // A time that has not come yet is from a leader whose clock was wrong.
+  return maxOf(times.filter((time) => time <= now));
+}

@@ -1,0 +1,92 @@
+import { join } from "node:path";
+import {
+  afterRecovery,
+  findObstacle,
+  storedOrderOf,
+  withoutOrder,
+  type Answers,
+  type Corruption,
+  type InPlaceOrder,
+  type Obstacle,
+} from "@quorate/lifecycle";
+import {
+  LOG_DIRECTORY,
+  readNodeFolder,
+  readInPlaceOrder,
+  removeInPlaceOrder,
+  type DataPlace,
+} from "@quorate/member-folder";
+import type { HardState } from "@quorate/raft";
+import { StorageLockedError, type LogIdentity, type LogStart, type LogStorage } from "@quorate/storage";
+import { RocksLogStorage } from "@quorate/storage-rocksdb";
+import { drawTokenKey } from "@quorate/tokens";
+import { isDamage } from "../disk/damage";
+import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
+import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
+import { logEndOf } from "./measure-data";
+
+/** `obstacle` says why the order was dropped. */
+export type InPlaceOutcome = { readonly order: InPlaceOrder; readonly obstacle: Obstacle | undefined };
+
+/** The files beside the log and the record. The simulation keeps them in memory. */
+export interface InPlaceFiles {
+  readOrder(): InPlaceOrder | undefined;
+  removeOrder(): void;
+  corruption(): Corruption | undefined;
+  logEnd(start: LogStart): Promise<Answers["log"]>;
+  reanchor(log: LogStorage, identity: LogIdentity, hardState: HardState): void;
+}
+
+/**
+ * Gives the data of a stopped member to the cluster that a recovery makes. The member's start and `quorate recover` may both try it, and the
+ * lock of the log lets one of them go first. The order stays on disk until all steps are, and each step may be repeated.
+ *
+ * @returns "locked": another process has the log open. `undefined`: there is no order any more.
+ */
+export async function recoverInPlace(
+  records: Pick<DataPlace, "nodeDir" | "read" | "write">,
+): Promise<InPlaceOutcome | "locked" | undefined> {
+  const { nodeDir } = records;
+  let failure: unknown;
+  await using log = await RocksLogStorage.open({ directory: join(nodeDir, LOG_DIRECTORY) }).catch(
+    (error: unknown) => void (failure = error),
+  );
+  if (failure instanceof StorageLockedError) return "locked";
+  // Damage is left to the start, which reports it. After any other failure, such as a full disk, the order must stay.
+  if (log === undefined && !isDamage(failure)) throw failure;
+  return await continueLog(log, records, {
+    readOrder: () => readInPlaceOrder(nodeDir),
+    removeOrder: () => removeInPlaceOrder(nodeDir),
+    corruption: () => readNodeFolder(nodeDir).corruption,
+    logEnd: (start) => logEndOf(nodeDir, start),
+    reanchor: (...what) => reanchor(nodeDir, ...what),
+  });
+}
+
+/** Takes the steps of {@link recoverInPlace}. @param log `undefined`: it is damaged. */
+export async function continueLog(
+  log: LogStorage | undefined,
+  records: Pick<DataPlace, "read" | "write">,
+  files: InPlaceFiles,
+  tokenKey = drawTokenKey(),
+): Promise<InPlaceOutcome | undefined> {
+  let record = records.read();
+  // The record comes first, because its order may be half done.
+  const stored = storedOrderOf(record);
+  const order = stored ?? files.readOrder();
+  if (order === undefined) return undefined;
+  const found = log === undefined ? "unreadable" : await files.logEnd(log.start);
+  const obstacle = findObstacle(order, { record, corruption: files.corruption() }, found);
+  if (log !== undefined && obstacle === undefined) {
+    // An earlier build's order is read against the cluster id of the data. So it must be stored whole before that id changes.
+    if (stored !== undefined) await records.write(record);
+    const plan = planInPlaceRecovery(log.start, order, tokenKey);
+    if (plan !== undefined) log.refound(plan.identity, plan.write);
+    files.reanchor(log, plan?.identity ?? log.start.identity, plan?.write.hardState ?? log.start.hardState);
+    record = afterRecovery(record, order);
+    await records.write(record);
+  }
+  if (stored === undefined) files.removeOrder();
+  else await records.write(withoutOrder(record));
+  return { order, obstacle };
+}

@@ -1,0 +1,51 @@
+import { randomPick } from "@quorate/base";
+import { ancestorIn, type InPlaceOrder } from "@quorate/lifecycle";
+import { decodeMembershipEntry } from "@quorate/wire";
+import { planInPlaceRecovery } from "../../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
+import { appliedOf, changed, includes, lastOf } from "./data";
+import type { Place } from "./node";
+import { check } from "./violation";
+
+/** Does to a disk what `recoverInPlace` does to its log. The jump of the revision has specs of its own. */
+export function continueData({ disk, world, name }: Place, order: InPlaceOrder): void {
+  const data = disk.data!;
+  const { lineage, isSource } = order;
+  const { clusterId } = lineage;
+  if (data.clusterId === clusterId) return;
+  const former = data.origin;
+  // A member that has joined, and has no entry yet.
+  if (former === undefined) return void (disk.data = { ...data, clusterId });
+  const last = lastOf(data);
+  // An image of the source's disk may bring the order back.
+  let [origin] = world.originsOf(lineage);
+  if (origin === undefined) {
+    const named = world.origins.filter(({ identity }) => identity && ancestorIn(lineage, identity));
+    origin = Object.assign(world.newOrigin("recovered-in-place", [former, ...former.replaces, ...named]), {
+      ...{ identity: lineage, inPlace: lineage },
+      // Often the former cluster is back before any client has moved.
+      usedFrom: world.now + randomPick(world.prng, [0, 0, 15_000, 200_000]),
+    });
+    origin.isSound &&= former.isSound;
+    // A failover also replaces the clusters of abandoned orders, which may begin after it.
+    for (const one of world.origins)
+      if (one.inPlace && ancestorIn(one.inPlace, lineage)) one.replaces = [...one.replaces, origin];
+    world.recoveries.push({ origin, writes: last.writes });
+  } else if (isSource) origin.isSound = false;
+  disk.data = { ...data, clusterId, origin };
+  if (!isSource) {
+    const { writes } = world.recoveries.find((one) => one.origin === origin)!;
+    return check(
+      !former.isSound || includes(writes, appliedOf(data).writes | (last.writes & former.acknowledged)),
+      () => `${name} follows a recovery, and drops acknowledged writes in silence`,
+    );
+  }
+  const start = {
+    ...{ identity: { clusterId: data.clusterId, memberId: data.memberId, memberName: name }, tail: [] },
+    ...{ hardState: { term: 0 }, compacted: { term: 0, index: 0 }, compactedChain: 0 },
+  } as unknown as Parameters<typeof planInPlaceRecovery>[0];
+  const { change } = decodeMembershipEntry(planInPlaceRecovery(start, order, "key")!.write.entries[0]!.data);
+  const membership = changed(last.membership, change);
+  check(membership !== undefined, () => `${name} writes a recovery that its state refuses`);
+  const log = [...data.log, { ...last, membership, term: world.nextTerm() }];
+  Object.assign(disk.data, { log, commit: log.length });
+}
