@@ -12,6 +12,8 @@ export interface Failure {
   readonly code:
     Exclude<StateError["code"], "voided"> | RangeTooLargeError["code"] | LeaderRefusal | "internal";
   readonly detail: string;
+  /** Only with "internal": no member could apply the request, so it changed nothing. */
+  readonly isVoided?: true;
 }
 
 /** Reasons of a leader to refuse a membership change or a leadership transfer. */
@@ -31,7 +33,7 @@ export type LeaderRefusal =
 export function failureOf(error: StateError | RangeTooLargeError): Failure {
   switch (error.code) {
     case "voided":
-      return { code: "internal", detail: voidedText(error.index) };
+      return { code: "internal", detail: voidedText(error.index), isVoided: true };
     case "quota-exceeded":
     case "quota-not-found":
     case "quota-invalid":
@@ -42,19 +44,20 @@ export function failureOf(error: StateError | RangeTooLargeError): Failure {
   }
 }
 
+/** Earlier builds have no `isVoided`. Their members send only this text, and their gateways look for it, so it must not change. */
 const VOIDED = "no member could apply this request, so it changed nothing";
 
 function voidedText(index: number): string {
   return `${VOIDED}; the members' logs tell why, at entry ${index}`;
 }
 
-/** A member may fail to encode the answer of a write that it has applied. A voided request has the same code, so only its text tells. */
-export function mayFollowEffect({ code, detail }: Failure): boolean {
-  return code === "internal" && detail?.startsWith(VOIDED) !== true;
+/** Whether the request may have taken effect. A member may fail to encode the answer of a write that it has applied. */
+export function mayFollowEffect({ code, isVoided }: Failure): boolean {
+  return code === "internal" && isVoided !== true;
 }
 
-export function wireFailure(failure: Failure): quorate.internal.v1.Failure.$Properties {
-  return { code: WIRE_CODES[failure.code], detail: failure.detail };
+export function wireFailure({ code, detail, isVoided }: Failure): quorate.internal.v1.Failure.$Properties {
+  return { code: WIRE_CODES[code], detail, isVoided: isVoided ?? null };
 }
 
 /** Codes that this gateway doesn't know become "internal". */
@@ -62,7 +65,9 @@ export function failureFromWire(wire: quorate.internal.v1.Failure.$Properties): 
   const code = CODES.get(wire.code ?? Code.UNSPECIFIED);
   if (code === undefined)
     return { code: "internal", detail: `unknown failure code ${wire.code}: ${wire.detail ?? ""}` };
-  return { code, detail: wire.detail ?? "" };
+  const detail = wire.detail ?? "";
+  const isVoided = wire.isVoided === true || detail.startsWith(VOIDED);
+  return { code, detail, ...(isVoided && { isVoided }) };
 }
 
 const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.Code>> = {
