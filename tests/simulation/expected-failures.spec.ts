@@ -44,6 +44,26 @@ const LIFECYCLE: readonly ExpectedFailure[] = [
     cause: "all disks go back in time, and the old claim is used again before the store allows its renewal",
     message: "m1 leads by a claim, without a write that is older than a note",
   },
+  {
+    seed: 910017398,
+    topology: "plain",
+    cause:
+      "two swaps and two wipes: an empty founder answers under the id of the one member that knows of the loss",
+    message: "m3 votes again without its data, although m2 knows better",
+  },
+  {
+    seed: 920010625,
+    topology: "sites",
+    cause:
+      "a cluster, its failover and its cancelled recovery rank in a cycle, and recover suggests the first",
+    message: "recover prefers m1 to its successor in backup",
+  },
+  {
+    seed: 910012026,
+    topology: "plain",
+    cause: "the operator needs ten commands after three corrupt members, one of which was forced",
+    message: "the operator needs more than 9 commands",
+  },
 ];
 
 describe("the lifecycle simulation", () => {

@@ -78,6 +78,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
   });
 
   it.each([
+    [1402, "a cancellation is ruled out by a write that the state doesn't show yet"],
     [94933463, "a cluster has outlived one failover, and meets a later one"],
     [94933487, "members join a forced cluster whose predecessor is held"],
     [212699051, "a member joins an unused failover whose rival is held"],
