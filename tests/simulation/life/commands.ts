@@ -6,7 +6,6 @@ import type { NodeStatus } from "@quorate/wire";
 import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
 import type { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
 import type { Node } from "./node";
-import { observer } from "./trace/observer";
 import { check } from "./violation";
 
 const HEALTH_PROBE = etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish();
@@ -42,9 +41,7 @@ export function doctor(asked: Node): Problem[] {
     acknowledging === undefined || reserveOf(overviews).up <= acknowledging.length,
     () => `doctor at ${asked.machine.name} counts a member that acknowledges no writes`,
   );
-  const problems = problemsOf({ time: 0, members: overviews, alarms: [] });
-  observer.printed?.(problems);
-  return problems;
+  return problemsOf({ time: 0, members: overviews, alarms: [] });
 }
 
 /** A rolling update restarts a member once a majority of the others pass `etcdctl endpoint health`. They must all have a vote. */

@@ -33,7 +33,7 @@ const ADVICE_MAX = 3;
 interface Advice {
   readonly machine: Machine;
   /** An ending stands for one that has its advice in its own words. */
-  readonly remedy: Remedy | { readonly kind: "ending"; readonly ending: Ending; readonly text: string };
+  readonly remedy: Remedy | { readonly kind: "ending"; readonly ending: Ending };
 }
 
 /** What the operator has done for one member. */
@@ -111,7 +111,6 @@ function adviceAt(machine: Machine): Advice[] {
           ? (machine.describe(ending).remedy ?? {
               kind: "ending",
               ending,
-              text: machine.describe(ending).text,
             })
           : wait?.remedy,
       ];

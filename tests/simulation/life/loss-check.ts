@@ -1,9 +1,8 @@
-import { lossLines, lossOf, reportLosses, type FoundData, type Survey } from "@quorate/lifecycle";
+import { lossOf, reportLosses, type FoundData, type Survey } from "@quorate/lifecycle";
 import { judgeWitness } from "../../../services/quorate/src/admin/recover/witness-finding";
 import { findingText } from "../../../services/quorate/src/admin/recover/witness-lines";
 import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
 import { includes, lastOf, type Holder, type Origin } from "./data";
-import { observer } from "./trace/observer";
 import { check } from "./violation";
 import type { WitnessObjects } from "./witness-objects";
 
@@ -55,7 +54,6 @@ export function checkChoice(
 ): void {
   const data = holders.get(chosen)!.disk.data!;
   const report = reportLosses(chosen, survey);
-  observer.printed?.(lossLines(report), lossLines(reportLosses(chosen, survey, true)));
   const isCancelled = ({ lineage }: FoundData): boolean =>
     chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true;
   // If the chosen cluster has outlived a failover that had replaced an earlier one, the three rank in a cycle.
@@ -105,7 +103,6 @@ export function checkWitnessLines(
     members,
   )!;
   const text = findingText(finding, chosen);
-  observer.printed?.(text);
   const isCalming =
     "areOthersMajority" in finding ? !finding.areOthersMajority : finding.kind === "stopped-without-writes";
   check(!isCalming, () => `recover from ${chosen.name} loses writes, and says: ${text}`);

@@ -34,7 +34,7 @@ import { checkFirstStart } from "./rules";
 import { Killed, StartHost } from "./start-host";
 import { check } from "./violation";
 
-export const NO_LOG = { warn: (..._what: unknown[]): void => undefined };
+const NO_LOG = { warn: (): void => undefined };
 /** A member with a leader looks around this rarely. */
 const LED_REVIEW_MS = 4000;
 

@@ -192,7 +192,7 @@ export class StartHost implements LifecycleHost {
       (other.disk.etcd?.data ?? other.disk.data)?.origin === data.origin;
     const others = (): number => world.network.linked(machine).filter(isOfRestore).length;
     while (identity.forced === undefined && (1 + others()) * 2 <= appliedOf(data).membership.members.length)
-      await this.waitFor({ text: "waiting for a takeover", remedy: { kind: "restore-majority" } });
+      await this.#waitFor({ text: "waiting for a takeover", remedy: { kind: "restore-majority" } });
     const lineage = { clusterId: data.clusterId, mark, ancestors: [] };
     Object.assign(disk, {
       etcd: undefined,
@@ -204,10 +204,10 @@ export class StartHost implements LifecycleHost {
   }
 
   pause({ reason }: Wait): Promise<void> {
-    return this.waitFor(reason && describeWait(reason));
+    return this.#waitFor(reason && describeWait(reason));
   }
 
-  waitFor(wait: WaitDescription | undefined): Promise<void> {
+  #waitFor(wait: WaitDescription | undefined): Promise<void> {
     this.machine.wait = wait;
     this.#steps = 0;
     return new Promise((resolve) => {
