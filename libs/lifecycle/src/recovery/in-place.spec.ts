@@ -2,7 +2,7 @@ import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
 import { CORRUPTION, FORK, LINEAGE, RUN } from "../../testing/starting-member";
 import { OBSTACLE_TEXTS } from "../advice";
 import type { Folder } from "../facts";
-import { findObstacle, orderFor, type Obstacle } from "./in-place";
+import { afterRecovery, findObstacle, orderFor, type Obstacle } from "./in-place";
 
 describe("the source of a recovery", () => {
   const obstacle = (isFailover: boolean, log: object = {}, folder: Partial<Folder> = {}) =>
@@ -42,5 +42,13 @@ describe("the source of a recovery", () => {
     expect(orderFor({ ...REQUEST, source: lineage, isFailover: true }).lineage.ancestors).toMatchObject(
       [8n, 4n, 3n, 1n].map((clusterId) => ({ clusterId })),
     );
+  });
+});
+
+describe("a member after a recovery in place", () => {
+  it("is no longer on its way back from a cancelled recovery", () => {
+    const cancellation = { state: "cancelled", recovery: { clusterId: 8n, orderedAt: 1000 } } as const;
+    const record = afterRecovery({ ...RUN, cancellation }, orderFor({ ...REQUEST, isFailover: false }));
+    expect(record.cancellation).toEqual({ state: "none" });
   });
 });

@@ -75,7 +75,7 @@ export function findObstacle(
 
 /** Returns the record once the data belong to the new cluster. A stored order stays in it until {@link withoutOrder}. */
 export function afterRecovery(record: MemberRecord, order: InPlaceOrder): MemberRecord {
-  const { identity, addresses, recovery, cancellation } = record;
+  const { identity, addresses, recovery } = record;
   const { lineage, formerPeers = addresses.formerPeers } = order;
   const { clusterId } = lineage;
   // A `--force-new-cluster` that is still among the flags must stay without effect.
@@ -86,7 +86,7 @@ export function afterRecovery(record: MemberRecord, order: InPlaceOrder): Member
     identity: identity && { ...identity, clusterId, forced },
     lineage,
     recovery: recovery.state === "applying" ? { ...recovery, next } : { state: next },
-    cancellation: cancellation.state === "cancelled" ? cancellation : NONE,
+    cancellation: NONE,
     splitBrain: NONE,
     notedSuccessor: undefined,
     proposedFailovers: undefined,
