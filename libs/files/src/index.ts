@@ -1,1 +1,2 @@
 export * from "./durable-files";
+export * from "./small-files";
