@@ -97,7 +97,13 @@ describe("metrics and logs over OTLP", () => {
       ({ name, attributes }) => name === "grpc_server_started_total" && attributes.grpc_method === "Put",
     );
     expect(puts).toMatchObject([
-      { value: 2, resource: { "service.name": "quorate", "service.instance.id": "m1" } },
+      {
+        value: 2,
+        resource: {
+          "service.name": "quorate",
+          "service.instance.id": expect.stringMatching(/^m1-[\da-f]{8}$/) as string,
+        },
+      },
     ]);
     expect(logs.filter((record) => record.traceId === traceId)).toMatchObject([{ body: "request failed" }]);
     const lines = members.logOf("m1").match(/^\{.*/gm)!;

@@ -1,4 +1,7 @@
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { connect, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { testCertificate, testKey, TraceCollector } from "@quorate/testing";
 
@@ -16,7 +19,7 @@ function logging(
 ): Promise<Finished> {
   const folder = join(repositoryRoot, "libs/service/dist/telemetry");
   const program = `
-    const logger = require(${JSON.stringify(join(folder, "start-log"))}).startLog({ service: "raft-node", name: "n1", level: "info" });
+    const logger = require(${JSON.stringify(join(folder, "start-log"))}).startLog({ service: "raft-node", name: "n1", level: "info" }, process.env.DATA_DIR);
     const { dropped } = require(${JSON.stringify(join(folder, "export-failures"))}).EXPORT_FAILURES;
     const until = async (isTrue) => { while (!isTrue()) await timers.promises.setTimeout(10); };
     // A busy machine may need more than the time that an exit gives the collector.
@@ -29,6 +32,31 @@ function logging(
     ...variables,
   };
   return run(nodeExecutable, ["-e", program], { environment, timeoutMs: 50_000 });
+}
+
+/** A proxy that leads every tunnel to `collector`, or refuses all requests. Its URL has a password. */
+async function startProxy(collector?: TraceCollector) {
+  const asked: (string | undefined)[] = [];
+  const server = createServer((_request, response) => response.writeHead(403).end());
+  server.on("connect", ({ url }, socket) => {
+    asked.push(url);
+    if (collector === undefined) return void socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    const onward = connect(Number(new URL(collector.url).port), "127.0.0.1");
+    socket
+      .on("error", () => onward.destroy())
+      .pipe(onward)
+      .on("error", () => socket.destroy())
+      .pipe(socket);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `http://ann:hunter2@127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url, asked, [Symbol.dispose]: () => server.close().closeAllConnections() };
+}
+
+/** The same machine under an address that isn't exempt from proxies. */
+function proxied({ url }: TraceCollector): string {
+  return url.replace("127.0.0.1", "[::ffff:127.0.0.1]");
 }
 
 describe("the export of the log", () => {
@@ -47,7 +75,10 @@ describe("the export of the log", () => {
       {
         severity: 9,
         traceId: "",
-        resource: { "service.name": "quorate-raft-node", "service.instance.id": "n1" },
+        resource: {
+          "service.name": "quorate-raft-node",
+          "service.instance.id": expect.stringMatching(/^n1-[\da-f]{8}$/) as string,
+        },
       },
       { severity: 13, body: expect.stringContaining("OTEL_PROPAGATORS=b3") as string },
       {
@@ -70,6 +101,87 @@ describe("the export of the log", () => {
     expect(collector.headers[0]).toMatchObject({ authorization: "Bearer secret" });
     expect(stdout.match(/HTTP status 401.*cannot export logs/g)).toHaveLength(1);
     expect(stdout).not.toContain("secret");
+  });
+
+  it("gives processes of one name different ids, which last as long as their data directory", async () => {
+    await using collector = await TraceCollector.start();
+    await using one = await temporaryFolder("otlp");
+    await using other = await temporaryFolder("otlp");
+    for (const { path } of [one, other, one])
+      await logging(collector, "waitLongerAtExit();", { DATA_DIR: path });
+    const [first, second, restarted] = collector.logs.map(({ resource }) => resource["service.instance.id"]);
+    expect([first === second, first === restarted]).toEqual([false, true]);
+  });
+
+  it("counts and logs the records that a collector rejects in a partial success", async () => {
+    await using collector = await TraceCollector.start();
+    const message = Buffer.from("too old for Bearer secret");
+    // partial_success { rejected_log_records: 1, error_message }
+    collector.responseBody = Buffer.from([
+      0x0a,
+      message.length + 4,
+      0x08,
+      1,
+      0x12,
+      message.length,
+      ...message,
+    ]);
+    const { stdout } = await logging(collector, `await until(() => dropped.logs >= 2);`, {
+      OTEL_EXPORTER_OTLP_HEADERS: "authorization=Bearer%20secret",
+    });
+    expect(stdout.match(/"rejected":1,"reason":"too old for.*has rejected some of the logs/g)).toHaveLength(
+      1,
+    );
+    expect(stdout).not.toContain("secret");
+  });
+
+  it("sends to an http endpoint through the proxy", async () => {
+    await using collector = await TraceCollector.start();
+    await using proxy = await TraceCollector.start();
+    await logging(collector, "waitLongerAtExit();", {
+      OTEL_EXPORTER_OTLP_ENDPOINT: proxied(collector),
+      http_proxy: proxy.url,
+      no_proxy: "other",
+    });
+    expect([proxy.logs.length, collector.logs.length]).toEqual([1, 0]);
+  });
+
+  it("sends with mTLS through the proxy's tunnel", async () => {
+    const authority = testCertificate("authority");
+    await using collector = await TraceCollector.start({
+      ca: readFileSync(authority),
+      cert: readFileSync(testCertificate("server")),
+      key: readFileSync(testKey("server")),
+      requestCert: true,
+    });
+    using proxy = await startProxy(collector);
+    const endpoint = collector.url.replace("127.0.0.1", "localhost.");
+    await logging(collector, "waitLongerAtExit();", {
+      OTEL_EXPORTER_OTLP_ENDPOINT: endpoint,
+      OTEL_EXPORTER_OTLP_CERTIFICATE: authority,
+      OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: testCertificate("client"),
+      OTEL_EXPORTER_OTLP_CLIENT_KEY: testKey("client"),
+      https_proxy: proxy.url,
+      no_proxy: "other",
+    });
+    expect(proxy.asked).toEqual([new URL(endpoint).host]);
+    expect(collector.logs).toHaveLength(1);
+  });
+
+  it("warns of a proxy that refuses, and sends directly, as earlier releases did", async () => {
+    await using collector = await TraceCollector.start();
+    using proxy = await startProxy();
+    const { stdout } = await logging(
+      collector,
+      `let isWarned; const { warn } = logger; logger.warn = (...all) => (isWarned = true, warn.apply(logger, all));
+       await until(() => isWarned); waitLongerAtExit();`,
+      { OTEL_EXPORTER_OTLP_ENDPOINT: proxied(collector), http_proxy: proxy.url, no_proxy: "other" },
+    );
+    expect(collector.logs.map(({ body }) => body)).toEqual([
+      expect.stringContaining("starts"),
+      "logs go directly to the collector, because the proxy fails",
+    ]);
+    expect(stdout).not.toContain("hunter2");
   });
 
   it.each([

@@ -55,6 +55,12 @@ export {
   SERVICE_OPTIONS,
 } from "./options/service-options";
 export {
+  isSharedMetricsUrl,
+  listenUnlessShared,
+  parseUnlessShared,
+  warnOfSharedMetricsUrls,
+} from "./options/shared-metrics-urls";
+export {
   answer,
   answerJson,
   answerText,
@@ -108,6 +114,7 @@ export { runStateless, STATELESS_EXIT, type ProcessEnvironment, type RunningServ
 export { logRequestBug, onStopSignals, onUnexpectedError } from "./process-events";
 export { contained, onTelemetryFailure, telemetryFailed, type TelemetryPart } from "./telemetry/contain";
 export { exportMetrics, type MetricSource } from "./telemetry/metric-export";
+export { instanceId } from "./telemetry/instance-id";
 export { startLog } from "./telemetry/start-log";
 export { startTracing, type Tracing } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";

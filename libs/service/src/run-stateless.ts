@@ -3,9 +3,11 @@ import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
 import { optionsOfProcess, type Environment } from "./options/define-options";
 import { loggerOptionsOf, type LogSettings } from "./options/log-options";
+import { parseUnlessShared, warnOfSharedMetricsUrls } from "./options/shared-metrics-urls";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 import { keepMemoryLimit } from "./memory/process-memory";
 import { tuneV8 } from "./memory/tune-v8";
+import { instanceId } from "./telemetry/instance-id";
 import type { Logger } from "./telemetry/logger";
 import { startLog } from "./telemetry/start-log";
 import { startTracing } from "./telemetry/start-tracing";
@@ -58,9 +60,10 @@ export function runStateless<Options extends StatelessOptions>(
   parse: (argv: readonly string[], env: Environment) => Options,
   start: (options: Options, environment: ProcessEnvironment) => Promise<RunningService>,
 ): void {
-  const options = optionsOfProcess(parse);
+  const { options, ignored } = optionsOfProcess(parseUnlessShared(parse));
   const { name, cluster } = options;
   const logger = startLog(loggerOptionsOf(service, options));
+  if (ignored !== undefined) warnOfSharedMetricsUrls(logger, ignored);
   keepMemoryLimit(options.memoryLimit, logger);
   tuneV8(options.memoryLimit);
   onUnexpectedError((error) => crash(logger, error));
@@ -73,7 +76,7 @@ export function runStateless<Options extends StatelessOptions>(
   }
 
   async function run(): Promise<never> {
-    const tracing = startTracing({ service, instance: name }, process.env);
+    const tracing = startTracing({ service, instance: instanceId(name) }, process.env);
     const started = startAndLog({
       logger,
       tracer: tracing.tracer,

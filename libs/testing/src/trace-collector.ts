@@ -26,6 +26,8 @@ export class TraceCollector implements AsyncDisposable {
   readonly headers: IncomingHttpHeaders[] = [];
   /** The HTTP status of the next responses, or "hang" for no response. */
   response: number | "hang" = 200;
+  /** The body of the next responses. */
+  responseBody: Uint8Array | undefined;
   readonly #server: Server;
 
   private constructor(private readonly tls: ServerOptions | undefined) {
@@ -34,7 +36,7 @@ export class TraceCollector implements AsyncDisposable {
       request.on("data", (chunk: Buffer) => chunks.push(chunk));
       request.on("end", () => {
         this.#keep(request, Buffer.concat(chunks));
-        if (this.response !== "hang") response.writeHead(this.response).end();
+        if (this.response !== "hang") response.writeHead(this.response).end(this.responseBody);
       });
     };
     this.#server = tls === undefined ? createServer(receive) : createTlsServer(tls, receive);

@@ -2,24 +2,25 @@ import { randomBytes } from "node:crypto";
 import type { GatewaySecurity } from "@quorate/inspection";
 import { pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
 import {
+  ClusterBinding,
   connectService,
   ensureFree,
-  type HealthCheck,
-  ClusterBinding,
-  instantCheck,
-  type Logger,
   exportMetrics,
-  MetricRegistry,
-  StopNotice,
-  type Tracer,
+  incompleteRequests,
+  instantCheck,
+  isSharedMetricsUrl,
+  LargeRequests,
+  logRequestBug,
   memoryBudget,
+  MetricRegistry,
   NO_PRESSURE,
   processMemory,
-  incompleteRequests,
-  logRequestBug,
-  LargeRequests,
   reportPresence,
+  StopNotice,
   watchCredentials,
+  type HealthCheck,
+  type Logger,
+  type Tracer,
 } from "@quorate/service";
 import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
@@ -153,7 +154,7 @@ async function startAudited(
     ...options.listenClientUrls,
     ...(options.listenClientHttpUrls ?? []),
     ...(options.listenPageUrls ?? []),
-    ...(options.listenMetricsUrls ?? []),
+    ...(options.listenMetricsUrls ?? []).filter((url) => !isSharedMetricsUrl(url)),
   ]);
   const {
     clusterIdentity,

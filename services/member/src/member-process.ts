@@ -9,6 +9,7 @@ import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
 import {
   explained,
+  instanceId,
   instantCheck,
   memberDirectWay,
   startTracing,
@@ -98,7 +99,7 @@ export class MemberProcess {
     const { identity } = run;
     const host = this.#host;
     const { name } = this.options;
-    const tracing = startTracing({ service: "quorate", instance: name }, process.env);
+    const tracing = startTracing({ service: "quorate", instance: instanceId(name) }, process.env);
     const logger = this.#logger.child({ service: "raft-node" });
     const { memberId } = identity;
     // The answers of this process's fan-out stay in the process. Its watch events must stay too, or the answers would overtake them.

@@ -19,7 +19,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const parse = (): ParsedMemberOptions => optionsOfProcess(() => parseMemberOptions(argv, env));
   const given = parse();
   const { logFormat = given.options.logger === "zap" ? "json" : undefined } = given.options;
-  const logger = startLog(loggerOptionsOf("quorate", { ...given.options, logFormat }));
+  const logger = startLog(loggerOptionsOf("quorate", { ...given.options, logFormat }), given.options.dataDir);
   keepMemoryLimit(given.options.memoryLimit, logger);
   try {
     loadEngine(); // now, because it may have to be compiled, and a handler of a signal would have to wait for that

@@ -5,10 +5,10 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { proxiesIn } from "@quorate/base";
 import { testCertificate, testKey } from "@quorate/testing";
 import { useAwsEnvironment } from "../../testing/aws-environment";
 import { S3BlobStore } from "./s3-blob-store";
-import { proxiesIn } from "./s3-connections";
 
 type Environment = Readonly<Record<string, string>>;
 
@@ -149,7 +149,7 @@ describe("a proxy", () => {
   );
 
   it("is not used for the subdomains of a name in NO_PROXY", () => {
-    const proxies = proxiesIn({ HTTPS_PROXY: "proxy:3128", NO_PROXY: "svc, example" }, () => undefined);
+    const proxies = proxiesIn({ HTTPS_PROXY: "proxy:3128", NO_PROXY: "svc, example" }, "S3", () => undefined);
     expect(proxies?.["NO_PROXY"]?.split(",")).toEqual(expect.arrayContaining([".svc", ".example"]));
   });
 });

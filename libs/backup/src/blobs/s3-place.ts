@@ -1,13 +1,14 @@
-import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { proxiesIn } from "@quorate/base";
+import { readSmallFileAsync } from "@quorate/files";
 import { fromIni } from "@aws-sdk/credential-provider-ini";
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { fromTokenFile } from "@aws-sdk/credential-provider-web-identity";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
 import { NO_ENDPOINT, parseEndpoint, s3AddressProblem } from "./s3-address";
-import { connectionsOf, proxiesIn, trustWith, type Connections } from "./s3-connections";
+import { connectionsOf, trustWith, type Connections } from "./s3-connections";
 
 /** Returns the current keys. It renews them only if they have an expiry. */
 export type KeyProvider = ReturnType<typeof fromIni>;
@@ -74,7 +75,7 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
     connections: direct,
   };
   const endpointPath = pathOf(endpoint, url.host, warn);
-  const proxies = proxiesIn(env, warn);
+  const proxies = proxiesIn(env, "S3", warn);
   if (endpointPath === "" && proxies === undefined) return plain;
   const connections = connectionsOf(trust, proxies);
   return {
@@ -158,7 +159,7 @@ async function keySourceIn(region: string, connections: Connections): Promise<Ke
   if (!env["AWS_PROFILE"] && tokenFile && env["AWS_ROLE_ARN"]) {
     const newProvider = (): KeyProvider =>
       fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
-    const readFiles = (): Promise<string> => readFile(tokenFile, "utf8").catch(() => "");
+    const readFiles = (): Promise<string> => readSmallFileAsync(tokenFile).then(String, () => "");
     return { credentials: newProvider(), renewal: { readFiles, firstFiles: await readFiles(), newProvider } };
   }
   // A forgotten setting must not send backups out under the machine's role. The SDK has no other switch for that than this variable.

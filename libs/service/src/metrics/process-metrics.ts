@@ -72,6 +72,12 @@ export function registerProcessMetrics(registry: MetricRegistry, credentials = c
     "Log records that were dropped because the collector of logs did not take them.",
     () => EXPORT_FAILURES.dropped.logs,
   );
+  registry.observe(
+    "counter",
+    "quorate_data_points_rejected_total",
+    "Data points that the collector of metrics has rejected with a partial success.",
+    () => EXPORT_FAILURES.dropped.metrics,
+  );
   registerMemoryMetrics(registry);
 }
 

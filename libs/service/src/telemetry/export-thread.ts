@@ -3,7 +3,7 @@
 // metrics away from Raft and from requests.
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { ExportFailures } from "./export-failures";
+import type { ExportFailures, ExportNotice } from "./export-failures";
 import type { LogDestination } from "./logger";
 import type { MetricPage } from "./metric-export";
 import type { OtlpSettings } from "./otlp-settings";
@@ -20,6 +20,11 @@ export interface ExportOutcome {
   /** The number of log lines in it. */
   readonly lines: number;
   readonly failure: string | undefined;
+}
+
+export interface ThreadNotice {
+  readonly signal: ExportOutcome["signal"];
+  readonly notice: ExportNotice;
 }
 
 /** The characters of all lines that may wait for the collector. */
@@ -45,7 +50,11 @@ export class ExportThread implements LogDestination {
     // In a bundle, `__dirname` is the folder of the program.
     const entry = join(__dirname, "threads", "otlp-thread.js");
     this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: HEAP })
-      .on("message", (outcome: ExportOutcome) => this.#ended(outcome))
+      .on("message", (message: ExportOutcome | ThreadNotice) => {
+        if ("notice" in message)
+          failures.note(message.signal, settings[message.signal]!.collector.url, message.notice);
+        else this.#ended(message);
+      })
       .on("error", (error) => {
         this.#worker = undefined;
         failures.logger?.warn(

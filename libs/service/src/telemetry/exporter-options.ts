@@ -1,12 +1,12 @@
-import { readFile } from "node:fs/promises";
-import { Agent } from "node:http";
+import { Agent, type AgentOptions } from "node:http";
 import { Agent as HttpsAgent, type RequestOptions } from "node:https";
 import type { Duplex } from "node:stream";
 import { connect, type ConnectionOptions } from "node:tls";
-import { asError } from "@quorate/base";
+import { asError, hideQuotedCredentials } from "@quorate/base";
+import { readSmallFileAsync } from "@quorate/files";
 import type { Collector } from "./otlp-settings";
 
-interface ExporterOptions {
+export interface ExporterOptions {
   readonly url: string;
   readonly headers: Record<string, string>;
   readonly timeoutMillis: number;
@@ -20,16 +20,23 @@ export function exporterOptions(collector: Collector): ExporterOptions {
     url,
     headers,
     timeoutMillis: timeoutMs,
-    // The SDK's own timeout begins only once a connection stands.
     httpAgentOptions: (protocol) =>
-      protocol === "http:" ? new Agent({ keepAlive: true, timeout: timeoutMs }) : new TlsAgent(collector),
+      protocol === "http:" ? new Agent(agentOptions(collector)) : new TlsAgent(collector),
   };
+}
+
+function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
+  const proxyEnv = proxy === undefined ? undefined : { HTTP_PROXY: proxy, HTTPS_PROXY: proxy };
+  // The SDK's own timeout begins only once a connection stands.
+  return { keepAlive: true, timeout: timeoutMs, ...(proxyEnv && { proxyEnv }) };
 }
 
 /** Says why an export has failed. It leaves out the collector's own words, which may repeat a header. */
 export function exportFailureText(error: Error): string {
   const { code } = error as { code?: number | string };
-  return typeof code === "number" ? `HTTP status ${code}` : error.message || (code ?? error.name);
+  return typeof code === "number"
+    ? `HTTP status ${code}`
+    : hideQuotedCredentials(error.message) || (code ?? error.name);
 }
 
 /**
@@ -38,38 +45,42 @@ export function exportFailureText(error: Error): string {
  */
 class TlsAgent extends HttpsAgent {
   constructor(private readonly collector: Collector) {
-    super({ keepAlive: true, timeout: collector.timeoutMs });
+    // A resumed session would keep a certificate that has been replaced.
+    super({ ...agentOptions(collector), maxCachedSessions: 0 });
   }
 
   override createConnection(
     options: RequestOptions,
     done?: (error: Error | null, socket: Duplex) => void,
   ): undefined {
-    this.#connect(options as ConnectionOptions).then(
-      (socket) => done?.(null, socket),
-      (error: unknown) => done?.(asError(error), undefined as never),
-    );
+    this.#certificates()
+      .then((certificates) => {
+        const all = { ...options, ...certificates };
+        // Through a proxy, Node calls back once the tunnel stands.
+        if (this.collector.proxy !== undefined) super.createConnection(all, done);
+        else done?.(null, connect(all as ConnectionOptions));
+      })
+      .catch((error: unknown) => done?.(asError(error), undefined as never));
   }
 
-  async #connect(options: ConnectionOptions): Promise<Duplex> {
+  async #certificates(): Promise<Record<"ca" | "cert" | "key", Buffer | undefined>> {
     const { ca, cert, key } = this.collector.tlsFiles;
     if ((cert === undefined) !== (key === undefined))
       throw new Error(
         "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY must be set together",
       );
-    return connect({
-      ...options,
+    return {
       ca: await contentOf(ca, "CERTIFICATE"),
       cert: await contentOf(cert, "CLIENT_CERTIFICATE"),
       key: await contentOf(key, "CLIENT_KEY"),
-    });
+    };
   }
 }
 
 /** The error leaves out the path, because someone may have put the key itself into the variable. */
 async function contentOf(path: string | undefined, setting: string): Promise<Buffer | undefined> {
   if (path === undefined) return undefined;
-  return await readFile(path).catch((error: unknown) => {
+  return await readSmallFileAsync(path).catch((error: unknown) => {
     const { code } = error as NodeJS.ErrnoException;
     throw new Error(`can't read the file of OTEL_EXPORTER_OTLP_${setting}: ${code}`);
   });

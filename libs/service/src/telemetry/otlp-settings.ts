@@ -1,5 +1,6 @@
 // Reads the standard variables of OpenTelemetry, without its SDK: a process that exports nothing never loads that. No value stops a
 // process. An invalid one gets a warning and counts as unset, as the specification demands.
+import { hideCredentials, proxiesIn, proxyFor } from "@quorate/base";
 import { unsupportedVariables, type Variables } from "./unsupported-variables";
 import { QUORATE_VERSION } from "./version";
 
@@ -9,7 +10,7 @@ export type Signal = "traces" | "metrics" | "logs";
 export interface ProcessName {
   /** `service.name`, such as `quorate-kv-gateway`. */
   readonly service: string;
-  /** `service.instance.id`: the name of the process. */
+  /** `service.instance.id`: see `instanceId`. */
   readonly instance: string;
 }
 
@@ -18,6 +19,8 @@ export interface Collector {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
+  /** It may have a password. */
+  readonly proxy?: string | undefined;
   readonly tlsFiles: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
 }
 
@@ -83,11 +86,6 @@ export function otlpSettings(name: ProcessName, env: Variables): OtlpSettings {
   };
 }
 
-/** Returns a URL for the log. Its user and its query may be secrets. */
-export function shownUrl(url: string): string {
-  return url.replace(/^(\w+:\/\/)?.*@/s, "$1").replace(/\?.*/s, "");
-}
-
 class VariableReader {
   /** A set, because the three signals share variables. */
   readonly warnings = new Set<string>();
@@ -111,6 +109,10 @@ class VariableReader {
       url,
       headers,
       timeoutMs: this.number(this.#variableFor(signal, "TIMEOUT"), DEFAULT.timeout),
+      proxy: proxyFor(
+        url,
+        proxiesIn(this.env, "OTLP", (warning) => this.warnings.add(warning)),
+      ),
       tlsFiles: { ca: file("CERTIFICATE"), cert: file("CLIENT_CERTIFICATE"), key: file("CLIENT_KEY") },
     };
   }
@@ -171,7 +173,7 @@ class VariableReader {
         ? given
         : `${given.replace(/\/+$/, "")}/v1/${signal}`;
     this.warnings.add(
-      `nothing is sent to ${variable}: it must be a URL such as http://HOST:4318, not ${shownUrl(given)}`,
+      `nothing is sent to ${variable}: it must be a URL such as http://HOST:4318, not ${hideCredentials(given)}`,
     );
     return undefined;
   }

@@ -3,9 +3,10 @@
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";
+import { CollectorExporter } from "./collector-exporter";
 import { onTelemetryFailure, type TelemetryFailureListener } from "./contain";
 import type { ExportFailures } from "./export-failures";
-import { exporterOptions, exportFailureText } from "./exporter-options";
+import { exportFailureText } from "./exporter-options";
 import type { BatchedSignal, OtlpSettings } from "./otlp-settings";
 import type { Sampler } from "./sampling";
 import { SdkTracer } from "./sdk-tracer";
@@ -25,7 +26,12 @@ export function startSpanExport(
   { sampler, failures, metBug }: SpanExportDependencies,
 ): { readonly tracer: Tracer; readonly shutdown: () => Promise<void> } {
   onTelemetryFailure(metBug);
-  const queue = spanQueue(new OTLPTraceExporter(exporterOptions(collector)), batching, (count, error) => {
+  const exporter = new CollectorExporter(
+    (options) => new OTLPTraceExporter(options),
+    collector,
+    (notice) => failures.note("traces", collector.url, notice),
+  );
+  const queue = spanQueue(exporter, batching, (count, error) => {
     failures.dropped.traces += count;
     if (error !== undefined) failures.report("traces", collector.url, exportFailureText(error));
   });

@@ -1,4 +1,4 @@
-import { ensureFree, ListenError, parseListenUrl, socketPathOf } from "@quorate/service";
+import { ensureFree, isSharedMetricsUrl, ListenError, parseListenUrl, socketPathOf } from "@quorate/service";
 import { type PlannedAddress, type OpenAddress, planOfMember } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 import { listenerOf } from "./listener";
@@ -87,7 +87,10 @@ class OwnAddressError extends Error {
  * @throws {OwnAddressError} The message names each address that can't be used, with its flag.
  */
 export async function checkOwnAddresses(options: MemberOptions): Promise<void> {
-  const findings = await checkAddresses(planOfMember(options).listens, undefined);
+  const needed = planOfMember(options).listens.filter(
+    ({ flag, url }) => flag !== "--listen-metrics-urls" || !isSharedMetricsUrl(url),
+  );
+  const findings = await checkAddresses(needed, undefined);
   const problems = findings.filter(({ state }) => state === "error");
   if (problems.length === 0) return;
   throw new OwnAddressError(

@@ -4,8 +4,10 @@ import { OTLPLogExporter } from "@opentelemetry/exporter-logs-otlp-proto";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { BatchLogRecordProcessor, LoggerProvider, type LogRecordExporter } from "@opentelemetry/sdk-logs";
-import type { ExportOutcome, ExportRequest } from "../export-thread";
-import { exporterOptions, exportFailureText } from "../exporter-options";
+import { CollectorExporter } from "../collector-exporter";
+import type { ExportNotice } from "../export-failures";
+import type { ExportOutcome, ExportRequest, ThreadNotice } from "../export-thread";
+import { exportFailureText } from "../exporter-options";
 import type { MetricPage } from "../metric-export";
 import type { BatchedSignal, Collector, OtlpSettings } from "../otlp-settings";
 import { QUORATE_VERSION } from "../version";
@@ -44,8 +46,12 @@ function report(signal: ExportOutcome["signal"], lines: number, error: Error | u
   } satisfies ExportOutcome);
 }
 
+function notifier(signal: ThreadNotice["signal"]): (notice: ExportNotice) => void {
+  return (notice) => parentPort!.postMessage({ signal, notice } satisfies ThreadNotice);
+}
+
 function logSender({ collector, batching }: BatchedSignal): Sender<string> {
-  const otlp = new OTLPLogExporter(exporterOptions(collector));
+  const otlp = new CollectorExporter((options) => new OTLPLogExporter(options), collector, notifier("logs"));
   const exporter: LogRecordExporter = {
     export: (records, done) =>
       otlp.export(records, (result) => {
@@ -62,7 +68,11 @@ function logSender({ collector, batching }: BatchedSignal): Sender<string> {
 
 /** Sends one page at a time. Only the newest page waits, because its counters include those of the older ones. */
 function metricSender(collector: Collector): Sender<MetricPage> {
-  const exporter = new OTLPMetricExporter(exporterOptions(collector));
+  const exporter = new CollectorExporter(
+    (options) => new OTLPMetricExporter(options),
+    collector,
+    notifier("metrics"),
+  );
   const converter = new MetricConverter(Math.round(Date.now() - process.uptime() * 1000));
   let waiting: MetricPage | undefined;
   let sent = Promise.resolve();

@@ -2,12 +2,13 @@ import type { Socket } from "node:net";
 import {
   answerText,
   isEncryptedUrl,
-  withPort,
-  type HttpHandler,
-  type Logger,
+  listenUnlessShared,
   tlsOptionsOf,
   tlsWarnings,
+  withPort,
   type AutoTlsSettings,
+  type HttpHandler,
+  type Logger,
   type TlsSettings,
 } from "@quorate/service";
 import type { TlsOptions } from "@quorate/tls";
@@ -114,7 +115,11 @@ export class ClientPorts {
         client: await ports.#open(listenClientUrls, methods, http),
         http: await ports.#open(listenClientHttpUrls, NO_METHODS, everything),
         page: await ports.#open(listenPageUrls, NO_METHODS, withPage),
-        metrics: await ports.#open(listenMetricsUrls, NO_METHODS, api.pages, ports.#metricsLimits),
+        metrics: await listenUnlessShared(
+          listenMetricsUrls,
+          (urls) => ports.#open(urls, NO_METHODS, api.pages, ports.#metricsLimits),
+          dependencies.logger,
+        ),
       };
     } catch (error) {
       ports.close();

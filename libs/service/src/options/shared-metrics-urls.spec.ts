@@ -1,0 +1,26 @@
+import { defineOptions } from "./define-options";
+import { checkProbeOptions, PROBE_OPTIONS } from "./service-options";
+import { parseUnlessShared } from "./shared-metrics-urls";
+
+describe("parseUnlessShared", () => {
+  const parse = parseUnlessShared(
+    defineOptions({ name: "agent", description: "", options: PROBE_OPTIONS, check: checkProbeOptions }),
+  );
+
+  it("takes an address that the service can use", () => {
+    expect(parse([], { QUORATE_LISTEN_METRICS_URLS: "http://127.0.0.1:2381" })).toEqual({
+      options: expect.objectContaining({ listenMetricsUrls: ["http://127.0.0.1:2381"] }) as object,
+    });
+  });
+
+  it("leaves out a member's address for which the service has no certificate", () => {
+    const { options, ignored } = parse([], { QUORATE_LISTEN_METRICS_URLS: "https://127.0.0.1:2381" });
+    expect(options.listenMetricsUrls).toBeUndefined();
+    expect(ignored).toContain("--cert-file");
+  });
+
+  it("refuses such an address that is the service's own", () => {
+    const env = { QUORATE_LISTEN_METRICS_URLS: "http://127.0.0.1:2381" };
+    expect(() => parse(["--listen-metrics-urls", "https://127.0.0.1:2382"], env)).toThrow("--cert-file");
+  });
+});
