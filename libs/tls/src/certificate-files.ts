@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import { secureContextOf } from "./secure-context";
 
 /** The flags that name the files, for messages. */
@@ -33,7 +33,7 @@ export interface Certificates {
 export type ReadFile = (path: string) => Buffer;
 
 // eslint-disable-next-line quorate/no-blocking-calls -- for the start; `TlsFileWatch` reads replaced files
-export const readNow: ReadFile = (path) => readFileSync(path);
+export const readNow: ReadFile = (path) => readSmallFile(path);
 
 /** A file can't be read, or certificate and key don't match. */
 export class TlsFilesError extends Error {

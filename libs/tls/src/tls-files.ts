@@ -1,5 +1,6 @@
 import { statSync, type Stats } from "node:fs";
-import { readFile, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
+import { readSmallFileAsync } from "@quorate/files";
 import {
   readCertificates,
   readNow,
@@ -36,7 +37,7 @@ export class TlsFileWatch {
     const stamps = await Promise.all(this.#paths.map((path) => stat(path).then(stampOf, () => UNREADABLE)));
     if (stamps.join() === this.#stamp) return undefined;
     this.#stamp = stamps.join();
-    const contents = await Promise.allSettled(this.#paths.map((path) => readFile(path)));
+    const contents = await Promise.allSettled(this.#paths.map((path) => readSmallFileAsync(path)));
     return (path) => {
       const content = contents[this.#paths.indexOf(path)]!;
       if (content.status === "rejected") throw content.reason;

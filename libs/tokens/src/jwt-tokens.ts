@@ -1,6 +1,6 @@
 import { createHash, createPublicKey } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import type { AuthState, Caller, User } from "@quorate/auth";
 import { createSigner, createVerifier, type Algorithm } from "fast-jwt";
 import { parseDurationMs } from "@quorate/service";
@@ -150,7 +150,7 @@ function fileOf(
   if (path === undefined) return undefined;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-    return read?.(path) ?? readFileSync(path);
+    return read?.(path) ?? readSmallFile(path);
   } catch (error) {
     throw new UnreadableKeyError(`--auth-token: cannot read ${field}: ${messageOf(error)}`);
   }

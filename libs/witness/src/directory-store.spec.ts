@@ -44,6 +44,13 @@ describe("a directory of a witness", () => {
     );
   });
 
+  it("doesn't read a note that no voter can have written", async () => {
+    const store = new DirectoryStore(newDirectory());
+    await store.create("object", NEVER);
+    await store.writeNote("object", 0xa1n, "x".repeat(4097), NEVER);
+    expect(await store.readNote("object", 0xa1n, NEVER)).toBeUndefined();
+  });
+
   it("keeps the time of a claim while notes are written", async () => {
     const directory = newDirectory();
     const store = new DirectoryStore(directory);

@@ -5,11 +5,11 @@
  * server does a rename whole or not at all, and only one rename finds the file. A lock file would be simpler, but its deletion would open the
  * object again. Here, deleting anything in any order only makes the object missing. The voters' notes are further files in the folder.
  */
-import { chmod, chown, mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { hexId, parseHexId } from "@quorate/base";
-import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
-import { WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
+import { hasErrorCode, hexId, parseHexId } from "@quorate/base";
+import { FileTooLargeError, readSmallFileAsync, syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
+import { CONTENT_BYTES_MAX, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
 const OPEN = `${WITNESS_FORMAT}.open`;
 const CLAIMED = new RegExp(`^${WITNESS_FORMAT}\\.claimed(?:-[0-9a-f]{1,16})+$`);
@@ -71,8 +71,14 @@ export class DirectoryStore implements WitnessStore {
 
   readNote(name: string, member: bigint, signal: AbortSignal): Promise<string | undefined> {
     return this.#inTurn(signal, async () => {
-      const text = readFile(join(this.directory, name, noteOf(member)), "utf8");
-      return (await failsWith("ENOENT", text)) ? undefined : await text;
+      try {
+        return String(
+          await readSmallFileAsync(join(this.directory, name, noteOf(member)), CONTENT_BYTES_MAX),
+        );
+      } catch (error) {
+        if (error instanceof FileTooLargeError || hasErrorCode(error, ["ENOENT"])) return undefined;
+        throw error;
+      }
     });
   }
 

@@ -16,7 +16,7 @@ import {
 import { loadS3Bucket, type S3Bucket, type S3Failure } from "@quorate/backup";
 import { hexId, parseHexId, pause } from "@quorate/base";
 import * as z from "zod";
-import { WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
+import { CONTENT_BYTES_MAX, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
 /** The name is part of the content, so no two objects have the same ETag, and a copy of another object is not taken for this one. */
 const CONTENT = z.object({
@@ -24,7 +24,6 @@ const CONTENT = z.object({
   name: z.string(),
   half: z.array(z.string().regex(/^[0-9a-f]{1,16}$/)).optional(),
 });
-const CONTENT_BYTES_MAX = 4096;
 
 type Content = z.infer<typeof CONTENT>;
 type Condition = { readonly IfMatch?: string; readonly IfNoneMatch?: "*" };

@@ -1,5 +1,7 @@
 /** The format of an object. A directory has it in the names of its files, and S3 in the object's JSON. */
 export const WITNESS_FORMAT = 1;
+/** No voter writes a larger object or note. A larger one counts as unreadable. */
+export const CONTENT_BYTES_MAX = 4096;
 
 /** What a store says about an object. Whatever isn't a whole object of this name counts as missing, and so grants nothing. */
 export type StoredObject =

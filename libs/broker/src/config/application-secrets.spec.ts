@@ -19,6 +19,35 @@ describe("applicationLogins", () => {
     ]);
   });
 
+  describe("with a list that an editor has saved", () => {
+    const END = "# Written by `quorate broker-config` for members with --nats-clients.";
+    const LIST = `removed client-a.nkey\nadmitted client-b.nkey\n${END}\n`;
+    const admitted = (list: string | Buffer) => {
+      for (const name of ["client-a", "client-b"]) writeNewCredentials(join(folder, `${name}.nkey`));
+      writeFileSync(join(folder, "applications.txt"), list);
+      return applicationLogins(folder).map(({ name }) => name);
+    };
+
+    it.each([
+      ["a byte order mark", `\ufeff${LIST}`],
+      ["UTF-16", Buffer.from(`\ufeff${LIST}`, "utf16le")],
+      ["trailing spaces and CRLF", LIST.replaceAll("\n", "  \r\n")],
+      ["CR", LIST.replaceAll("\n", "\r")],
+      ["indents and tabs", LIST.replace("removed ", "  removed\t")],
+      ["a comment", LIST.replace("a.nkey", "a.nkey # left in May")],
+      ["both sides of a merge", LIST.replace("admitted", "admitted client-a.nkey\nadmitted")],
+    ])("keeps an application removed despite %s", (_name, list) => {
+      expect(admitted(list)).toEqual(["client-b"]);
+    });
+
+    it.each(["removed client-a", "Removed client-a.nkey", "- removed client-a.nkey"])(
+      "refuses the line %j, instead of admitting the application",
+      (line) => {
+        expect(() => admitted(LIST.replace("removed client-a.nkey", line))).toThrow(`has the line "${line}"`);
+      },
+    );
+  });
+
   it("doesn't lift a restriction whose file can't be read", () => {
     writeNewCredentials(join(folder, "client-a.nkey"));
     symlinkSync("client-a.events", join(folder, "client-a.events"));

@@ -9,9 +9,10 @@
  * members before, without meaning to give them access there.
  */
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or after the operator has changed the files */
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { hasErrorCode, messageOf } from "@quorate/base";
+import { editedText, hasErrorCode, messageOf, printable } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import { eventPrefixBytes } from "@quorate/protocol";
 import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
 import type { BrokerLogin } from "./broker-users";
@@ -24,7 +25,7 @@ export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
 const SECRET = /^(client-.+)\.(?:nkey|password)$/;
 const ADMIN_SECRET = /^(admin-.+)\.nkey$/;
 const LIST = "applications.txt";
-const LIST_LINE = /^(admitted|removed) ((?:client|admin)-.+)$/;
+const LIST_LINE = /^(admitted|removed)\s+((?:client|admin)-.+\.(?:nkey|password))(?:\s+#.*)?$/;
 /** It stands last, so that a list which was copied only in part is noticed. */
 const LIST_END = "# Written by `quorate broker-config` for members with --nats-clients.";
 
@@ -103,21 +104,35 @@ export function readSecretList(folder: string): SecretList | undefined {
     throw new BrokerAccessError(
       `--nats-clients: ${join(folder, LIST)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
-  return text === undefined ? undefined : listIn(text);
+  if (text === undefined) return undefined;
+  // To skip such a line would admit the application that it removes.
+  const unclear = linesOf(text).find((line) => /^[^#]*removed/i.test(line) && !LIST_LINE.test(line));
+  if (unclear !== undefined)
+    throw new BrokerAccessError(
+      `--nats-clients: ${join(folder, LIST)} has the line "${printable(unclear)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
+    );
+  return listIn(text);
 }
 
+/** A file that is named twice is removed if one of its lines says so. */
 function listIn(text: string): SecretList {
-  const lines = text
-    .split(/\r?\n/)
-    .map((line) => LIST_LINE.exec(line))
-    .filter((line) => line !== null);
-  return new Map(lines.map(([, state, file]) => [file!, state === "admitted" ? "admitted" : "removed"]));
+  const list = new Map<string, "admitted" | "removed">();
+  for (const line of linesOf(text)) {
+    const [, state, file] = LIST_LINE.exec(line) ?? [];
+    if (file !== undefined && list.get(file) !== "removed")
+      list.set(file, state === "admitted" ? "admitted" : "removed");
+  }
+  return list;
+}
+
+function linesOf(text: string): string[] {
+  return text.split("\n").map((line) => line.trim());
 }
 
 function textOfList(folder: string): string | undefined {
   const path = join(folder, LIST);
   try {
-    return readFileSync(path, "utf8");
+    return editedText(readSmallFile(path));
   } catch (cause) {
     if (hasErrorCode(cause, ["ENOENT", "ENOTDIR"])) return undefined;
     throw new BrokerAccessError(`--nats-clients: cannot read ${path}: ${messageOf(cause)}`, { cause });
@@ -127,7 +142,7 @@ function textOfList(folder: string): string | undefined {
 /** After a run of an earlier release, only this file shows who was left out. A member needn't have it. */
 function permissionsBeside(folder: string): string | undefined {
   try {
-    return readFileSync(join(folder, "..", "permissions.conf"), "utf8");
+    return editedText(readSmallFile(join(folder, "..", "permissions.conf")));
   } catch {
     return undefined;
   }

@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or once after the operator has changed the files */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { hasErrorCode, messageOf } from "@quorate/base";
+import { editedText, hasErrorCode, messageOf } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import { isEventPrefix } from "@quorate/protocol";
 import { BrokerAccessError, newBrokerCredentials, publicKeyIn } from "@quorate/transport-nats";
 
@@ -58,7 +59,7 @@ export function notedPrefixes(folder: string, name: string): string[] | undefine
   const path = join(folder, `${name}.events`);
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = editedText(readSmallFile(path));
   } catch (cause) {
     if (hasErrorCode(cause, ["ENOENT"])) return undefined;
     throw new BrokerAccessError(`cannot read ${path}: ${messageOf(cause)}`, { cause });

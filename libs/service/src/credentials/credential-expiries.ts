@@ -1,5 +1,6 @@
-import { readFile, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { backgroundClock, everyBeat, type Clock } from "@quorate/base";
+import { readSmallFileAsync } from "@quorate/files";
 import { CERTIFICATE_DAYS_MIN, type CredentialFacts } from "@quorate/inspection";
 import { certificatesIn } from "@quorate/tls";
 
@@ -78,7 +79,7 @@ class ExpiringFile {
     try {
       // A pipe can be read only once, and the login needs it.
       if (!(await stat(path)).isFile()) return;
-      const content = await readFile(path);
+      const content = await readSmallFileAsync(path);
       if (this.#content?.equals(content)) return;
       this.#content = content;
       const validity = this.validityOf(content);

@@ -1,5 +1,6 @@
-import { readFile, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { backgroundClock, everyBeat, messageOf, type Clock } from "@quorate/base";
+import { readSmallFileAsync } from "@quorate/files";
 import type { Logger } from "../telemetry/logger";
 
 const CHECK_MS = 1000;
@@ -38,7 +39,7 @@ export class SecretFiles implements Disposable {
     try {
       // A pipe can be read only once, and opening it again may block for ever.
       for (const path of this.paths) if (!(await stat(path)).isFile()) return;
-      const contents = await Promise.all(this.paths.map((path) => readFile(path)));
+      const contents = await Promise.all(this.paths.map((path) => readSmallFileAsync(path)));
       this.#seen = contents.map((content) => content.toString("base64")).join();
       if (this.#seen !== before) return;
       if (this.#seen !== this.#taken) await this.take(contents);

@@ -1,5 +1,5 @@
-import { readFile } from "node:fs/promises";
 import { maxOf, minOf, type Clock } from "@quorate/base";
+import { readSmallFileAsync } from "@quorate/files";
 import type { GatewayFacts } from "@quorate/inspection";
 import { certificatesIn } from "@quorate/service";
 
@@ -47,7 +47,7 @@ export class Certificates {
 
 async function endsIn(path: string): Promise<number[]> {
   try {
-    return certificatesIn(await readFile(path)).map(({ validToDate }) => validToDate.getTime());
+    return certificatesIn(await readSmallFileAsync(path)).map(({ validToDate }) => validToDate.getTime());
   } catch {
     return [];
   }

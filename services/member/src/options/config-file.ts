@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { editedText, fileKindOf, pushAll, messageOf } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import { ConfigurationError } from "@quorate/service";
 import { plainName, type GivenFlag } from "./etcd-flags";
 import { etcdFlag } from "./etcd-flag-table";
@@ -82,7 +82,7 @@ function documentsIn(path: string): Settings[] {
   let kind: string | undefined;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-    const bytes = readFileSync(path);
+    const bytes = readSmallFile(path);
     kind = fileKindOf(bytes);
     if (kind === undefined) return settingsIn(editedText(bytes));
   } catch (error) {

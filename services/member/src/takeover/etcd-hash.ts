@@ -1,8 +1,8 @@
-import { readFile } from "node:fs/promises";
 import * as http from "node:http";
 import * as https from "node:https";
 import { json } from "node:stream/consumers";
 import { hexId } from "@quorate/base";
+import { readSmallFileAsync } from "@quorate/files";
 import type { MemberOptions } from "../options/member-options";
 import type { EtcdFolder } from "./etcd-folder";
 import type { EtcdHash } from "./verify-copy";
@@ -26,7 +26,9 @@ export async function askEtcdForHash(
     options.peerClientKeyFile ?? options.peerKeyFile,
     options.peerTrustedCaFile,
   ];
-  const [cert, key, ca] = await Promise.all(files.map(async (path) => (path ? readFile(path) : undefined)));
+  const [cert, key, ca] = await Promise.all(
+    files.map(async (path) => (path ? readSmallFileAsync(path) : undefined)),
+  );
   const body = JSON.stringify({ revision });
   const request = (url.protocol === "https:" ? https : http).request(url, {
     headers: { "X-Etcd-Cluster-ID": hexId(clusterId), "Content-Length": body.length },
