@@ -62,6 +62,16 @@ describe("brokerAccess", () => {
     });
   });
 
+  it.each(["Zk8/hunter2", "P@hunter2", "a:b?c#d"])(
+    "takes the password %s without percent-encoding",
+    (pass) => {
+      expect(brokerAccess({ natsUrl: [`nats://app:${pass}@a:1`] })).toMatchObject({
+        servers: ["nats://a:1"],
+        pass,
+      });
+    },
+  );
+
   it("reads a user and a password from a file, and makes one token of any name", () => {
     const brokerCredentials = file("password", "app.*@shop:p:a ss\n");
     const expected = { user: "app.*@shop", pass: "p:a ss", login: "app%2e%2a%40shop" };
@@ -83,6 +93,12 @@ describe("brokerAccess", () => {
       () => ({ brokerCredentials: file("other", "hunter2") }),
       /contains no user credentials/,
     ],
+    [
+      "a file of 2 MiB",
+      () => ({ brokerCredentials: file("large", "x".repeat(2 ** 21)) }),
+      /more than 1048576 bytes/,
+    ],
+    ["a stray %", () => ({ natsUrl: ["nats://u:100%@a:1"] }), /^The login in nats:..…@a:1 has a %/],
     ["users that differ", () => ({ natsUrl: ["u:p@a:1", "b:2"] }), /same user and password/],
     [
       "two ways to log in",

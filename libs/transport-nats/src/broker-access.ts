@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- `nats` asks for the secret synchronously, at each login */
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { resolve } from "node:path";
-import { messageOf } from "@quorate/base";
+import { editedText, hideCredentials, messageOf, splitLogin } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import type { Auth } from "nats";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerAccessError } from "./errors";
@@ -32,6 +33,8 @@ export interface BrokerAccess extends Pick<
 
 /** The number of characters of the public key that identify a user. Enough to be unique. */
 const LOGIN_CHARACTERS = 16;
+/** A broker takes no larger JWT. */
+const CREDENTIALS_BYTES_MAX = 2 ** 20;
 /** The token in a creds file. */
 const USER_JWT = /-----BEGIN NATS USER JWT-----\s+(\S+)\s/;
 const USER_AND_PASSWORD = /^([^\s:]{1,64}):(.+)$/;
@@ -174,7 +177,7 @@ function contentOf(path: string): string {
       throw new BrokerAccessError(
         `All users can read the credentials in ${path}: restrict access with chmod 600, or defaultMode: 0440 for a Kubernetes volume`,
       );
-    return readFileSync(path, "utf8").trim();
+    return editedText(readSmallFile(path, CREDENTIALS_BYTES_MAX)).trim();
   } catch (cause) {
     if (cause instanceof BrokerAccessError) throw cause;
     throw new BrokerAccessError(`Cannot read the broker's credentials in ${path} (${messageOf(cause)})`, {
@@ -201,8 +204,12 @@ function splitCredentials(url: string): {
   readonly user?: string;
   readonly pass: string;
 } {
-  const match = /^([a-z]+:\/\/)?([^@/:]*)(?::([^@/]*))?@(.+)$/.exec(url);
-  if (match === null) return { server: url, pass: "" };
-  const [, scheme = "", user = "", pass = "", host = ""] = match;
-  return { server: `${scheme}${host}`, user: decodeURIComponent(user), pass: decodeURIComponent(pass) };
+  const { address: server, login } = splitLogin(url);
+  if (login === undefined) return { server, pass: "" };
+  const [user = "", ...password] = login.split(":");
+  try {
+    return { server, user: decodeURIComponent(user), pass: decodeURIComponent(password.join(":")) };
+  } catch {
+    throw new BrokerAccessError(`The login in ${hideCredentials(url)} has a %: write it as %25`);
+  }
 }

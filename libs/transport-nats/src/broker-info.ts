@@ -1,3 +1,4 @@
+import { splitLogin } from "@quorate/base";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerUnreachableError } from "./errors";
 import { readGreeting } from "./read-greeting";
@@ -28,7 +29,7 @@ export async function askBroker(
   timeoutMs: number,
   settings: BrokerTlsSettings | BrokerTls = {},
 ): Promise<BrokerInfo> {
-  const server = withoutLogin(url);
+  const server = splitLogin(url).address;
   const done = new AbortController();
   try {
     const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
@@ -75,8 +76,4 @@ function infoOf(line: string): BrokerInfo {
     payloadBytesMax: typeof payloadBytesMax === "number" ? payloadBytesMax : 0,
     isLameDuck: info.ldm === true,
   };
-}
-
-function withoutLogin(url: string): string {
-  return url.replace(/^([a-z]+:\/\/)?[^@/]*@/, "$1");
 }

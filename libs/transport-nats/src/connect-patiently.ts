@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, messageOf } from "@quorate/base";
+import { EMPTY_BYTES, hideCredentials, messageOf } from "@quorate/base";
 import { type Transport, subjectMatches } from "@quorate/transport";
 import { BrokerDeniedError, BrokerUnreachableError } from "./errors";
 import { NatsTransport, type NatsTransportDependencies } from "./nats-transport";
@@ -56,7 +56,11 @@ export async function connectWithRetry(
       if (!(error instanceof BrokerUnreachableError)) throw error;
       const leftMs = Math.round(deadline - clock.now());
       if (leftMs <= 0) throw new BrokerUnreachableError(servers, waitMs, { cause: error.cause });
-      logger.warn("no broker answers yet", { servers, leftMs, reason: messageOf(error.cause) });
+      logger.warn("no broker answers yet", {
+        servers: servers.map(hideCredentials),
+        leftMs,
+        reason: messageOf(error.cause),
+      });
     }
   }
 }

@@ -1,4 +1,4 @@
-import { messageOf } from "@quorate/base";
+import { hideCredentials, messageOf } from "@quorate/base";
 import { BrokerTlsError } from "./tls-advice";
 
 /** No broker answered in time. */
@@ -13,8 +13,8 @@ export class BrokerUnreachableError extends Error {
   ) {
     super(
       options.cause instanceof BrokerTlsError
-        ? `Cannot connect to the NATS broker at ${servers.join(", ")}, because ${options.cause.message}`
-        : `Cannot reach a NATS broker at ${servers.join(", ")}${withinMs > 0 ? ` within ${withinMs} ms` : ""} (${messageOf(options.cause)}): ` +
+        ? `Cannot connect to the NATS broker at ${hideCredentials(servers.join(", "))}, because ${options.cause.message}`
+        : `Cannot reach a NATS broker at ${hideCredentials(servers.join(", "))}${withinMs > 0 ? ` within ${withinMs} ms` : ""} (${messageOf(options.cause)}): ` +
             "start nats-server there, or correct the servers option",
       options,
     );
@@ -31,7 +31,7 @@ export class BrokerRefusedError extends Error {
     options: { readonly cause: unknown; readonly why?: string | undefined },
   ) {
     super(
-      `Cannot log in to the NATS broker at ${servers.join(", ")} (${messageOf(options.cause)}): ` +
+      `Cannot log in to the NATS broker at ${hideCredentials(servers.join(", "))} (${messageOf(options.cause)}): ` +
         (options.why === undefined ? "" : `${options.why}; `) +
         "check user, password, token, TLS options and the secret in --broker-credentials (credentialsFile) against the broker's configuration",
       options,

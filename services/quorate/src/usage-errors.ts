@@ -1,3 +1,4 @@
+import { hideQuotedCredentials } from "@quorate/base";
 import type { Command } from "commander";
 import { commandName } from "./terminal/command-name";
 
@@ -24,7 +25,7 @@ export function explainUsageErrors(
 ): void {
   program
     .exitOverride(({ exitCode, code }) => process.exit(exitCode === 0 ? 0 : exitCodeOf(code)))
-    .configureOutput({ outputError: (text, write) => write(usageErrorText(text)) })
+    .configureOutput({ outputError: (text, write) => write(usageErrorText(hideQuotedCredentials(text))) })
     .showHelpAfterError(`See \`${path} --help\`.`);
   for (const command of program.commands)
     explainUsageErrors(command, `${path} ${command.name()}`, exitCodeOf);

@@ -1,4 +1,4 @@
-import { parseHexId } from "@quorate/base";
+import { parseHexId, splitLogin } from "@quorate/base";
 import {
   BROKER_OPTIONS,
   checkLogOutputs,
@@ -444,7 +444,7 @@ export function shownPeerUrls({
   peerUrls,
   natsUrl,
 }: Pick<NodeOptions, "peerUrls" | "natsUrl">): readonly string[] {
-  return peerUrls.length > 0 ? peerUrls : natsUrl.map((url) => url.replace(/^([a-z]+:\/\/)?[^@/]*@/, "$1"));
+  return peerUrls.length > 0 ? peerUrls : natsUrl.map((url) => splitLogin(url).address);
 }
 
 /** Reads the settings for size, history and checks as etcd does, except for the default quota. */

@@ -1,3 +1,5 @@
+import { hideQuotedCredentials } from "@quorate/base";
+
 /** One option with an invalid value. */
 export interface ConfigurationProblem {
   /** The flag or variable: `--port` or `QUORATE_PORT`. Empty for a rule between options. */
@@ -66,6 +68,7 @@ export class InformationRequest extends Error {
 }
 
 function describe({ source, given, allowed }: ConfigurationProblem): string {
-  const what = given === undefined ? allowed : `given ${JSON.stringify(given)}, ${allowed}`;
+  const rule = hideQuotedCredentials(allowed);
+  const what = given === undefined ? rule : `given ${JSON.stringify(given)}, ${rule}`;
   return source === "" ? what : `${source}: ${what}`;
 }

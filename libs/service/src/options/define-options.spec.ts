@@ -108,6 +108,15 @@ describe("defineOptions", () => {
     expect(error.message).not.toContain("hunter2");
   });
 
+  it.each([
+    ["--servers", "nats://svc:hunter2@a,,nats://svc:hun/hunter2@b"],
+    ["--server=nats://svc:hunter2@a"],
+  ])("shows no password of a refused address: %s", (...words) => {
+    const { message } = errorOf(["--cluster", "a", ...words], {});
+    expect(message).toContain("nats://…@a");
+    expect(message).not.toContain("hunter2");
+  });
+
   it.each(["1e3", "0x10", "1.5", " 5", "12345678901234567890"])(
     "does not take %j for a whole number",
     (given) => {

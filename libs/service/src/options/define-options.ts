@@ -1,3 +1,4 @@
+import { hideCredentials } from "@quorate/base";
 import { Command, CommanderError, Option as CommanderOption } from "commander";
 import * as z from "zod";
 import { QUORATE_VERSION } from "../telemetry/version";
@@ -293,7 +294,11 @@ function problemOf(
   const needs =
     allowed === undefined ? error.issues.map((issue) => issue.message).join(", ") : `needs ${allowed}`;
   if (value === undefined) return { source, given: undefined, allowed: `is required, ${needs}` };
-  return { source, given: setting.option.secret === true ? undefined : printed(value), allowed: needs };
+  return {
+    source,
+    given: setting.option.secret === true ? undefined : hideCredentials(printed(value)),
+    allowed: needs,
+  };
 }
 
 function printed(value: unknown): string {

@@ -44,7 +44,7 @@ export const SERVICE_OPTIONS = {
   },
   natsUrl: {
     schema: listOf(
-      matching(/(nats:\/\/|tls:\/\/)?[^\s,/]+/, "a broker address such as nats://127.0.0.1:4222"),
+      matching(/(nats:\/\/|tls:\/\/)?([^\s,]*@)?[^\s,/]+/, "a broker address such as nats://127.0.0.1:4222"),
     ),
     description: "Addresses of the NATS servers (brokers)",
     default: ["nats://127.0.0.1:4222"],

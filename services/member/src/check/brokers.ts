@@ -1,4 +1,4 @@
-import { messageOf, systemClock } from "@quorate/base";
+import { hideCredentials, messageOf, systemClock } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import {
   askBroker,
@@ -60,7 +60,7 @@ export async function checkBrokerLogin({
 }
 
 async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
-  const subject = `broker ${url.replace(/\/\/[^@/]*@/, "//")}`;
+  const subject = `broker ${hideCredentials(url)}`;
   try {
     const { version, cluster, payloadBytesMax, isLameDuck, others } = await askBroker(url, ANSWER_MS, tls);
     if (payloadBytesMax < PAYLOAD_BYTES_MIN)

@@ -1,4 +1,4 @@
-import { messageOf } from "@quorate/base";
+import { messageOf, splitLogin } from "@quorate/base";
 import { askBroker, type BrokerTlsSettings } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../terminal/command-error";
 import { commandName } from "../terminal/command-name";
@@ -116,6 +116,6 @@ export async function brokersAround(servers: readonly string[], tls?: BrokerTlsS
   const infos = await Promise.all(
     servers.map((url) => askBroker(url, ANSWER_MS, tls).catch(() => undefined)),
   );
-  const known = servers.map((url) => url.replace(/^([a-z]+:\/\/)?([^@/]*@)?/, ""));
+  const known = servers.map((url) => splitLogin(url).address.replace(/^[a-z]+:\/\//, ""));
   return [...new Set([...known, ...infos.flatMap((info) => info?.others ?? [])])].sort().join();
 }

@@ -1,4 +1,4 @@
-import { messageOf } from "@quorate/base";
+import { hideCredentials, messageOf } from "@quorate/base";
 import { AccessError, type QuorateClient } from "@quorate/client";
 import { leaderlessAdvice } from "./cluster-advice";
 import { clustersHeard } from "./clusters-heard";
@@ -7,7 +7,6 @@ import { clusterAddressOf, endpointFlagsOf } from "./cluster-resolver";
 import { withClient } from "./connection";
 import { lostAnswersIn } from "./error-advice";
 import { silentMembers } from "./silent-home";
-import { withoutLogin } from "./unreachable-broker";
 
 const STATUS_MS = 2000;
 /** The first overview after a pause can take almost three seconds. */
@@ -38,12 +37,12 @@ export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string>
   const endpoints = endpointFlagsOf(flags, process.env)?.endpoints;
   if (endpoints !== undefined)
     return silent === "all"
-      ? `A gateway runs at ${endpoints}, but ${NO_MEMBER}`
-      : `Nothing answers at ${endpoints}. The member may be stopped or hang, or this machine may not reach it.`;
+      ? `A gateway runs at ${hideCredentials(endpoints)}, but ${NO_MEMBER}`
+      : `Nothing answers at ${hideCredentials(endpoints)}. The member may be stopped or hang, or this machine may not reach it.`;
   const address = await clusterAddressOf(flags);
   const heard = await clustersHeard(address).catch((): string[] => []);
   const { cluster, servers } = address;
-  const where = withoutLogin(servers);
+  const where = hideCredentials(servers);
   if (heard.includes(cluster))
     return `A gateway of the cluster "${cluster}" runs at ${where}, but ${NO_MEMBER}`;
   const missing = `No gateway of a cluster "${cluster}" answers at ${where}.`;

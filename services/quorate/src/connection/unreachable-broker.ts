@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { messageOf } from "@quorate/base";
+import { hideCredentials, messageOf } from "@quorate/base";
 import { BrokerAccessError, BrokerTlsError } from "@quorate/transport-nats";
 import { CommandError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT, readClusterFile } from "./cluster-file";
@@ -17,14 +17,14 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
     !address.servers.includes("@")
   )
     return new CommandError(
-      `The broker at ${address.servers} lets nobody in without a secret. Give --endpoints for a client address, ` +
+      `The broker at ${hideCredentials(address.servers)} lets nobody in without a secret. Give --endpoints for a client address, ` +
         "--data-dir for a member on this machine, or --broker-credentials.",
       1,
       options,
     );
   if (code !== "broker-unreachable" || (cause as Error).cause instanceof BrokerTlsError)
     return new CommandError(`${messageOf(cause)}.`, 1, options);
-  const where = withoutLogin(address.servers);
+  const where = hideCredentials(address.servers);
   if (address.isDevelopment) return new CommandError(developmentText(address, where), 1, options);
   const servers = address.servers.split(",");
   const isClientAddress = servers.some((url) => /:2379$/.test(url));
@@ -53,9 +53,4 @@ function reasonOf({ cause }: Error): string {
   const text = messageOf(cause);
   // The code also follows the advice for a broker that listens, but closes the connection.
   return text.startsWith("CONNECTION_REFUSED") ? ": nothing listens there" : `: ${text}`;
-}
-
-/** Removes users and passwords from the addresses. */
-export function withoutLogin(urls: string): string {
-  return urls.replaceAll(/[^@/,]*@/g, "");
 }

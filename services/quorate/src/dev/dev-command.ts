@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { cronFault } from "@quorate/backup-agent";
-import { maxOf, messageOf } from "@quorate/base";
+import { hideCredentials, maxOf, messageOf } from "@quorate/base";
 import { CommandError, usageError } from "../terminal/command-error";
 import { readClusterFile } from "../connection/cluster-file";
 import { controlPath, isSupervisorRunning } from "./control";
@@ -94,7 +94,7 @@ async function checkBroker(natsUrl: string | undefined): Promise<string | undefi
     const { host, port } = addressOf(natsUrl);
     if (await accepts(host, port, NATS_PROBE_MS)) return undefined;
     throw new CommandError(
-      `No broker answers at ${natsUrl}. Start one there, or leave out --nats-url: then \`quorate dev\` starts one.`,
+      `No broker answers at ${hideCredentials(natsUrl)}. Start one there, or leave out --nats-url: then \`quorate dev\` starts one.`,
     );
   }
   const path = findNatsServer();

@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { hideCredentials } from "@quorate/base";
 import { Command, Option } from "commander";
 import { credentialsOf } from "../connection/credentials";
 import { devCommand } from "./dev-command";
@@ -150,5 +151,5 @@ async function devStatusCommand(dataDir: string): Promise<string> {
   await controlCommand(dataDir, { command: "status" });
   const file = readClusterFile(dataDir);
   if (file === undefined) throw new CommandError(`Cannot read ${dataDir}/cluster.json.`);
-  return `Cluster "${file.cluster}", broker ${file.natsUrl}\n${processTable(file.processes)}`;
+  return `Cluster "${file.cluster}", broker ${hideCredentials(file.natsUrl)}\n${processTable(file.processes)}`;
 }

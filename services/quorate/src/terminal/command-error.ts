@@ -1,4 +1,4 @@
-import { printable } from "@quorate/base";
+import { hideQuotedCredentials, printable } from "@quorate/base";
 
 /** A command failed. The message is one line for the user: what failed, why, and what to do. */
 export class CommandError extends Error {
@@ -34,7 +34,7 @@ export class UsageError extends CommandError {
     message: string | readonly string[],
     readonly toolExitCode: number,
   ) {
-    super(message, 2);
+    super([message].flat().map(hideQuotedCredentials), 2);
   }
 }
 

@@ -1,4 +1,4 @@
-import { hexId } from "@quorate/base";
+import { hexId, hideCredentials } from "@quorate/base";
 import { keyText } from "@quorate/inspection";
 import {
   isReadOnlyTxn,
@@ -176,7 +176,7 @@ const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
     },
   },
   "quorate.api.v1.Witness/Set": named(quorate.api.v1.SetWitnessRequest, ({ address }) => ({
-    address: withoutSecrets(address),
+    address: hideCredentials(address),
   })),
   "quorate.api.v1.Quotas/QuotaSet": named(quorate.api.v1.QuotaSetRequest, quotaDetails),
   "quorate.api.v1.Quotas/QuotaRemove": named(quorate.api.v1.QuotaRemoveRequest, quotaDetails),
@@ -251,14 +251,6 @@ function fieldText(value: unknown): string {
   if (Array.isArray(value)) return value.join();
   // Only a field of 64 bits is an object, and those are ids.
   return typeof value === "object" ? idOf(value as WireInt64) : String(value as string | number | boolean);
-}
-
-/** Leaves out the login and the query. Refused requests are recorded too, so the address needn't be a valid URL. */
-function withoutSecrets(address: string): string {
-  const scheme = /^\w+:\/\//.exec(address)?.[0] ?? "";
-  const beforeQuery = address.split(/[?#]/, 1)[0]!;
-  const loginEnd = address.lastIndexOf("@");
-  return loginEnd < 0 ? beforeQuery : `${scheme}…${beforeQuery.slice(loginEnd)}`;
 }
 
 function leaderDetails({

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { EMPTY_BYTES, hexId, maxOf, messageOf, pushAll } from "@quorate/base";
+import { EMPTY_BYTES, hexId, hideCredentials, maxOf, messageOf, pushAll } from "@quorate/base";
 import {
   ageText,
   mostUpToDateFirst,
@@ -353,7 +353,7 @@ async function askAddresses(
       name,
       memberId,
       revision,
-      where: `running at ${endpoints}`,
+      where: `running at ${hideCredentials(endpoints)}`,
       ...running,
       unappliedEntries: running.last.index - status.appliedIndex,
     };
