@@ -57,7 +57,7 @@ const walkThroughs: readonly WalkThrough[] = [
     sections: sectionsOf("tasks/services-apart.md", "Replace or stop a broker"),
   },
   { sections: sectionsOf("tasks/upgrade.md", "Rolling upgrade", "Cluster version") },
-  { sections: sectionsOf("tasks/monitoring.md", "Health checks") },
+  { sections: sectionsOf("tasks/monitoring.md", "Health checks", "Change the log level") },
   {
     sections: sectionsOf("troubleshooting/cluster.md", "Quorum loss: no member has a leader"),
     // The survivor has led to the end, so it has all that was acknowledged.
