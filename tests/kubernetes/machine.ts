@@ -84,16 +84,6 @@ export class Machine {
     return readFileSync(join(this.disk, "own/kubernetes", path));
   }
 
-  /** The process ids, on this machine, of the running containers of this name. */
-  async pidsOf(container: string): Promise<number[]> {
-    const filter = `'labels."io.kubernetes.container.name"==${container}'`;
-    const ids = (await this.shell(`ctr -n k8s.io containers list -q ${filter}`)).split("\n");
-    const tasks = (await this.shell("ctr -n k8s.io tasks list")).split("\n").map((line) => line.split(/\s+/));
-    return tasks
-      .filter(([id, , state]) => ids.includes(id!) && state === "RUNNING")
-      .map(([, pid]) => Number(pid));
-  }
-
   get #init(): number {
     const { pid } = this.#process!;
     const child = parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));

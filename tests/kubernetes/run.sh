@@ -38,7 +38,6 @@ trap clean_up EXIT
 
 node "$here/../../infra/scripts/ensure-docker.mjs"
 node "$here/images.mjs" "$QUORATE_NODES"
-(($# > 0)) || set -- --testPathIgnorePatterns hour.spec
 unset {http,https}_proxy {HTTP,HTTPS}_PROXY
 QUORATE_TIER=kubernetes HOME="$QUORATE_NODES" unshare --net --pid --mount-proc --kill-child catatonit -- sh -ec '
   mount -t tmpfs tmpfs /run
