@@ -22,6 +22,7 @@ const TIERS = {
     "tests/past-bugs/",
     "tests/structure/",
     "tests/docs/links.spec.ts",
+    "tests/docs/supported-upgrades.spec.ts",
     "tests/mutants/all-mutants.spec.ts",
     "tests/drill/verdict.spec.ts",
     "tests/simulation/cluster.spec.ts",
