@@ -8,6 +8,7 @@ const systemError = (code: string): Error => Object.assign(new Error(`${code}: i
 describe("startExitCode", () => {
   it.each([
     ["a taken address", systemError("listen"), 64],
+    ["a certificate that is missing", systemError("tls-files"), 64],
     ["a broker that is away", new BrokerUnreachableError(["a:1"], 1, { cause: "x" }), 69],
     ["a full disk", systemError("ENOSPC"), 70],
     ["a shortage of the machine", new StorageOpenError("000004.log: Too many open files in system"), 70],

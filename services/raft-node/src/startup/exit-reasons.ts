@@ -19,7 +19,7 @@ const SHORTAGE = /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memo
 
 /** Returns the exit code of a member that can't start. It tells whether another start makes sense. */
 export function startExitCode(error: Error): number {
-  if (hasCode(error, "listen") || hasCode(error, "audit-log")) return EXIT.cannotListen;
+  if (["listen", "audit-log", "tls-files"].some((code) => hasCode(error, code))) return EXIT.cannotListen;
   if (error instanceof BrokerUnreachableError || error instanceof BrokerRefusedError)
     return EXIT.brokerUnavailable;
   if (
