@@ -34,7 +34,7 @@ x-broker: &broker
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   logging: *logging
-  # A folder, so that broker.conf can include accounts and permissions that stand beside it.
+  # A directory, so that broker.conf can include accounts and permissions that stand beside it.
   volumes: ["${BROKER_CONFIG:-../nats}:/etc/nats:ro"]
 
 x-environment: &environment
@@ -52,7 +52,7 @@ x-inner: &inner
 
 x-founding: &founding
   <<: *inner
-  # A node whose volume is lost or damaged replaces itself, with a new id. Its command stays as it is.
+  # A node whose volume is lost or corrupt replaces itself, with a new id. Its command stays as it is.
   QUORATE_AUTO_HEAL: "true"
   # The oldest history is compacted before the store is full, unless you set another mode or a retention.
   QUORATE_DEFAULT_AUTO_COMPACTION_MODE: space

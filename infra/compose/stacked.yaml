@@ -32,7 +32,7 @@ x-environment: &environment
   # Without encryption and users: keep this network private.
   QUORATE_LISTEN_PEER_URLS: http://0.0.0.0:2380
   QUORATE_DATA_DIR: /data
-  # A member whose volume is lost or damaged replaces itself.
+  # A member whose volume is lost or corrupt replaces itself.
   QUORATE_AUTO_HEAL: "true"
   # The oldest history is compacted before the store is full, unless you set another mode or a retention.
   QUORATE_DEFAULT_AUTO_COMPACTION_MODE: space

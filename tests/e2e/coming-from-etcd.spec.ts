@@ -522,7 +522,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
   }
 
   it.each([
-    ["damaged", flipByteOfTable, "they are damaged"],
+    ["damaged", flipByteOfTable, "they are corrupt"],
     ["half made", (dataDir: string) => replaceBy(`${folder()}.half`, dataDir), "they are half made"],
     ["of another cluster with the same ids", ofAnotherEtcd, "etcd's log does not go on from them"],
   ])(

@@ -44,7 +44,7 @@ describe("a member with damaged data", () => {
     flipIn(join(bench.dataDirOf(victim), "state"), value.subarray(1000, 1032));
     await cluster.tell("start", victim);
 
-    await bench.fencedAndAlarmed(victim, /database in .*state is damaged/);
+    await bench.fencedAndAlarmed(victim, /database in .*state is corrupt/);
     await bench.recovered(victim);
     expect(readdirSync(bench.dataDirOf(victim))).toContain("state.damaged-1");
   }, 180_000);
@@ -62,7 +62,7 @@ describe("a member with damaged data", () => {
       flipIn(join(bench.dataDirOf(victim), "state"), value.subarray(1000, 1032));
     expect((await bench.startByHand(victim, "--scrub-interval", "1s")).exitCode).toBe(FENCED);
 
-    await bench.fencedAndAlarmed(victim, /database in .*state is damaged/);
+    await bench.fencedAndAlarmed(victim, /database in .*state is corrupt/);
     await bench.recovered(victim);
   }, 180_000);
 
@@ -83,7 +83,7 @@ describe("a member with damaged data", () => {
     expect((await bench.startByHand(victim)).exitCode).toBe(FENCED);
     await bench.cluster.tell("start", victim);
 
-    await bench.fencedAndAlarmed(victim, /database in .*state is damaged/);
+    await bench.fencedAndAlarmed(victim, /database in .*state is corrupt/);
     await bench.recovered(victim);
   }, 180_000);
 

@@ -21,7 +21,7 @@ const repairs = /repair mode: the log lost entries/;
 /** Damage from which a member of three recovers by itself, and its log message. */
 const healed: readonly (readonly [what: string, victim: Victim, hurt: Damage, says: RegExp | undefined])[] = [
   ["a bit of its log", "follower", damage.logWalFlip, repairs],
-  ["a bit of its log", "leader", damage.logWalFlip, /write-ahead log is rotten/],
+  ["a bit of its log", "leader", damage.logWalFlip, /write-ahead log is corrupt/],
   ["a bit near the end of its log", "leader", damage.logWalFlipNearEnd, /write-ahead log/],
   ["a stretch of its log", "follower", damage.logWalErased, repairs],
   ["half of its log", "leader", damage.logWalCut, repairs],
@@ -34,14 +34,14 @@ const healed: readonly (readonly [what: string, victim: Victim, hurt: Damage, sa
 
 /** Damage that hides a member's promises. It can't recover, and ends with the documented exit code. */
 const refused: readonly (readonly [what: string, hurt: Damage, says: RegExp])[] = [
-  ["blocks of its log's tables", damage.logTablesFlip, /damaged/],
-  ["its log's tables", damage.logTablesRemoved, /damaged/],
-  ["its log's manifest", damage.logManifest, /damaged/],
-  ["its log's manifest, which is gone", damage.logManifestRemoved, /damaged/],
-  ["its log's CURRENT", damage.logCurrent, /damaged/],
+  ["blocks of its log's tables", damage.logTablesFlip, /is corrupt/],
+  ["its log's tables", damage.logTablesRemoved, /is corrupt/],
+  ["its log's manifest", damage.logManifest, /is corrupt/],
+  ["its log's manifest, which is gone", damage.logManifestRemoved, /is corrupt/],
+  ["its log's CURRENT", damage.logCurrent, /is corrupt/],
   ["its log's CURRENT, which is gone", damage.logCurrentRemoved, /CURRENT/],
   ["its whole log, which is gone", damage.logGone, /its log in raft\/ is gone/],
-  ["both slots of its anchor", damage.anchorBothSlots, /damaged in both/],
+  ["both slots of its anchor", damage.anchorBothSlots, /corrupt in both/],
   ["its anchor, which is gone", damage.anchorRemoved, /"anchor\\?" is missing/],
 ];
 
@@ -281,8 +281,8 @@ describe("a member that is alone, with a damaged disk", () => {
     ["the end of its log", damage.logWalTorn, /lost entries that were acknowledged/],
     ["the newest part of its log", damage.logWalRemoved, /lost entries that were acknowledged/],
     ["its anchor", damage.anchorRemoved, /"anchor\\?" is missing/],
-    ["both copies of its anchor", damage.anchorBothSlots, /damaged in both/],
-    ["its log's manifest", damage.logManifest, /damaged/],
+    ["both copies of its anchor", damage.anchorBothSlots, /corrupt in both/],
+    ["its log's manifest", damage.logManifest, /is corrupt/],
   ])(
     "refuses to start without %s",
     async (_what, hurt, says) => {

@@ -122,7 +122,7 @@ describe("the program under the names of etcd's tools", () => {
 
   it.each([
     ["cut.db", [], "has no digest"],
-    ["cut.db", ["--skip-hash-check"], "is damaged"],
+    ["cut.db", ["--skip-hash-check"], "is corrupt"],
     ["snap.db", ["--name", "other"], "does not name other"],
     ["snap.db", ["--bump-revision", "5"], "need each other"],
   ])("refuses to restore %s with %j, and leaves nothing", async (file, flags, text) => {

@@ -50,7 +50,7 @@ describe("founders that lost their disks", () => {
     members.start("m3");
     await logs(
       "m2",
-      "waiting for m1: a new cluster begins only when every founder has said that it is empty",
+      "waiting for m1: a new cluster begins only when every initial member has said that it is empty",
     );
     await logs("m2", "--initial-cluster-without m1");
     await expect(new HttpCaller(members.planOf("m2").address).get("/readyz")).rejects.toThrow();

@@ -94,7 +94,7 @@ describe("members that are a process each, with a broker of their own", () => {
     members.start("m1");
     members.start("m2");
     await eventually("m1 to wait", { withinMs: WITHIN_MS }, () =>
-      members.logOf("m1").includes("waiting for m3: a new cluster begins only when every founder"),
+      members.logOf("m1").includes("waiting for m3: a new cluster begins only when every initial member"),
     );
     members.start("m3");
     await serving("m1");

@@ -80,7 +80,7 @@ whereEtcdIsInstalled("a takeover", () => {
     expect(members.logOf("m1")).not.toContain("etcd has run");
     members.start("m1");
     expect(await etcdctl(members, "get", "a")).toContain("of Quorate");
-    expect(members.logOf("m1")).toContain("etcd has run in this folder");
+    expect(members.logOf("m1")).toContain("etcd has run in this directory");
     await members.stop("m1");
     expect(await etcd.runToEnd("m1")).toMatch(/^1 .*both member and proxy/is);
   }, 90_000);

@@ -66,7 +66,7 @@ describe("a cluster that keeps little of its log", () => {
     await cluster.tell("start", member);
     await scene.untilSnapshot(member, before);
     await scene.expectAllAlike();
-    expect(cluster.logOf(member)).toContain("the state is damaged");
+    expect(cluster.logOf(member)).toContain("the state is corrupt");
   }, 180_000);
 
   it("refuses to restore a member without its log", async () => {

@@ -81,7 +81,7 @@ export async function keepWritesOfOnlyHolder(site: Site, keptPath: string): Prom
   await operator.untilWhole(names);
   await readKeptWrites(operator, rolledBack, { holder, path: keptPath, writes });
   await operator.untilHealthy(names);
-  expect(site.logOf(holder).match(/.*(?:a bug|are damaged).*/g)).toBeNull();
+  expect(site.logOf(holder).match(/.*(?:a bug|are corrupt).*/g)).toBeNull();
 }
 
 export async function cutOffOneMember(site: Site): Promise<void> {

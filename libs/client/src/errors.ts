@@ -35,7 +35,7 @@ const CODES = [
  * - `DEADLINE_EXCEEDED`: no answer came in time.
  * - `CANCELLED`: the signal was aborted, or the client was closed.
  * - `PERMISSION_DENIED`, `UNAUTHENTICATED`: the cluster refuses this client.
- * - `DATA_LOSS`: a member found damaged data, so changes are refused. See `alarms`.
+ * - `DATA_LOSS`: a member found corrupt data, so changes are refused. See `alarms`.
  * - `UNIMPLEMENTED`: the cluster is older than the library.
  * - `INTERNAL`, `UNKNOWN`: a fault in the cluster or in the library, or an answer that can't be read.
  *

@@ -174,7 +174,7 @@ export interface MachineFacts {
   readonly lastEntry?: LogEnd | undefined;
   /** The identity of its cluster and of those that it replaces, with the cluster ids in hexadecimal. Missing from earlier builds. */
   readonly histories?: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[] | undefined;
-  /** Data that this member has set aside, with writes that the cluster lacks. Missing from earlier builds. */
+  /** Data that this member has quarantined, with writes that the cluster lacks. Missing from earlier builds. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
   /** At a recovered member: the former number of voters, while the cluster has fewer. Missing from earlier builds. */
   readonly expectedVoters?: number | undefined;

@@ -49,8 +49,8 @@ describe("the record of a recovered member", () => {
 
   it.each([
     ['{"format":2}', "has format 2, and this build reads 1"],
-    ['{"form', "is damaged"],
-    ["null", "is damaged (Invalid input: expected object"],
+    ['{"form', "is corrupt"],
+    ["null", "is corrupt (Invalid input: expected object"],
   ])("is refused by name if it is %s", (text, reason) => {
     writeFileSync(path(), text);
     expect(() => readMemberRecord(folder)).toThrow(reason);

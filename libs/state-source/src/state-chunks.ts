@@ -110,7 +110,7 @@ export class StateChunks implements Disposable {
       while (asked.length < windowChunks) asked.push(this.#ask(sequence + asked.length + 1));
       chain = chainChunk(chain, chunk.rows);
       if (!equalBytes(chain, chunk.chain))
-        throw new StateLostError(this.options.member, "damaged on its way");
+        throw new StateLostError(this.options.member, "corrupted on its way");
       const columns = decodeSnapshotRows(chunk.rows);
       for (const { keys } of columns) rows += keys.length;
       const isWhole = chunk.summary === undefined || chunk.summary.rows === rows;

@@ -25,7 +25,7 @@ describe("openErrorOf", () => {
       "storage-locked",
       /another process/,
     ],
-    [failed("Corruption: bad magic", "LEVEL_CORRUPTION"), "storage-corruption", /damaged.*bad magic/],
+    [failed("Corruption: bad magic", "LEVEL_CORRUPTION"), "storage-corruption", /is corrupt.*bad magic/],
     [failed("IO error: /d/LOCK: Permission denied", "LEVEL_IO_ERROR"), "storage-open", /right to write/],
     [failed("EACCES: permission denied, mkdir '/d'", "EACCES"), "storage-open", /right to write/],
     [
@@ -36,7 +36,7 @@ describe("openErrorOf", () => {
     [
       failed("IO error: While opening: /d/MANIFEST-000005: No such file or directory", "LEVEL_IO_ERROR"),
       "storage-corruption",
-      /damaged.*MANIFEST/,
+      /is corrupt.*MANIFEST/,
     ],
     [failed("IO error: No space left on device", "LEVEL_IO_ERROR"), "storage-full", /the disk is full/],
     [

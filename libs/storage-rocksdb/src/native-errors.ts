@@ -103,7 +103,7 @@ function fullErrorOf(what: string, cause: unknown): StorageError {
 
 function corruptionOf(directory: string, cause: unknown): StorageError {
   return new StorageCorruptionError(
-    `The database in ${directory} is damaged or unreadable. Keep it for examination, check the disk, and replace ` +
+    `The database in ${directory} is corrupt or unreadable. Keep it for examination, check the disk, and replace ` +
       `this member by a new one. (${textOf(cause)})`,
     { cause },
   );

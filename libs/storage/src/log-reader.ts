@@ -49,7 +49,7 @@ export class LogReader {
       throw this.#corruption("the identity row is missing, but other rows are there");
     }
     const read = identityOf(META_KEYS.identity, row);
-    if (read === undefined) throw this.#corruption("the identity row is damaged");
+    if (read === undefined) throw this.#corruption("the identity row is corrupt");
     if (read.format > this.#options.formatMax) {
       throw new StorageFormatError(
         `Cannot open the log in ${this.#options.place}: it has format ${read.format}, this version reads up to format ` +
@@ -144,7 +144,7 @@ export class LogReader {
     using rows = this.#store.scan("meta", TERM_RUN_RANGE.from, TERM_RUN_RANGE.to);
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const run = termRunOf(row.key, row.value);
-      if (run === undefined) throw this.#corruption("a term run row is damaged");
+      if (run === undefined) throw this.#corruption("a term run row is corrupt");
       const before = runs.at(-1);
       if (run.term <= (before?.term ?? 0)) {
         throw this.#corruption(`term ${run.term} from index ${run.index} on does not rise`);
@@ -161,7 +161,7 @@ export class LogReader {
     const entry = entryOf(key, row);
     if (entry !== undefined) return entry;
     const index = key.length === 8 ? Number(Buffer.from(key).readBigUInt64BE()) : "with an unreadable key";
-    throw this.#corruption(`log entry ${index} is damaged: its checksum does not fit`);
+    throw this.#corruption(`log entry ${index} is corrupt: its checksum does not fit`);
   }
 
   #meta<Read>(
@@ -172,7 +172,7 @@ export class LogReader {
     const row = this.#store.get("meta", key);
     if (row === undefined) throw this.#corruption(`the ${name} row is missing`);
     const value = read(key, row);
-    if (value === undefined) throw this.#corruption(`the ${name} row is damaged`);
+    if (value === undefined) throw this.#corruption(`the ${name} row is corrupt`);
     return value;
   }
 

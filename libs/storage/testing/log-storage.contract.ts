@@ -455,7 +455,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       it("of an entry in the tail keeps the log from opening", async () => {
         await place.damage(entries, keyOf(3), "flip");
 
-        await reopenFails("storage-corruption", /log entry 3 is damaged/);
+        await reopenFails("storage-corruption", /log entry 3 is corrupt/);
       });
 
       it("of an older entry is found by a read, and others stay readable", async () => {
@@ -463,7 +463,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
         await reopen({ tailBytesMax: 10 });
 
         expect(() => read(1, 4)).toThrow(expect.objectContaining({ code: "storage-corruption" }));
-        expect(() => read(2, 2)).toThrow(/log entry 2 is damaged/);
+        expect(() => read(2, 2)).toThrow(/log entry 2 is corrupt/);
         expect(read(3, 4).length).toBe(2);
       });
 
@@ -486,7 +486,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
         async (key) => {
           await place.damage("meta", utf8(key), "flip");
 
-          await reopenFails("storage-corruption", /row is damaged/);
+          await reopenFails("storage-corruption", /row is corrupt/);
         },
       );
 

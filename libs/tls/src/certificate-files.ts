@@ -101,7 +101,7 @@ export function certificatesIn(file: Buffer): X509Certificate[] {
   try {
     return blocks.map((block) => new X509Certificate(block));
   } catch (cause) {
-    throw new Error("a certificate in it is damaged or incomplete", { cause });
+    throw new Error("a certificate in it is corrupt or incomplete", { cause });
   }
 }
 
@@ -131,6 +131,6 @@ function keyIn(file: Buffer): KeyObject {
   try {
     return createPrivateKey(text.slice(start));
   } catch (cause) {
-    throw new Error("the key in it is damaged or incomplete", { cause });
+    throw new Error("the key in it is corrupt or incomplete", { cause });
   }
 }

@@ -91,8 +91,8 @@ export class MemberProcess {
         this.#logger.warn(`cannot ${what}. The next start tries again`, { error: explained(asError(error)) });
       }
     };
-    attempt("keep etcd from starting in the data folder", () => fenceOffEtcd(folder));
-    attempt("note which restore the data folder has", () => markRestore(folder, this.options.walDir));
+    attempt("keep etcd from starting in the data directory", () => fenceOffEtcd(folder));
+    attempt("note which restore the data directory has", () => markRestore(folder, this.options.walDir));
   }
 
   #createNode(run: Run): NodeProcess {

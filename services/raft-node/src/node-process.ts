@@ -91,7 +91,7 @@ export class NodeProcess {
     const { options } = this;
     const { logger, tracing, above, shortWay, quarantined } = this.dependencies;
     keepMemoryLimit(options.memoryLimit, logger);
-    const bug = "a bug, or unforeseen damage";
+    const bug = "a bug, or unforeseen corruption";
     onUnexpectedError((error) => this.#die(bug, error));
     onStopSignals(logger, (signal) => {
       if (!this.#isStopping) logger.info("stopping", { signal });
@@ -322,7 +322,7 @@ export class NodeProcess {
     const { dataDir } = this.options;
     const text =
       this.options.autoHeal && !mark.isOnlyCopy
-        ? `the data are damaged: ${why}`
+        ? `the data are corrupt: ${why}`
         : `ending: ${explainFence(dataDir, mark)}`;
     this.dependencies.logger.error(text, {
       member: this.#shownId,
@@ -338,7 +338,7 @@ export class NodeProcess {
     const { autoHeal, dataDir } = this.options;
     try {
       if (autoHeal && fenceOf(dataDir)?.isOnlyCopy === false) {
-        this.dependencies.logger.warn("healing: this member starts again, to set its data aside");
+        this.dependencies.logger.warn("healing: this member starts again, to quarantine its data");
         return await this.#restart();
       }
     } catch (error) {

@@ -382,7 +382,7 @@ function checkIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): st
   if (parseHexId(memberId) === 0n) problems.push("--member-id must not be 0");
   if (options.clusterId === undefined) problems.push("--cluster-id is required with --member-id");
   if (options.initialClusterWithout !== undefined)
-    problems.push("--initial-cluster-without needs founders without --member-id");
+    problems.push("--initial-cluster-without needs initial members without --member-id");
   if (new Set(ids).size < ids.length) problems.push("--initial-cluster names one id twice");
   const isFounder = ids.includes(parseHexId(memberId) as MemberId);
   if (options.initialClusterState === "join") {

@@ -383,7 +383,7 @@ export class RaftNode {
       return this.#hashCheck.initially((why) => (why === undefined ? this.#serve() : damaged(why)));
     }
     logger.error(
-      "the state is damaged: it ends before the log begins. This member serves nothing until a snapshot has replaced it",
+      "the state is corrupt: it ends before the log begins. This member serves nothing until a snapshot has replaced it",
       {
         applied: position.index,
         logBegins: start.compacted.index + 1,
@@ -706,7 +706,7 @@ export class RaftNode {
 
   #scrubbed({ database, rows, bytes, tookMs }: ScrubReport): void {
     this.#scrubs[database] += 1;
-    this.dependencies.logger.info("scrub complete: no damage found", { database, rows, bytes, tookMs });
+    this.dependencies.logger.info("scrub complete: no corruption found", { database, rows, bytes, tookMs });
   }
 
   #createConsensus(): Consensus {

@@ -78,7 +78,7 @@ export function checkLeftOut(
   if (unknown.length > 0)
     return [`--initial-cluster-without: --initial-cluster does not name ${unknown.join(", ")}`];
   if (isMajority(founders.length - new Set(without).size, founders.length)) return [];
-  return ["--initial-cluster-without leaves no majority of the founders"];
+  return ["--initial-cluster-without leaves no majority of the initial members"];
 }
 
 /** Returns what a process asks to be if the cluster has no member of its name. */

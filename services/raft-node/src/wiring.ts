@@ -457,7 +457,7 @@ function runningNode(
       // Healing moves the data, and then names their new place.
       if (hasOwnWrites && !options.autoHeal)
         timeline.kept({
-          path: `${dataDir} (until a healing sets it aside)`,
+          path: `${dataDir} (until a healing quarantines it)`,
           toRevision: node.status().revision,
         });
       await transport.flush();

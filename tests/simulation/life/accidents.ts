@@ -142,7 +142,7 @@ export class Accidents {
       const { disk, node } = machine;
       if (node === undefined || node.membership.configuration.incoming.length < 2) return;
       const part = randomPick(this.world.prng, ["log", "state"] as const);
-      const explanation = "its data are damaged, and must be replaced; --auto-heal does that by itself.";
+      const explanation = "its data are corrupt, and must be replaced; --auto-heal does that by itself.";
       disk.corruption = { part, why: "damage", explanation, isOnlyCopy: false, memberId: node.id };
       machine.restart();
     },

@@ -96,8 +96,8 @@ export interface MemberStatus {
 /** An active alarm. */
 export interface Alarm {
   /**
-   * NOSPACE: the quota is used up, so writes that need space are refused. CORRUPT: the data of a member is damaged. All changes
-   * are refused if no majority of sound members is left, or if the damaged member is unknown.
+   * NOSPACE: the quota is used up, so writes that need space are refused. CORRUPT: the data of a member is corrupt. All changes
+   * are refused if no majority of sound members is left, or if the corrupt member is unknown.
    */
   readonly type: "NOSPACE" | "CORRUPT";
   /** The member with the problem, or 0 if it is unknown. */

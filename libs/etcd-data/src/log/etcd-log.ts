@@ -138,7 +138,7 @@ export class EtcdLog {
     if (first === undefined || this.#entries.at(-1)!.index <= index) return [];
     if (first.index > index + 1)
       throw new DamagedLogError(
-        "the folder",
+        "the directory",
         `entries ${index + 1} to ${first.index - 1} are missing: a file of the log is gone`,
       );
     return this.#entries.slice(index + 1 - first.index);

@@ -38,17 +38,17 @@ export function noteText(note: Note): string {
     case "recovery-cancelled":
       return "the recovery is cancelled: the former cluster has served on, and this one has taken no write. This member goes back to it";
     case "unused-log-quarantined":
-      return "the files of a first start under another id are set aside";
+      return "the files of a first start under another id are quarantined";
     case "state-quarantined":
-      return `healing: the damaged state is set aside, and is fetched again: ${unfitnessText(note.unfitness)}`;
+      return `healing: the corrupt state is quarantined, and is fetched again: ${unfitnessText(note.unfitness)}`;
     case "data-quarantined":
-      return `healing: the old data are set aside: ${unfitnessText(note.unfitness)}`;
+      return `healing: the old data are quarantined: ${unfitnessText(note.unfitness)}`;
     case "member-quarantined": {
       const { after, extraWrites } = note;
       const loss = extraWrites
         ? ` They hold ${keptRevisionsText(extraWrites)}, which the new cluster may lack`
         : "";
-      return `${WHY_MEMBER_LEAVES[after]}, so it sets its data aside and joins the ${after === "cancellation" ? "former" : "new"} one.${loss}`;
+      return `${WHY_MEMBER_LEAVES[after]}, so it quarantines its data and joins the ${after === "cancellation" ? "former" : "new"} one.${loss}`;
     }
     case "force-ignored":
       return `--force-new-cluster has no effect: ${WHY_FORCE_IS_IGNORED[note.because]}`;

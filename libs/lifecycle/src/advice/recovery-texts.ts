@@ -31,7 +31,7 @@ export const AFTERMATH =
 export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
   unreadable: "its data can't be used",
   "other-cluster": "its data belong to another cluster now",
-  corrupt: "its data are damaged",
+  corrupt: "its data are corrupt",
   "log-changed": "its log has changed since the order, so it may have a leader",
   retired: "its data are retired",
   removed: "its log removes it from the cluster. Stop it and fail over again, or use quorate recover",
@@ -56,7 +56,7 @@ export function lossLines(report: LossReport): string[] {
       `Not compared: the writes of ${uncompared.join(", ")}. This copy has those of them that were acknowledged, unless a disk has gone back in time.`,
     ...alternatives.flatMap(alternativeLines),
     restartable !== undefined &&
-      `Note: ${restartable.join(", ")} ${restartable.length > 1 ? "are" : "is"} a majority. If you can start them, do that instead: ` +
+      `Note: ${restartable.join(", ")} ${restartable.length > 1 ? "are" : "is"} a majority. If you can start ${restartable.length > 1 ? "them" : "it"}, do that instead: ` +
         "it loses nothing, unless a disk has gone back in time.",
   ].filter((line) => line !== false);
 }

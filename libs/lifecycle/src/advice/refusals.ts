@@ -106,7 +106,7 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
     case "corrupt":
       return `Cannot start: ${reason.explanation}`;
     case "force-needs-whole-data":
-      return `Cannot start: --force-new-cluster can't use damaged data. Leave the flag out. ${reason.explanation}`;
+      return `Cannot start: --force-new-cluster can't use corrupt data. Leave the flag out. ${reason.explanation}`;
     case "retired": {
       const reading = reason.retirement.extraWrites
         ? ` ${remedyText({ kind: "read-kept-writes", path })}`

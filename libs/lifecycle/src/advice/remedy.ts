@@ -81,7 +81,7 @@ export type Remedy =
   | { readonly kind: "read-kept-writes"; readonly path: string };
 
 const ADD_AGAIN =
-  "with --join in place of --initial-cluster, or as `quorate member add` prints it. A raft-node that is still listed needs only --auto-heal";
+  "with --join in place of --initial-cluster if the members have --auto-heal, or as `quorate member add` prints it. A raft-node that is still listed needs only --auto-heal";
 
 /** Returns the advice for a person. */
 export function remedyText(remedy: Remedy): string {

@@ -54,7 +54,7 @@ export function describeWait(reason: WaitReason): WaitDescription {
   switch (reason.kind) {
     case "founders-missing":
       return {
-        text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every founder has said that it is empty`,
+        text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every initial member has said that it is empty`,
         remedy: { kind: "start-founders", members: reason.names, mayLeaveOut: reason.mayLeaveOut },
         isUsual: true,
       };

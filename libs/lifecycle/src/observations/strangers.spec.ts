@@ -33,7 +33,7 @@ describe("a running member", () => {
   it("takes a forced cluster that calls for one with a leader, after eight seconds", () => {
     const callers = ["c~9", "c~5"].map((brokerCluster) => ({ cluster: "c", brokerCluster }));
     expect(reviewed({ heard: { callers }, metMs: 8000 }).rival).toEqual({
-      url: "the brokers c~5",
+      url: "the brokers named c~5",
       isSuccessor: false,
       isUnrelated: true,
       mayBeIdle: false,

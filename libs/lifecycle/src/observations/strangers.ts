@@ -37,7 +37,8 @@ export function strangerOnOtherBrokers(facts: RunningFacts): Stranger | undefine
   const running = withoutOriginals(greetings, record.addresses).filter(isOther);
   const caller = heard.callers?.find(isOther);
   if (running[0] !== undefined) return identify(facts, running[0], running[0].url, running);
-  if (caller !== undefined) return identify(facts, caller, `the brokers ${caller.brokerCluster}`, running);
+  if (caller !== undefined)
+    return identify(facts, caller, `the brokers named ${caller.brokerCluster}`, running);
   const original = findOriginal(greetings, record.addresses, ownBrokers);
   if (original !== undefined) return { kind: "original", where: original };
   return facts.isCalledByClone === true ? { kind: "clone" } : undefined;

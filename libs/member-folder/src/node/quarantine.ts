@@ -54,7 +54,7 @@ export function hindranceOnDisk(
   const neededBytes = names.reduce((sum, name) => sum + bytesOf(join(dataDir, name)), 0);
   if (freeBytes < neededBytes)
     return (
-      `the disk has no room for a new copy beside the damaged one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
+      `the disk has no room for a new copy beside the corrupt one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
       `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
   // The leader counts replacements. It doesn't know of states that were fetched again.
@@ -62,7 +62,7 @@ export function hindranceOnDisk(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );
   if (part === "log" || recent.length < perHourMax) return undefined;
-  return `the state was damaged and fetched again ${recent.length} times within an hour (--auto-heal-limit). Check the disk and the memory`;
+  return `the state was corrupt and fetched again ${recent.length} times within an hour (--auto-heal-limit). Check the disk and the memory`;
 }
 
 function namesInUse(dataDir: string): string[] {

@@ -35,7 +35,7 @@ export function readMember(dataDir: string): Identity | undefined {
     if (!(error instanceof DamagedJsonError))
       throw new StoredMemberError(`Cannot read the identity of this member: ${messageOf(error)}`);
     throw new StoredMemberError(
-      `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is damaged (${messageOf(error)}). The data beside it may be whole. ` +
+      `${join(dataDir, MEMBER_FILE)}, which has the identity of this member, is corrupt (${messageOf(error)}). The data beside it may be whole. ` +
         "With --auto-heal it is made anew. Or restore the file from a copy. If there is none and the cluster serves without this member, remove the member, and add a new one with " +
         "another directory.",
     );

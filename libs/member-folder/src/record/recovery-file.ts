@@ -17,7 +17,7 @@ export function readRecoveryFile<T>(path: string, kind: JsonFormat<T>): T | unde
   } catch (error) {
     if (!(error instanceof DamagedJsonError)) throw error;
     throw new StoredMemberError(
-      `${path}, a record of quorate recover, is damaged (${error.message}). The data beside it may be whole. Delete the file, and run quorate recover again if it had not finished.`,
+      `${path}, a record of quorate recover, is corrupt (${error.message}). The data beside it may be whole. Delete the file, and run quorate recover again if it had not finished.`,
     );
   }
 }

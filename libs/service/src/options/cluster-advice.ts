@@ -16,9 +16,7 @@ export function voterCountAdvice(voters: number, hasWitness = false): Advice | u
   const mayBeLost = spareVoters(voters, voters);
   if (voters > 1 && voters % 2 === 0 && !hasWitness)
     return {
-      text:
-        `${voters} voters survive the loss of ${mayBeLost}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and one machine more can ` +
-        "fail",
+      text: `${voters} voters survive the loss of ${mayBeLost}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and the extra voter is one more that may break`,
       remedy: `Run ${voters - 1} or ${voters + 1}.`,
     };
   if (voters > VOTERS_MAX)

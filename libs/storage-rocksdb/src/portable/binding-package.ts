@@ -40,7 +40,7 @@ export function cacheFolder(name: string): string {
 export function cacheError(cause: unknown): Error {
   const problem = `RocksDB must be prepared for this processor, but this user can't write to the cache (${(cause as Error).message})`;
   return new Error(
-    `${problem}. Set XDG_CACHE_HOME to a writable folder, or use an archive or image of a release`,
+    `${problem}. Set XDG_CACHE_HOME to a writable directory, or use an archive or image of a release`,
     { cause },
   );
 }

@@ -194,7 +194,7 @@ export class BackupRun {
     if (last.stream !== undefined && view.appliedIndex > last.appliedIndex) return "incremental";
     const stored = await this.#digestOf(last);
     if (stored === undefined) {
-      this.#makeFullInstead("the last backup is damaged");
+      this.#makeFullInstead("the last backup is corrupt");
       return "full";
     }
     using reading = await this.#step("open", trace, () => this.dependencies.source.open(view, last));

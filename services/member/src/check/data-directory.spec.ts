@@ -55,7 +55,7 @@ describe("checkDataDirectory", () => {
   it("refuses a fenced member, and a damaged identity", () => {
     mkdirSync(data.nodeDir, { recursive: true });
     writeFileSync(join(data.dir, "member.json"), "{");
-    expect(errors()).toContain("is damaged");
+    expect(errors()).toContain("is corrupt");
     putFence(data.nodeDir, {
       part: "state",
       why: "a row is wrong",

@@ -9,7 +9,7 @@ import { syncDirectory } from "@quorate/files";
  */
 const FENCE_FILE = "proxy";
 
-const TEXT = `This file keeps etcd from starting in this folder.
+const TEXT = `This file keeps etcd from starting in this directory.
 
 Quorate has the data here. etcd can't read them, and would serve old data or none.
 A file member/snap/db here is out of date, and is no backup. Use "etcdctl snapshot save".

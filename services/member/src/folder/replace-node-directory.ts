@@ -12,7 +12,7 @@ export async function replaceNodeDirectory(nodeDir: string, staged: string, logg
   else {
     const path = join(dataDir, freeFormerName(dataDir));
     moveInto(path, dataDir, ["member"]);
-    logger.warn("the other files in member/ are set aside", { path });
+    logger.warn("the other files in member/ are quarantined", { path });
   }
   await rename(staged, nodeDir);
   syncDirectory(dataDir);

@@ -75,7 +75,7 @@ export function refusalsOf(folder: EtcdFolder): string[] {
   if (alarms.some(({ type }) => type === "corrupt"))
     refuse(
       "etcd has raised the alarm CORRUPT, so its members hold different data, and it is not known which are right. " +
-        `${START_ETCD}, replace the damaged members, and run \`etcdctl alarm disarm\`.`,
+        `${START_ETCD}, replace the corrupt members, and run \`etcdctl alarm disarm\`.`,
     );
   return refusals;
 }

@@ -27,7 +27,7 @@ export async function openCopy({
   const { store } = stack.use(await openState(directory));
   const copy = new HistoryCopy(store, stack.use(new EtcdDatabase(databasePath)), pace);
   if (copy.progress.step < (expected?.step ?? 0))
-    throw new UnusableCopyError("they are damaged: their last changes are missing");
+    throw new UnusableCopyError("they are corrupt: their last changes are missing");
   const owned = stack.move();
   return { directory, copy, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }

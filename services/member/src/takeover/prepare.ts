@@ -141,7 +141,8 @@ export async function prepareTakeover(
   // A member that has started since then doesn't look at the lock.
   folderToTakeOver(options);
   const etcd = await readRunningEtcd(options, preparedBookmark(folder));
-  for (const why of refusalsOf(etcd)) dependencies.say(`Warning: a member would refuse this folder: ${why}`);
+  for (const why of refusalsOf(etcd))
+    dependencies.say(`Warning: a member would refuse this directory: ${why}`);
   return await new Preparation({ options, settings, folder }, etcd, dependencies).run();
 }
 

@@ -78,7 +78,7 @@ export function readPrepared(folder: string): PreparedRecord | string {
   } catch (error) {
     if (error instanceof StorageFormatError) return error.message;
     if ((error as NodeJS.ErrnoException).code === "EACCES") return `this user may not read ${path}`;
-    return `they are damaged: ${RECORD_FILE} has changed`;
+    return `they are corrupt: ${RECORD_FILE} has changed`;
   }
 }
 
@@ -101,7 +101,7 @@ export function judgePrepared(folder: string, etcd: EtcdFolder): PreparedVerdict
 /** Why prepared data have failed. The store's own text about damage would tell the operator to replace the member. */
 export function whyUnusable(error: unknown): string {
   return error instanceof StorageCorruptionError
-    ? `they are damaged (${messageOf(error.cause ?? error)})`
+    ? `they are corrupt (${messageOf(error.cause ?? error)})`
     : messageOf(error);
 }
 
@@ -116,9 +116,9 @@ function ownerProblem(
 function fileProblem(folder: string, { files, isClosed }: PreparedRecord): string | undefined {
   for (const [name, mark] of Object.entries(files)) {
     const found = fileStamp(join(preparedDirectory(folder), "state", name));
-    if (found === undefined && isClosed) return `they are damaged: state/${name} is missing`;
+    if (found === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
     if (found !== undefined && found !== mark)
-      return `they are damaged, or were copied: state/${name} has changed`;
+      return `they are corrupt, or were copied: state/${name} has changed`;
   }
   return undefined;
 }

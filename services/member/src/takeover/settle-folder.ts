@@ -66,8 +66,8 @@ export async function settleFolder(
   if (contentsOf(folder) === "nothing") removeMarks(member);
   if (contentsOf(folder) === "quorate" && isEtcdFolder(folder))
     logger.warn(
-      "etcd has run in this folder, without the data of Quorate. What clients wrote to it is not in this cluster. To read those writes, move snap " +
-        "and wal into the directory member of a new folder, and start etcd there. Otherwise delete snap and wal",
+      "etcd has run in this directory, without the data of Quorate. What clients wrote to it is not in this cluster. To read those writes, move snap " +
+        "and wal into the directory member of a new directory, and start etcd there. Otherwise delete snap and wal",
       { snap: join(member, "snap"), wal: options.walDir ?? join(member, "wal") },
     );
   if (hasBegun(member) && readMember(folder) === undefined)
@@ -81,9 +81,12 @@ export function tryToMark(folder: string, { logger }: Dependencies): void {
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;
-    logger.warn("cannot mark etcd's directory as taken over. Before a restore, empty the whole data folder", {
-      error: message,
-    });
+    logger.warn(
+      "cannot mark etcd's directory as taken over. Before a restore, empty the whole data directory",
+      {
+        error: message,
+      },
+    );
   }
 }
 
@@ -104,7 +107,7 @@ async function quarantineFormer(
     if (mark !== undefined) removeMarks(member, [mark]);
     move(folder, dataDir, aside);
     logger.warn(
-      `${why}, so the former data of this member are set aside. Delete them when you need them no more`,
+      `${why}, so the former data of this member are quarantined. Delete them when you need them no more`,
       { aside },
     );
     // A `member.json` beside `member` may be that of the new data, or a stale one.
@@ -116,7 +119,7 @@ async function quarantineFormer(
   if (found?.memberId === stored.memberId && found.clusterId === stored.clusterId) return;
   // After a takeover the broker's files are in Quorate's directory.
   moveInto(aside, folder, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
-  logger.warn(`${why}, and the former data with it. The former identity of this member is set aside`, {
+  logger.warn(`${why}, and the former data with it. The former identity of this member is quarantined`, {
     aside,
   });
 }
@@ -129,7 +132,7 @@ function quarantineCorruptIdentity(folder: string, { logger }: Dependencies): vo
     if (error instanceof StorageFormatError) throw error; // a newer build wrote it
     const aside = freeName(folder);
     moveInto(aside, folder, [MEMBER_FILE]);
-    logger.warn(`healing: the damaged ${MEMBER_FILE} is set aside`, { path: aside, error });
+    logger.warn(`healing: the corrupt ${MEMBER_FILE} is quarantined`, { path: aside, error });
   }
 }
 
@@ -137,7 +140,7 @@ function quarantineIgnored(folder: string, { logger }: Dependencies): void {
   const aside = freeName(folder);
   move(folder, join(folder, "member"), aside);
   logger.warn(
-    "member/ was replaced under an earlier build, which went on with the former data. These stay in use, and that directory is set aside. " +
+    "member/ was replaced under an earlier build, which went on with the former data. These stay in use, and that directory is quarantined. " +
       "To serve it, put it in the place of member/ again",
     { aside },
   );
@@ -155,7 +158,7 @@ function bringBack(folder: string, { logger }: Dependencies): boolean {
   const dataDir = join(folder, INSIDE_ETCD);
   if (existsSync(dataDir)) move(folder, dataDir, freeName(folder));
   move(folder, from, dataDir);
-  logger.warn("an earlier member/ is back, so the data that were set aside with it are in use again", {
+  logger.warn("an earlier member/ is back, so the data that were quarantined with it are in use again", {
     from,
   });
   return true;

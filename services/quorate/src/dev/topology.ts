@@ -89,7 +89,7 @@ export function parseTopology(text: string, path: string): Topology {
   } catch (cause) {
     if (cause instanceof StorageFormatError) throw new CommandError(`${cause.message}.`);
     throw new CommandError(
-      `${path} is damaged. Restore it, or start over with --fresh, which deletes all data of this cluster.`,
+      `${path} is corrupt. Restore it, or start over with --fresh, which deletes all data of this cluster.`,
       1,
       { cause },
     );

@@ -122,7 +122,7 @@ async function withDatabase<T>(file: InputFile, use: (reader: DatabaseReader) =>
     return await use(reader);
   } catch (cause) {
     if (!(cause instanceof DamagedDatabaseError)) throw cause;
-    throw new CommandError(`${file.path} is damaged, or not a snapshot: ${cause.where}: ${cause.what}.`, 1, {
+    throw new CommandError(`${file.path} is corrupt, or not a snapshot: ${cause.where}: ${cause.what}.`, 1, {
       cause,
     });
   }

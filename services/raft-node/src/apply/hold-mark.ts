@@ -43,7 +43,7 @@ export class FileHoldMarks implements HoldMarks {
       return readJsonFile(this.#path, HOLD_JSON);
     } catch (error) {
       throw error instanceof DamagedJsonError
-        ? new SyntaxError(`${this.#path} is damaged: ${error.message}`)
+        ? new SyntaxError(`${this.#path} is corrupt: ${error.message}`)
         : error;
     }
   }

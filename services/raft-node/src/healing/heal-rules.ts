@@ -255,7 +255,7 @@ function roleText(member: ClusterMember, former: ClusterMember | undefined, { wi
   const isSpare = member.standing === "spare" && !isJoining(member);
   const role = isSpare ? "a spare" : isStandby(member) ? "a standby" : "a learner";
   // After a failover, the former voters return as standbys that have quarantined their data.
-  const emptied = isStandby(member) ? "has lost its data or set them aside" : "has lost its data";
+  const emptied = isStandby(member) ? "has lost its data or quarantined them" : "has lost its data";
   if (former !== undefined)
     return `${role}, because ${memberLabel(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : emptied}`;
   return isSpare && wish !== "spare"

@@ -217,7 +217,7 @@ export class CorruptionMonitor {
     if (known !== undefined && known.incarnation >= damage.incarnation) return;
     this.#damaged.set(member, damage);
     this.#sound.delete(member);
-    this.dependencies.logger.error("the data of a member are damaged: it must stop", {
+    this.dependencies.logger.error("the data of a member are corrupt: it must stop", {
       member: hexId(member),
       why: damage.why,
     });

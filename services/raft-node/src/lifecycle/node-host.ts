@@ -180,7 +180,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       case "recovery-in-place":
         return await this.finishInPlaceRecovery(dataDir);
       case "quarantine":
-        return this.#dependencies.logger.warn("healing: the old data are set aside", {
+        return this.#dependencies.logger.warn("healing: the old data are quarantined", {
           path: await this.quarantine("data"),
         });
       case "initial-backup":
@@ -189,7 +189,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         return;
       case "recovery-by-restore":
       case "settling":
-        throw new TypeError(`only the folder of quorate member needs ${work}`);
+        throw new TypeError(`only the directory of quorate member needs ${work}`);
     }
   }
 

@@ -149,7 +149,7 @@ function lossNotes(source: SiteReport, { membership, reports }: SiteSurvey, now:
     `May be lost: writes after revision ${revision} that have not reached ${nameIn(membership, source.id)}; ${ageText(writtenAt, now)}.`,
     ...fuller.map(
       (one) =>
-        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: one.revision })}, which ${nameIn(membership, one.id)} has. It sets them aside.`,
+        `Also missing: ${keptRevisionsText({ fromRevision: revision + 1, toRevision: one.revision })}, which ${nameIn(membership, one.id)} has. It quarantines them.`,
     ),
   ];
 }

@@ -11,7 +11,7 @@ const PARTS = [0.5, 0.8, 0.9];
 const EFFECTS: Readonly<Record<Alarm["type"], string>> = {
   "no-space": "writes that need space are refused. Delete keys and compact, or raise --quota-backend-bytes",
   corrupt:
-    "the data of a member are damaged. Run `quorate member recover` on its machine, unless it has --auto-heal",
+    "the data of a member are corrupt. Run `quorate member recover` on its machine, unless it has --auto-heal",
 };
 
 /** Logs every change of the alarms, and warns a few times before the store is full. */

@@ -63,6 +63,6 @@ export async function announceDamage(
     }
     await transport.flush();
   } catch (error) {
-    logger.warn("the other members could not be told of the damage", { error });
+    logger.warn("the other members could not be told of the corruption", { error });
   }
 }

@@ -196,11 +196,11 @@ function openState(
 function logDamage({ damagedWal, anchor }: LogFindings, logger: Logger): void {
   for (const damage of damagedWal) {
     if (damage.kind === "rot")
-      logger.error("the write-ahead log is rotten: intact records after a damaged one are dropped", {
+      logger.error("the write-ahead log is corrupt: intact records after a corrupt one are dropped", {
         ...damage,
       });
     else logger.warn("the write-ahead log ends in the middle of a record, as after a crash", { ...damage });
   }
   if (anchor.record !== undefined && anchor.damagedSlots > 0)
-    logger.warn("one of the two copies of the anchor is damaged, as after a crash; the other one is used");
+    logger.warn("one of the two copies of the anchor is corrupt, as after a crash; the other one is used");
 }

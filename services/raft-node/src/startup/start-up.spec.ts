@@ -162,7 +162,7 @@ describe("How a member may start", () => {
 
   it("is refused if the anchor is missing, but a directory from before anchors gets its first one", () => {
     expect(() => decide({ anchored: true })).toThrow(/"anchor" is missing/);
-    expect(() => decide({ anchored: true, damagedSlots: 2 })).toThrow(/damaged in both/);
+    expect(() => decide({ anchored: true, damagedSlots: 2 })).toThrow(/corrupt in both/);
     expect(decide({ anchored: false }).promised).toBeUndefined();
     expect(decide({ anchored: false, damagedSlots: 1 }).promised).toBeUndefined(); // the first write of the anchor was cut off
   });

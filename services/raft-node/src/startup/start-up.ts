@@ -156,7 +156,7 @@ function isAlone({ incoming, outgoing }: Configuration, member: MemberId): boole
 }
 
 function anchorMissing(place: string, damagedSlots: number): StorageCorruptionError {
-  const what = damagedSlots > 0 ? "is damaged in both of its copies" : "is missing";
+  const what = damagedSlots > 0 ? "is corrupt in both of its copies" : "is missing";
   return corruption(place, `the file "anchor" ${what}, and with it the last term and vote of this member`);
 }
 
@@ -171,7 +171,7 @@ function lostEntriesError(place: string, start: LogStart, lost: EntryId): Storag
 
 function lostStateError(place: string, start: LogStart, { index }: AppliedPosition): StorageCorruptionError {
   return new OnlyCopyError(
-    `Cannot start from ${place}: the state is lost or damaged. It goes up to ${index}, and the log begins after ` +
+    `Cannot start from ${place}: the state is lost or corrupt. It goes up to ${index}, and the log begins after ` +
       `${start.compacted.index}. This member is the only one of its cluster, so no other member can send a snapshot. ` +
       "Restore the directory from a copy, or found a new cluster from a backup",
   );

@@ -38,7 +38,7 @@ const SILENCE_MS = 1500;
 const START_MS = 30_000;
 const ALARM_EFFECTS: Readonly<Record<Alarm["type"], string>> = {
   "no-space": "the store is full",
-  corrupt: "data are damaged",
+  corrupt: "data are corrupt",
 };
 
 /**

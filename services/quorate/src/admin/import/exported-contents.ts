@@ -132,7 +132,7 @@ export class ExportedContents implements ImportSource {
   }
 
   #damaged(line: number, why: string, cause?: unknown): CommandError {
-    return new CommandError(`${this.file.path} is damaged at line ${line}: ${why}. Nothing was imported`, 1, {
+    return new CommandError(`${this.file.path} is corrupt at line ${line}: ${why}. Nothing was imported`, 1, {
       cause,
     });
   }

@@ -80,5 +80,5 @@ export function checkSnapshotDigest({ path, size, readAt }: InputFile): void {
   const end = size - SNAPSHOT_DIGEST_BYTES;
   for (let at = 0; at < end; at += READ_BYTES) digest.update(readAt(at, Math.min(READ_BYTES, end - at)));
   if (digest.digest("hex") !== hexOf(readAt(end, SNAPSHOT_DIGEST_BYTES)))
-    throw new CommandError(`${path} is damaged: its digest does not match its contents`);
+    throw new CommandError(`${path} is corrupt: its digest does not match its contents`);
 }

@@ -121,7 +121,7 @@ function recoverCommand(): Command {
         const where =
           aside === undefined
             ? ""
-            : ` The damaged state is in ${aside}. Delete it once you don't need it any more.`;
+            : ` The corrupt state is in ${aside}. Delete it once you don't need it any more.`;
         process.stdout.write(
           textLine(`Start the member again: it fetches its state from the others.${where}`),
         );

@@ -275,7 +275,7 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
   return [
     `The ${chosen.madeAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${name} in ${place.folder} as its only ${staysInPlace && hasStandbys ? "voter" : "member"}.`,
     `It goes on at revision ${revision}. ${AFTERMATH}`,
-    `The other members ${staysInPlace ? "join it, and set their data aside if it lacks any of their writes" : "set their data aside and join it"}. ` +
+    `The other members ${staysInPlace ? "join it, and quarantine their data if it lacks any of their writes" : "quarantine their data and join it"}. ` +
       `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
     otherSide !== undefined &&
       otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, chosen.lineage, found.copies)),
@@ -293,7 +293,7 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
 function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
   return (
     `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${revisions}, and any that it takes within the next ` +
-    `${KEEP_GRACE_MS / 1000} s. Its members set them aside, and join this side.`
+    `${KEEP_GRACE_MS / 1000} s. Its members quarantine them, and join this side.`
   );
 }
 

@@ -75,7 +75,7 @@ export async function readQuarantined(folder: string): Promise<SurveyAnswer[]> {
         `${copy.name}/${place}`,
         { directory, name: copy.name, cluster, memberId },
       ];
-      answers.push({ ...found, copy: { ...copy, name, where: `set aside in ${directory}`, quarantined } });
+      answers.push({ ...found, copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined } });
     } catch (error) {
       answers.push({
         gap: { name: `${basename(folder)}/${place}`, why: `it can't be used: ${messageOf(error)}` },

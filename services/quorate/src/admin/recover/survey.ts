@@ -62,7 +62,7 @@ export async function survey(
   const clusters = new Set(found.flatMap(({ copy }) => (copy?.folder ? hexId(copy.lineage.clusterId) : [])));
   if (clusters.size > 1)
     throw new CommandError(
-      `These folders belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
+      `These directories belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
         "recovered already, start the other members: they join it.",
     );
   const quarantined: SurveyAnswer[] = [];
@@ -146,7 +146,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
     (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
-    ...(copies.length > 0 ? ["Copies, the fullest first:"] : []),
+    ...(copies.length > 0 ? ["Copies, the most up-to-date first:"] : []),
     ...mostUpToDateFirst(copies).map((copy) => line(copy.name, `${reach(copy)} (${copy.where})`)),
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
     ...gaps.map(({ name, why }) => line(name, why)),
@@ -274,7 +274,7 @@ async function askRetired(
     );
     if (answer === undefined) continue;
     const { record, clusterId, ...copy } = decodeRetiredCopy(answer);
-    const where = "retired, on another machine or folder";
+    const where = "retired, on another machine or directory";
     return { copy: { ...copy, ...recordedFacts(record, clusterId), name, memberId: id, where } };
   }
   return undefined;
@@ -289,7 +289,7 @@ export function answerOfStatus(
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(named);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
-  const where = folder === undefined ? "running on another machine or folder" : `running in ${folder}`;
+  const where = folder === undefined ? "running on another machine or directory" : `running in ${folder}`;
   const copy = {
     name,
     memberId,

@@ -117,7 +117,7 @@ describe("a new cluster from a surviving member", () => {
 
   it.each([
     ["keeps the cluster's id", { ...request, clusterId: 0xcn }, 3, /new --cluster-id/],
-    ["has a log that ends before its state", request, 4, /log of this member is damaged/],
+    ["has a log that ends before its state", request, 4, /log of this member is corrupt/],
   ])("is refused to one that %s", (_, wanted, applied, why) => {
     const { plan } = planOn(survivorDisk(3, 3), applied, wanted);
     expect(plan).toEqual({ kind: "refused", why: expect.stringMatching(why) });
@@ -129,6 +129,6 @@ describe("a new cluster from a surviving member", () => {
     log.compact(3 as LogIndex, log.start.configuration, 10);
     void log[Symbol.asyncDispose]();
     const { plan } = planOn(disk, 2);
-    expect(plan).toEqual({ kind: "refused", why: expect.stringMatching(/state of this member is damaged/) });
+    expect(plan).toEqual({ kind: "refused", why: expect.stringMatching(/state of this member is corrupt/) });
   });
 });

@@ -66,12 +66,12 @@ export function planNewCluster(
   if (position.index < compacted.index)
     return {
       kind: "refused",
-      why: `the state of this member is damaged: it ends at ${position.index}, and its log begins after ${compacted.index}`,
+      why: `the state of this member is corrupt: it ends at ${position.index}, and its log begins after ${compacted.index}`,
     };
   if (position.index > last.index)
     return {
       kind: "refused",
-      why: `the log of this member is damaged: it ends at ${last.index}, and its state ends at ${position.index}`,
+      why: `the log of this member is corrupt: it ends at ${last.index}, and its state ends at ${position.index}`,
     };
   const change = { kind: "refound", clusterId, member } as const;
   const entry = {

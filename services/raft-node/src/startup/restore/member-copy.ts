@@ -87,7 +87,7 @@ export async function openMemberCopy(
   question: CopyQuestion = {},
 ): Promise<MemberCopy> {
   const fence = fenceOf(nodeDir);
-  if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is damaged: ${fence.why}`);
+  if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is corrupt: ${fence.why}`);
   await using stack = new AsyncDisposableStack();
   const remove = (): Promise<void> => rm(scratch, { recursive: true, force: true });
   await remove();
