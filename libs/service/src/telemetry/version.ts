@@ -1,5 +1,5 @@
 /** The version of all Quorate programs. Clients see the version of etcd that the gateway is compatible with. */
-export const QUORATE_VERSION = "0.3.0";
+export const QUORATE_VERSION = "0.4.0";
 
 /** The bundler puts the commit here. Sources that run without it have none. */
 declare const BUILT_COMMIT: string | undefined;
