@@ -76,6 +76,8 @@ class Bench {
 }
 
 describe("HashCheck", () => {
+  afterEach(() => jest.restoreAllMocks());
+
   it("reports nothing while all hashes are equal", () => {
     const bench = new Bench();
     bench.run(130_000);
@@ -106,6 +108,22 @@ describe("HashCheck", () => {
     Object.assign(bench.answers.get(B)!, { history: 99, compactRevision: 4 });
     bench.run(61_000);
     expect([bench.check.rounds, bench.verdicts]).toEqual([1, []]);
+  });
+
+  it("logs that the members agree only if it has compared two", () => {
+    const info = jest.spyOn(SILENT_LOGGER, "info");
+    const bench = new Bench();
+    bench.network.disconnect(`${C}`);
+    bench.run(61_000);
+    bench.network.disconnect(`${B}`);
+    bench.run(60_000);
+    bench.check.initially(() => undefined);
+    bench.time.advance(30_000);
+    expect(info.mock.calls.map(([message]) => message)).toEqual([
+      "all compared members hold the same key-values",
+      "the corruption check compared nothing: fewer than two members gave a hash",
+      "the corruption check compared nothing: fewer than two members gave a hash",
+    ]);
   });
 
   it("runs only on the leader", () => {

@@ -24,6 +24,7 @@ const HASH_TIMEOUT_MS = 15 * 60_000;
 /** A starting member must not let its clients wait for members that don't answer. */
 const INITIAL_TIMEOUT_MS = 10_000;
 const INITIAL_RETRY_MS = 2000;
+const NOTHING_COMPARED = "the corruption check compared nothing: fewer than two members gave a hash";
 
 /**
  * Compares the stored data of the members. This finds rows that have changed on disk after they were written, which the
@@ -80,12 +81,14 @@ export class HashCheck {
     const { raft, position } = view();
     const { memberId } = this.options;
     const members = [...new Set([...raft.configuration.incoming, memberId])];
-    this.#compare(members, position, INITIAL_TIMEOUT_MS, ({ verdict, unchecked }) => {
-      logger.info("compared the state with the other members before serving", {
-        revision: position.revision,
-        unchecked: unchecked.map(hexId).join(" "),
-        verdict: verdict.kind,
-      });
+    this.#compare(members, position, INITIAL_TIMEOUT_MS, ({ verdict, unchecked, isCompared }) => {
+      const facts = { revision: position.revision, unchecked: unchecked.map(hexId).join(" ") };
+      if (isCompared)
+        logger.info("compared the state with the other members before serving", {
+          ...facts,
+          verdict: verdict.kind,
+        });
+      else logger.info(NOTHING_COMPARED, facts);
       if (verdict.kind === "undecided") {
         clock.setTimer(INITIAL_RETRY_MS, () => this.initially(done));
         return;
@@ -99,15 +102,21 @@ export class HashCheck {
     const { logger, view, judged } = this.dependencies;
     const { incoming, learners } = view().raft.configuration;
     this.#isRunning = true;
-    this.#compare([...incoming, ...learners], place, HASH_TIMEOUT_MS, ({ verdict, unchecked }) => {
-      this.#isRunning = false;
-      this.#rounds += 1;
-      const facts = { revision: place.revision, unchecked: unchecked.map(hexId).join(" ") };
-      if (verdict.kind === "equal")
-        return logger.info("all compared members hold the same key-values", facts);
-      logger.error("members hold different key-values", { ...facts, verdict: verdict.kind });
-      if (view().raft.role === "leader") judged(verdict, differenceAt(place)); // a new leader compares again
-    });
+    this.#compare(
+      [...incoming, ...learners],
+      place,
+      HASH_TIMEOUT_MS,
+      ({ verdict, unchecked, isCompared }) => {
+        this.#isRunning = false;
+        this.#rounds += 1;
+        const facts = { revision: place.revision, unchecked: unchecked.map(hexId).join(" ") };
+        if (!isCompared) return logger.info(NOTHING_COMPARED, facts);
+        if (verdict.kind === "equal")
+          return logger.info("all compared members hold the same key-values", facts);
+        logger.error("members hold different key-values", { ...facts, verdict: verdict.kind });
+        if (view().raft.role === "leader") judged(verdict, differenceAt(place)); // a new leader compares again
+      },
+    );
   }
 
   /** Compares the current key-values. If they are equal, it also compares the history before them. */
@@ -117,10 +126,12 @@ export class HashCheck {
     timeoutMs: number,
     done: (comparison: Comparison) => void,
   ): void {
+    let isCompared = false;
     const compare = (kind: HashKind, compared: (comparison: Comparison) => void): void => {
       askHashes(members, kind, place, this.dependencies, timeoutMs, (hashes) => {
         const verdict = judgeHashes(this.dependencies.view().raft.configuration.incoming, hashes);
-        compared({ verdict, unchecked: members.filter((member) => !hashes.has(member)) });
+        isCompared ||= hashes.size > 1;
+        compared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared });
       });
     };
     compare("hash-state", (state) => {
@@ -133,6 +144,8 @@ export class HashCheck {
 interface Comparison {
   readonly verdict: HashVerdict;
   readonly unchecked: readonly MemberId[];
+  /** False if fewer than two members gave a hash. The verdict is "equal" then, but proves nothing. */
+  readonly isCompared: boolean;
 }
 
 function differenceAt({ revision }: HashPlace): string {
