@@ -1,3 +1,4 @@
+import { textOf } from "@quorate/base";
 import type { Msg, NatsConnection, Service, Status } from "nats";
 import { TransportConfigurationError } from "./errors";
 import type { BrokerAddress } from "./options";
@@ -18,6 +19,8 @@ export interface ClientInternals {
   readonly isEncrypted: boolean;
   /** Called synchronously with each status. The public iterator reports it some turns later. */
   onStatus(listener: (status: Status) => void): void;
+  /** Called with the text of each `-ERR` of the broker, before its status. That has only a code, the same for all limits. */
+  onError(listener: (text: string) => void): void;
   /** Called with each ping of the broker, which the library answers without a status. */
   onPing(listener: () => void): void;
   /**
@@ -71,6 +74,7 @@ interface Protocol {
   disconnect(): void;
   flushPending(): void;
   processPing(): void;
+  processError(line: Uint8Array): void;
   /** A new one for each socket. */
   parser: PayloadParser;
   readonly listeners: { push(status: Status): void; stop(): void }[];
@@ -116,6 +120,13 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       return protocol.transport?.socket?.encrypted === true;
     },
     onStatus: (listener) => void protocol.listeners.push({ push: listener, stop: () => {} }),
+    onError: (listener) => {
+      const handle = protocol.processError.bind(protocol);
+      protocol.processError = (line) => {
+        listener(textOf(line));
+        handle(line);
+      };
+    },
     onPing: (listener) => {
       const answer = protocol.processPing.bind(protocol);
       protocol.processPing = () => {
@@ -194,6 +205,7 @@ function isProtocol(protocol: Partial<Protocol> | undefined): protocol is Protoc
     typeof protocol.disconnect === "function" &&
     typeof protocol.flushPending === "function" &&
     typeof protocol.processPing === "function" &&
+    typeof protocol.processError === "function" &&
     typeof protocol.parser?.parse === "function" &&
     Array.isArray(protocol.listeners) &&
     typeof protocol.transport === "object" &&

@@ -1,6 +1,12 @@
 import { hideCredentials, messageOf } from "@quorate/base";
 import { BrokerTlsError } from "./tls-advice";
 
+/** A broker answers but doesn't keep the connection, as at `max_connections`. It is the cause of a {@link BrokerUnreachableError}. */
+export class BrokerClosedError extends Error {
+  override readonly name = "BrokerClosedError";
+  readonly code = "broker-closed";
+}
+
 /** No broker answered in time. */
 export class BrokerUnreachableError extends Error {
   override readonly name = "BrokerUnreachableError";
@@ -12,7 +18,7 @@ export class BrokerUnreachableError extends Error {
     options: { readonly cause: unknown },
   ) {
     super(
-      options.cause instanceof BrokerTlsError
+      options.cause instanceof BrokerTlsError || options.cause instanceof BrokerClosedError
         ? `Cannot connect to the NATS broker at ${hideCredentials(servers.join(", "))}, because ${options.cause.message}`
         : `Cannot reach a NATS broker at ${hideCredentials(servers.join(", "))}${withinMs > 0 ? ` within ${withinMs} ms` : ""} (${messageOf(options.cause)}): ` +
             "start nats-server there, or correct the servers option",

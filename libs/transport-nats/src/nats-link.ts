@@ -85,10 +85,16 @@ export class NatsLink implements BrokerLink {
       if (logins.hasNewSecret()) internals.destroySocket();
     };
     options.onAddresses?.(internals.servers);
+    let errorText = "";
+    internals.onError((text) => (errorText = text));
     internals.onStatus((status) => {
       if (status.type === Events.Update) options.onAddresses?.(internals.servers);
       if (logins.follow(status)) return;
-      reportStatus(status, { ...options, onNotice }, { connection, internals, changed: this.#change });
+      reportStatus(
+        status,
+        { ...options, onNotice, errorText },
+        { connection, internals, changed: this.#change },
+      );
     });
     const pinged: PingedConnection = {
       isConnected: () => internals.connected,

@@ -3,7 +3,7 @@ import { TransportCore, type ShortWay, type Transport } from "@quorate/transport
 import { connect, NatsError, type NatsConnection } from "nats";
 import { BrokerPings } from "./broker-pings";
 import { internalsOf } from "./client-internals";
-import { BrokerRefusedError, BrokerUnreachableError } from "./errors";
+import { BrokerClosedError, BrokerRefusedError, BrokerUnreachableError } from "./errors";
 import { LoginAttempts } from "./login-attempts";
 import { NatsLink } from "./nats-link";
 import {
@@ -14,6 +14,7 @@ import {
   reconnectWaitMsOf,
   type NatsTransportOptions,
 } from "./options";
+import { readGreeting } from "./read-greeting";
 import { tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
 
 export interface NatsTransportDependencies {
@@ -100,10 +101,13 @@ export async function dial(
   let wasRefused = false;
   for (;;) {
     const leftMs = deadline - clock.now();
-    if (leftMs <= 0)
+    if (leftMs <= 0) {
+      const known =
+        tlsError ?? (options.first === undefined ? await readRefusal(options.servers) : undefined);
       throw new BrokerUnreachableError(options.servers, withinMs, {
-        cause: tlsError ?? withTlsHint(cause, options.tls !== undefined),
+        cause: known ?? withTlsHint(cause, options.tls !== undefined),
       });
+    }
     const logins = new LoginAttempts(options, clock);
     const dialled = connect(logins.connectionOptions);
     const unlessWrong = logins.hasWrongOrder().then((isWrong) => {
@@ -133,6 +137,27 @@ export async function dial(
     }
     await pause(reconnectWaitMsOf(options), clock);
   }
+}
+
+/** A broker at `max_connections` sends its error right behind its greeting. */
+const REFUSAL_MS = 250;
+
+/**
+ * Reads the error of a broker that takes no more connections. During a first connect, the library reports a timeout in its place.
+ * An account's limit shows only after a login, so this doesn't find it.
+ */
+async function readRefusal(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
+  const read = async (server: string): Promise<string> => {
+    const line = await readGreeting(server, {
+      timeoutMs: REFUSAL_MS,
+      signal: new AbortController().signal,
+      skipsInfo: true,
+    });
+    return /^-ERR '(.*)'$/.exec(line)?.[1] ?? "";
+  };
+  const texts = await Promise.all(servers.map((server) => read(server).catch(() => "")));
+  const text = texts.find((each) => each !== "");
+  return text === undefined ? undefined : new BrokerClosedError(`the broker refuses the connection: ${text}`);
 }
 
 /** The library limits neither the time of a DNS lookup nor the total time of its attempts. */

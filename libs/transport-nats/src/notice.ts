@@ -10,7 +10,7 @@ export type TransportNotice =
     }
   /** The transport can't log in again, and keeps trying. Reported once for each reason. */
   | { readonly kind: "login-failed"; readonly reason: string }
-  /** Any other error from the broker. */
+  /** Any other error from the broker, in its own words. */
   | { readonly kind: "broker-error"; readonly error: string }
   /** The broker doesn't answer pings, so the connection is closed. */
   | { readonly kind: "stale-connection"; readonly server: string }

@@ -11,12 +11,14 @@ export interface GreetingOptions {
   readonly signal: AbortSignal;
   /** Begins with a TLS handshake. The broker's certificate isn't checked: no secret is sent, and a plain greeting proves nothing either. */
   readonly secureContext?: SecureContext;
+  /** Returns the line after the greeting. Only a broker that refuses the connection sends one by itself. */
+  readonly skipsInfo?: boolean;
 }
 
 /** Returns the first line that a broker sends. */
 export async function readGreeting(
   server: string,
-  { timeoutMs, signal, secureContext }: GreetingOptions,
+  { timeoutMs, signal, secureContext, skipsInfo = false }: GreetingOptions,
 ): Promise<string> {
   const { hostname, port } = new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`);
   const host = hostname.replace(/^\[|\]$/g, "");
@@ -39,8 +41,8 @@ export async function readGreeting(
       socket.on("error", reject).on("end", () => reject(new Error("it closed the connection")));
       socket.setEncoding("utf8").on("data", (text: string) => {
         received += text;
-        const end = received.indexOf("\r\n");
-        if (end >= 0 || received.length >= LINE_BYTES_MAX) resolve(received.slice(0, end));
+        const [line = "", ...later] = received.split("\r\n").slice(skipsInfo ? 1 : 0);
+        if (later.length > 0 || received.length >= LINE_BYTES_MAX) resolve(line);
       });
     });
   } finally {

@@ -6,7 +6,12 @@ import type { TransportNotice } from "./notice";
 /** Converts a status event of the library to a change of the transport's status, a notice, or both. */
 export function reportStatus(
   event: Status,
-  options: { readonly neededPayloadBytes: number; readonly onNotice: (notice: TransportNotice) => void },
+  options: {
+    readonly neededPayloadBytes: number;
+    readonly onNotice: (notice: TransportNotice) => void;
+    /** The broker's last `-ERR`. */
+    readonly errorText: string;
+  },
   dependencies: {
     readonly connection: NatsConnection;
     readonly internals: ClientInternals;
@@ -33,15 +38,15 @@ export function reportStatus(
     case Events.LDM:
       return options.onNotice({ kind: "lame-duck", server: described(event.data) });
     case Events.Error:
-      return options.onNotice(errorNotice(event));
+      return options.onNotice(errorNotice(event, options.errorText));
     default:
       return; // pings, and servers that the broker announced
   }
 }
 
-function errorNotice(event: Status): TransportNotice {
+function errorNotice(event: Status, text: string): TransportNotice {
   const context = event.permissionContext;
-  if (context === undefined) return { kind: "broker-error", error: described(event.data) };
+  if (context === undefined) return { kind: "broker-error", error: text };
   const { operation, subject } = context;
   return {
     kind: "permission-denied",
@@ -50,7 +55,7 @@ function errorNotice(event: Status): TransportNotice {
   };
 }
 
-/** The library's type for this data is loose; error codes and server addresses are strings. */
+/** The library's type for this data is loose; server addresses are strings. */
 function described(data: Status["data"]): string {
   return typeof data === "string" ? data : JSON.stringify(data);
 }

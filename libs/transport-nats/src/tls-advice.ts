@@ -24,7 +24,9 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
     ? CLIENT_CERTIFICATE_ADVICE
     : "the broker hangs, or has handshake_first and needs a tls:// address";
   if (/no answer|TIMEOUT/.test(messageOf(cause)))
-    return new Error(`no answer in time; perhaps ${advice}`, { cause });
+    return new Error(`no answer in time; perhaps ${advice}; or the account is at its limit of connections`, {
+      cause,
+    });
   return wasClosedInSilence(cause)
     ? new Error(`the connection was closed without an answer; perhaps ${advice}`, { cause })
     : cause;

@@ -175,6 +175,7 @@ export interface RequestOptions {
   readonly lasting?: boolean;
 }
 
+/** `brokerError`: the last error that the broker has reported on the connection. It may be the cause. */
 export type RequestResult =
   /** `payload` is borrowed and valid until the callback returns. */
   | {
@@ -189,12 +190,21 @@ export type RequestResult =
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }
   /** The request was not sent, because there is no connection or too many requests are pending. `isHeld`: it has waited for an instance. */
-  | { readonly kind: "not-sent"; readonly reason?: string; readonly isHeld?: boolean }
+  | {
+      readonly kind: "not-sent";
+      readonly reason?: string;
+      readonly isHeld?: boolean;
+      readonly brokerError?: string;
+    }
   /**
    * The outcome is unknown: the request may have been received and executed. "disconnected" means that the connection
    * broke meanwhile, and "abandoned" that `InstanceChoice` has left the receiver.
    */
-  | { readonly kind: "no-answer"; readonly why: "timeout" | "disconnected" | "closed" | "abandoned" };
+  | {
+      readonly kind: "no-answer";
+      readonly why: "timeout" | "disconnected" | "closed" | "abandoned";
+      readonly brokerError?: string;
+    };
 
 export interface ServiceDefinition {
   readonly name: string;

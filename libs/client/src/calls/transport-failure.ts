@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, messageOf } from "@quorate/base";
+import { EMPTY_BYTES, messageOf, textOf } from "@quorate/base";
 import {
   type Headers,
   type InstanceRequestOptions,
@@ -38,6 +38,12 @@ export function refusal(code: QuorateErrorCode, message: string): RequestResult 
   return { kind: "answer", payload: EMPTY_BYTES, headers };
 }
 
+/** Sends requests to the cluster's services. */
+export interface Requests extends Pick<Transport, "request"> {
+  /** Counts the subscriptions of this connection that the broker has refused at its limit. */
+  readonly refusedSubscriptions?: number;
+}
+
 export interface AttemptRequest {
   readonly subject: string;
   readonly payload: Uint8Array;
@@ -47,10 +53,40 @@ export interface AttemptRequest {
   readonly isWrite?: boolean;
 }
 
+/** The broker's words at `max_subscriptions`. */
+export const SUBSCRIPTION_LIMIT = "maximum subscriptions exceeded";
+export const SUBSCRIPTION_REFUSED = `the broker has refused a subscription: ${SUBSCRIPTION_LIMIT}. Raise max_subscriptions of the broker, the account or the user`;
+
+/** JetStream's acknowledgement of a message, or its refusal, with the name of the stream. */
+const ACKNOWLEDGEMENT = /^\{(?:"error":\{.*\},)?"stream": ?"([^"]+)",(?:"domain":"[^"]*",)? ?"seq": ?\d/;
+const ACKNOWLEDGEMENT_BYTES_MAX = 1024;
+/** No message of protobuf begins with it. */
+const OPENING_BRACE = 0x7b;
+
+/** Returns the name of the JetStream stream that has answered in place of a service, if one has. */
+export function answeringStreamOf(result: RequestResult): string | undefined {
+  if (result.kind !== "answer" || result.payload[0] !== OPENING_BRACE) return undefined;
+  return ACKNOWLEDGEMENT.exec(textOf(result.payload.subarray(0, ACKNOWLEDGEMENT_BYTES_MAX)))?.[1];
+}
+
 /** Converts the result of a transport request, including errors in the headers of an answer. */
 export function attemptResultOf(result: RequestResult, subject?: string): AttemptResult {
+  const converted = plainResultOf(result, subject);
+  if (converted.kind === "ok" || !("brokerError" in result)) return converted;
+  if (converted.message.includes(result.brokerError)) return converted;
+  return { ...converted, message: `${converted.message} (the broker's last error: ${result.brokerError})` };
+}
+
+function plainResultOf(result: RequestResult, subject: string | undefined): AttemptResult {
   switch (result.kind) {
     case "answer": {
+      const stream = answeringStreamOf(result);
+      if (stream !== undefined) {
+        const message =
+          `Cannot read the answer: the JetStream stream "${stream}" has answered first, because it covers the cluster's subjects or inboxes. ` +
+          "Take those out of the stream's subjects";
+        return failed("INTERNAL", message, true); // the service has got the request too
+      }
       const error = serviceErrorOf(result.headers);
       if (error === undefined) return { kind: "ok", payload: result.payload };
       return failed(errorCodeOf(error.code), error.message, error.unknownOutcome, error.name);

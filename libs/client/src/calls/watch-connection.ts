@@ -39,7 +39,7 @@ import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session
 import type { OutageWarning } from "./outage-warning";
 import { QuotaError } from "./quota-error";
 import { isTemporary } from "./repeat";
-import { attemptResultOf } from "./transport-failure";
+import { answeringStreamOf, attemptResultOf, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
 
 export interface WatchConnectionOptions {
   /** Set by a gateway: the client that the stream is for, and its connection. */
@@ -67,7 +67,7 @@ export interface WatchConnectionOptions {
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
   /** Sends the requests to open a stream, and ends those that the broker denies. Default: `transport`. */
-  readonly requests?: Pick<Transport, "request"> | undefined;
+  readonly requests?: Requests | undefined;
   /** Settles when all that the broker has sent so far has arrived. Default: the link to the broker is fast. */
   readonly drained?: (() => Promise<void>) | undefined;
   /** Hears why a stream could not be opened. */
@@ -136,6 +136,10 @@ export class WatchConnection {
   #mayBeCounted = false;
   #hasWorked = false;
   #firstRefusedAt: number | undefined;
+  /** True if the present stream has had a message on the subscription. Heartbeats are answered elsewhere. */
+  #hasDelivery = false;
+  /** The count of refused subscriptions when this one was made, or last had a message. */
+  #refusalsBefore = 0;
   #missed = 0;
   #attempts = 0;
   /** True after the near fan-out has not served the stream, until another one has been asked. */
@@ -248,8 +252,23 @@ export class WatchConnection {
 
   #subscribe(): Inbox {
     const subject = this.options.deliverSubject;
-    const subscription = this.dependencies.transport.subscribe(subject, (message) => this.#receive(message));
+    this.#refusalsBefore = this.#refusals;
+    const subscription = this.dependencies.transport.subscribe(subject, (message) => {
+      this.#hasDelivery = true;
+      this.#refusalsBefore = this.#refusals;
+      this.#receive(message);
+    });
     return { subject, unsubscribe: () => subscription.unsubscribe() };
+  }
+
+  get #refusals(): number {
+    return this.dependencies.requests?.refusedSubscriptions ?? 0;
+  }
+
+  /** The broker doesn't say which subscription it has refused. It is this one if its stream has missed all deliveries. */
+  #recoverFromGap(): void {
+    if (this.#hasDelivery || this.#refusals === this.#refusalsBefore) return this.#reopen();
+    this.#fail(callError("RESOURCE_EXHAUSTED", `Cannot watch, because ${SUBSCRIPTION_REFUSED}`, "definite"));
   }
 
   get #hasRoom(): boolean {
@@ -297,6 +316,7 @@ export class WatchConnection {
     const commands = this.#subscriber.begin(stream);
     const open = encodeWatchOpen({ stream, deliver, windowBytes, commands, parts: true, share });
     this.#missed = 0;
+    this.#hasDelivery = false;
     this.#timer?.cancel();
     const session = this.#session;
     if (named !== undefined) this.#nextHeaders = { ...this.#nextHeaders, ...named };
@@ -339,6 +359,8 @@ export class WatchConnection {
     const { login, refused } = this.dependencies;
     const failure = attemptResultOf(result);
     if (refused === undefined || failure.kind === "ok") return false;
+    // A watch that has worked waits until the operator has corrected the stream.
+    if (this.#hasWorked && answeringStreamOf(result) !== undefined) return false;
     const error = callError(failure.code, failure.message, "definite");
     const isLasting = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
     if (!(error instanceof AccessError) && !isLasting) return false;
@@ -482,7 +504,7 @@ export class WatchConnection {
     if (isOwn && this.dependencies.accepts?.(message.origin, message.delivery.revision) === false) return;
     const received = this.#subscriber.receive(message.source, message.delivery);
     if (received.kind === "ignored") return;
-    if (received.kind === "broken") return this.#reopen();
+    if (received.kind === "broken") return this.#recoverFromGap();
     this.#missed = 0;
     this.#attempts = 0;
     this.#hasWorked = true;

@@ -1,3 +1,4 @@
+import { messageOf } from "@quorate/base";
 import {
   isSendable,
   NotConnectedError,
@@ -17,6 +18,8 @@ export interface ApplicationLinkOptions {
   readonly inboxPrefix: string;
   /** Called with each subject that the broker doesn't let this connection use. */
   readonly onDenied: (subject: string) => void;
+  /** Called with the text of any other error of the broker. It may be about the application's own messages. */
+  readonly onError: (text: string) => void;
 }
 
 const NO_RESPONDERS = 503;
@@ -75,8 +78,10 @@ export class ApplicationLink implements BrokerLink {
         ...(headers !== undefined && { headers: natsHeaders(headers) }),
       });
       return true;
-    } catch {
-      return false; // the application has begun to close the connection
+    } catch (error) {
+      // The message is above the broker's limit, or the application has begun to close the connection.
+      this.#options.onError(messageOf(error));
+      return false;
     }
   }
 
@@ -122,6 +127,7 @@ export class ApplicationLink implements BrokerLink {
       else if (event.type === "error") {
         const subject = deniedSubject(event);
         if (subject !== undefined) this.#options.onDenied(subject);
+        else this.#options.onError(errorText(event, this.#connection));
       }
     }
   }
@@ -144,6 +150,13 @@ function deniedSubject(event: object): string | undefined {
   const { permissionContext, error } = event as Readonly<Record<string, { readonly subject?: unknown }>>;
   const subject = permissionContext?.subject ?? error?.subject;
   return typeof subject === "string" ? subject : undefined;
+}
+
+/** `@nats-io/transport-node` has the error in the event. `nats` has only a code there, and keeps the error in the connection. */
+function errorText(event: object, connection: NatsConnectionLike): string {
+  const { error, data } = event as { readonly error?: unknown; readonly data?: unknown };
+  const { protocol } = connection as { readonly protocol?: { readonly lastError?: unknown } };
+  return messageOf(error ?? protocol?.lastError ?? data);
 }
 
 /** An exception must not pass through the connection: it would stop the application's other subscriptions. */

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/base";
+import { messageOf, type Clock } from "@quorate/base";
 import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, PublicSubjects } from "@quorate/protocol";
 import { DEFAULT_FRAGMENT_BYTES, InstanceChoice, TransportCore, type Transport } from "@quorate/transport";
 import { askBroker, brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
@@ -150,6 +150,8 @@ async function connectToBroker(
             if (!isOfCheck && isCurrent()) denials.notice(notice.subject);
           }
           if (!isCurrent()) return;
+          if (notice.kind === "broker-error") denials.noticeError(notice.error);
+          if (notice.kind === "not-publishable") denials.noticeError(messageOf(notice.error));
           if (notice.kind !== "login-failed") return;
           denials.whyLoginFails = `cannot log in to the broker: ${notice.reason}`;
           warnOnce("QUORATE_LOGIN_FAILED", `The client ${denials.whyLoginFails}. It keeps trying.`);
@@ -222,7 +224,10 @@ function shareConnection(
   const inboxPrefixIn = (cluster: string | undefined): string =>
     inboxOf(cluster, hasOwnInbox ? undefined : anonymousUser(options), given);
   const inboxPrefix = inboxPrefixIn(options.cluster);
-  const link = new ApplicationLink({ inboxPrefix, onDenied: denials.notice }, { connection });
+  const link = new ApplicationLink(
+    { inboxPrefix, onDenied: denials.notice, onError: denials.noticeError },
+    { connection },
+  );
   const payloadBytesMax = (connection.info?.max_payload ?? Infinity) - HEADER_BYTES_MAX;
   const fragmentBytes = Math.max(1, Math.min(DEFAULT_FRAGMENT_BYTES, payloadBytesMax));
   const transport = new TransportCore(

@@ -1,5 +1,5 @@
 import { groupSubjectOf, type RequestResult, type Transport } from "@quorate/transport";
-import { refusal } from "../calls/transport-failure";
+import { refusal, SUBSCRIPTION_LIMIT } from "../calls/transport-failure";
 
 /** The requests to a subject that has never answered. */
 interface Unanswered {
@@ -17,6 +17,10 @@ export class Denials {
   whyLoginFails: string | undefined;
   /** Returns true if it takes a denial as that of its own probe. The application didn't ask for those either. */
   takenByProbe: ((subject: string) => boolean) | undefined;
+  /** The broker's last error that names no subject, such as that of a limit. It holds until the next answer or connection. */
+  brokerError: string | undefined;
+  /** Counts the subscriptions that the broker has refused at its limit. It doesn't tell which they were. */
+  refusedSubscriptions = 0;
   readonly #answered = new Set<string>();
   readonly #unanswered = new Map<string, Unanswered>();
 
@@ -34,6 +38,11 @@ export class Denials {
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
     const more = this.#answered.size === 0 && this.whyNobodyAnswers ? `. ${this.whyNobodyAnswers}` : "";
     for (const end of [...waiting.ends]) end(refusal("PERMISSION_DENIED", message + more));
+  };
+
+  readonly noticeError = (text: string): void => {
+    this.brokerError = text.replace(/^'|'$/g, "");
+    if (text.includes(SUBSCRIPTION_LIMIT)) this.refusedSubscriptions += 1;
   };
 
   /** Returns the requests of `transport`, which now end when the broker refuses them. Subjects that have answered cost nothing. */

@@ -82,14 +82,17 @@ class ClusterSearch {
   async only(): Promise<string> {
     const clusters = await this.#clusters(ROUNDS.nameless);
     if (clusters.length === 1) return clusters[0]!;
+    const { brokerError } = this.connected.denials;
     const why =
       clusters.length > 1
         ? `the broker has several: ${clusters.join(", ")}`
-        : this.#denied.size > 0
-          ? "the broker doesn't let this connection ask for its clusters"
-          : this.#hasGateway
-            ? "answers from another account of the broker arrive only with the cluster's name"
-            : "no cluster answers on the broker";
+        : brokerError !== undefined
+          ? `the search for clusters has failed with the broker's error "${brokerError}"`
+          : this.#denied.size > 0
+            ? "the broker doesn't let this connection ask for its clusters"
+            : this.#hasGateway
+              ? "answers from another account of the broker arrive only with the cluster's name"
+              : "no cluster answers on the broker";
     throw new UnknownClusterError(
       "INVALID_ARGUMENT",
       `connect needs the option cluster, because ${why}`,

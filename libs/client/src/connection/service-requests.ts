@@ -7,6 +7,7 @@ import {
   type RequestResult,
   type Transport,
 } from "@quorate/transport";
+import { SUBSCRIPTION_REFUSED, type Requests } from "../calls/transport-failure";
 import { warnOnce } from "../warnings";
 import type { Connected } from "./connect";
 
@@ -21,7 +22,7 @@ const HOLD_MS = 1000;
  * been answered. The client doesn't try other inboxes, because other users may hear those. Nor does `connect` fail, because a gateway that
  * hangs for a while is just as silent.
  */
-export class ServiceRequests implements Pick<Transport, "request"> {
+export class ServiceRequests implements Requests {
   readonly #instances: InstanceChoice;
   readonly #requests: Pick<Transport, "request">;
   /** The inbox that an answer has reached. The next login may have another one. */
@@ -37,6 +38,9 @@ export class ServiceRequests implements Pick<Transport, "request"> {
     const options = { holdMs: HOLD_MS, resultOfHeld: this.#resultOfHeld, probed: this.#probed };
     this.#instances = new InstanceChoice(options, transport, clock);
     this.#requests = denials.guard(this.#instances);
+    transport.onStatus((status) => {
+      if (status === "connected") denials.brokerError = undefined;
+    });
     denials.takenByProbe = (subject) => this.#instances.handleDenial(subject);
   }
 
@@ -51,10 +55,15 @@ export class ServiceRequests implements Pick<Transport, "request"> {
     );
   }
 
-  request(...request: Parameters<Transport["request"]>): void {
+  get refusedSubscriptions(): number {
+    return this.connected.denials.refusedSubscriptions;
+  }
+
+  request(...[subject, payload, options, callback]: Parameters<Transport["request"]>): void {
     const reason = this.connected.denials.whyLoginFails;
-    if (reason === undefined) this.#requests.request(...request);
-    else queueMicrotask(() => request[3]({ kind: "not-sent", reason }));
+    if (reason === undefined)
+      this.#requests.request(subject, payload, options, (result) => callback(this.#explained(result)));
+    else queueMicrotask(() => callback({ kind: "not-sent", reason }));
   }
 
   /** Sends the requests that wait and all later ones, unless answers are known to be missing. The connection is about to be closed. */
@@ -70,6 +79,15 @@ export class ServiceRequests implements Pick<Transport, "request"> {
     return this.#provenInbox === this.#inboxPrefix;
   }
 
+  /** Adds the broker's last error to a failure. The broker doesn't say which message it has refused, so the outcome stays as it is. */
+  #explained(result: RequestResult): RequestResult {
+    const { denials } = this.connected;
+    if (result.kind === "answer") denials.brokerError = undefined;
+    if (denials.brokerError === undefined || result.kind === "answer" || result.kind === "no-responders")
+      return result;
+    return { ...result, brokerError: denials.brokerError };
+  }
+
   readonly #probed = (headers: Headers | undefined): void => {
     this.#provenInbox = this.#inboxPrefix;
     if (headers?.[IMPORTED_HEADER] !== undefined)
@@ -83,6 +101,8 @@ export class ServiceRequests implements Pick<Transport, "request"> {
   readonly #resultOfHeld = (subject: string): RequestResult => {
     this.#hasWaitedInVain = true;
     const service = subject === this.subjects.api("watch", "create") ? "watch-fanout" : "gateway";
+    if (!this.#isInboxProven && this.refusedSubscriptions > 0)
+      return { kind: "not-sent", reason: `no ${service}'s answer arrives, and ${SUBSCRIPTION_REFUSED}` };
     const reason = this.#isInboxProven
       ? `no ${service} answers: all of them hang or are cut off, or the broker hangs`
       : `no ${service}'s answer arrives at the inbox ${this.#inboxPrefix}.>, although the broker takes the requests. ` +

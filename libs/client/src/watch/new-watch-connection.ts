@@ -6,6 +6,7 @@ import type { ClientTransport, WatchListener, WatchStream } from "../calls/clien
 import type { ClientSpan, ClientSpans } from "../calls/client-spans";
 import type { RequestLogin } from "../calls/login-session";
 import { OutageWarning } from "../calls/outage-warning";
+import type { Requests } from "../calls/transport-failure";
 import type { KeySpace } from "../kv/key-space";
 import { WatchConnection } from "../calls/watch-connection";
 import type { WatchThrottles } from "../policy/call-policy";
@@ -16,7 +17,7 @@ import { RestoreCheck, type KnownStore } from "./restore-check";
 export interface WatchPorts {
   readonly transport: ClientTransport;
   /** Sends the requests to open a stream. Default: `transport`. */
-  readonly requests?: Pick<ClientTransport, "request"> | undefined;
+  readonly requests?: Requests | undefined;
   readonly pace?: WatchThrottles | undefined;
   /** Hears that no fan-out has opened the stream, which may be a reason to move to another broker. */
   readonly unserved?: (() => void) | undefined;

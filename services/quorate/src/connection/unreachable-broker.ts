@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { hideCredentials, messageOf } from "@quorate/base";
-import { BrokerAccessError, BrokerTlsError } from "@quorate/transport-nats";
+import { BrokerAccessError, BrokerClosedError, BrokerTlsError } from "@quorate/transport-nats";
 import { CommandError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT, readClusterFile } from "./cluster-file";
 import { commandFor, shownPath } from "./hints";
@@ -22,7 +22,8 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
       1,
       options,
     );
-  if (code !== "broker-unreachable" || (cause as Error).cause instanceof BrokerTlsError)
+  const why = (cause as Error).cause;
+  if (code !== "broker-unreachable" || why instanceof BrokerTlsError || why instanceof BrokerClosedError)
     return new CommandError(`${messageOf(cause)}.`, 1, options);
   const where = hideCredentials(address.servers);
   if (address.isDevelopment) return new CommandError(developmentText(address, where), 1, options);
