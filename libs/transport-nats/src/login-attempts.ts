@@ -33,6 +33,7 @@ export class LoginAttempts {
   /** The library reads these again for each attempt. */
   #tlsOptions: { servername?: string } | undefined;
   #inboxPrefix: string | undefined;
+  #changedInboxPrefix: string | undefined;
 
   constructor(
     private readonly options: NatsTransportOptions,
@@ -63,8 +64,14 @@ export class LoginAttempts {
   }
 
   get #offeredInboxPrefix(): string {
-    const { inboxPrefix = "_INBOX", credentialsFile } = this.options;
-    return credentialsFile?.inboxPrefix(inboxPrefix) ?? inboxPrefix;
+    const inboxPrefix = this.#changedInboxPrefix ?? this.options.inboxPrefix ?? "_INBOX";
+    return this.options.credentialsFile?.inboxPrefix(inboxPrefix) ?? inboxPrefix;
+  }
+
+  /** Replaces the option `inboxPrefix`. Call it before anything subscribes. */
+  changeInboxPrefix(inboxPrefix: string): void {
+    this.#changedInboxPrefix = inboxPrefix;
+    this.#inboxPrefix = this.#offeredInboxPrefix;
   }
 
   succeeded(): void {

@@ -41,6 +41,8 @@ export const NatsTransport = {
     const { connection, logins } = await dial(options, clock);
     try {
       checkPayloadLimit(options, connection.info?.max_payload ?? 0);
+      if (options.inboxPrefixAt !== undefined)
+        logins.changeInboxPrefix(options.inboxPrefixAt(connection.info));
       const internals = internalsOf(connection);
       internals.restoreServers(options.servers);
       if (options.first !== undefined) internals.nameServers(options.first);

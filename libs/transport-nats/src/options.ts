@@ -73,6 +73,8 @@ export interface NatsTransportOptions extends TransportCoreOptions {
    * quorum doesn't send it away either.
    */
   readonly onSilent?: (() => void) | undefined;
+  /** Returns `inboxPrefix` for a client that can tell it only from the greeting of its first broker. */
+  readonly inboxPrefixAt?: ((info: ServerInfo | undefined) => string) | undefined;
   /** Gets the greeting of each broker, before any message is sent there. Must not throw. */
   readonly onBroker?: (info: ServerInfo) => void;
   /** Called synchronously by the connection. Must not throw. */

@@ -1,5 +1,11 @@
 import { messageOf, type Clock } from "@quorate/base";
-import { ANONYMOUS_INBOX, ANONYMOUS_USER, parseClusterName, PublicSubjects } from "@quorate/protocol";
+import {
+  ANONYMOUS_INBOX,
+  ANONYMOUS_USER,
+  parseClusterName,
+  PRIVATE_BROKER_SUFFIX,
+  PublicSubjects,
+} from "@quorate/protocol";
 import { DEFAULT_FRAGMENT_BYTES, InstanceChoice, TransportCore, type Transport } from "@quorate/transport";
 import { askBroker, brokerAccess, NatsTransport, type BrokerAddress } from "@quorate/transport-nats";
 import { BrokerChoice, type BrokerConnection } from "../policy/broker-choice";
@@ -124,7 +130,14 @@ async function connectToBroker(
   });
   const inboxPrefixIn = (cluster: string | undefined): string =>
     inboxOf(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
-  const inboxPrefix = inboxPrefixIn(options.cluster);
+  let inboxPrefix = inboxPrefixIn(options.cluster);
+  // A member's broker has the name of its cluster. It would refuse the usual inbox to a user with a login, and log that.
+  const inboxPrefixAt = (broker: BrokerGreeting | undefined): string => {
+    if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true)
+      inboxPrefix = inboxPrefixIn(clusterOf(broker));
+    return inboxPrefix;
+  };
+  const guessesInbox = options.cluster === undefined && login !== undefined;
   const known = new KnownBrokers(clock);
   const dial = async (first?: BrokerAddress): Promise<GreetedConnection> => {
     let greeting: BrokerGreeting | undefined;
@@ -137,6 +150,7 @@ async function connectToBroker(
         ...access,
         first,
         inboxPrefix,
+        inboxPrefixAt: guessesInbox && first === undefined ? inboxPrefixAt : undefined,
         name: options.name ?? "quorate-client",
         onAddresses: (announced) => {
           addresses = announced;

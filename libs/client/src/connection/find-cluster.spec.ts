@@ -153,3 +153,30 @@ describe("connect", () => {
     expect(await clusterFound(options)).toBe("one");
   });
 });
+
+describe("connect at a broker that only looks like that of a member", () => {
+  it("finds a cluster that doesn't answer to the inbox with the broker's name", async () => {
+    await using cleanUp = new AsyncDisposableStack();
+    const config = `server_name: "b-private"
+      cluster { name: east, listen: "127.0.0.1:-1" }
+      authorization { users: [
+        { user: app, password: p }
+        { user: gateway, password: p, permissions: { publish: ["_INBOX.>", "quorate.one.>"] } }
+      ] }`;
+    const { url } = cleanUp.adopt(await startNatsServer({ config }), (broker) => broker.stop());
+    const name = SERVICE_NAME.gateway;
+    const gateway = cleanUp.use(
+      await NatsTransport.connect(
+        { servers: [url], name, user: "gateway", pass: "p" },
+        { clock: systemClock },
+      ),
+    );
+    const endpoints = [{ name: "calls", subject: "quorate.one.kv.*", handler: (): void => undefined }];
+    await gateway.serve({ name, version: "1.0.0", description: "", queue: "all", endpoints });
+    await gateway.flush();
+
+    await using client = await QuorateClient.connect({ servers: url.replace("//", "//app:p@") });
+
+    expect(client.cluster).toBe("one");
+  });
+});

@@ -80,7 +80,7 @@ class ClusterSearch {
 
   /** Returns the name of the only cluster. */
   async only(): Promise<string> {
-    const clusters = await this.#clusters(ROUNDS.nameless);
+    const clusters = await this.#clustersWithoutName();
     if (clusters.length === 1) return clusters[0]!;
     const { brokerError } = this.connected.denials;
     const why =
@@ -132,13 +132,25 @@ class ClusterSearch {
     return any === true && own === false;
   }
 
-  async #clusters(rounds: number, expected?: string): Promise<string[]> {
+  /** A client with a login may have guessed its inbox from the greeting, at a broker that only looks like that of a member. */
+  async #clustersWithoutName(): Promise<string[]> {
+    const usual = this.connected.inboxPrefixIn(undefined);
+    if (usual !== this.connected.inboxPrefix) {
+      const atGuess = await this.#clusters(ROUNDS.named);
+      if (atGuess.length > 0) return atGuess;
+      const atUsual = await this.#clusters(ROUNDS.nameless, undefined, usual);
+      if (atUsual.length > 0) return atUsual;
+    }
+    return await this.#clusters(ROUNDS.nameless);
+  }
+
+  async #clusters(rounds: number, expected?: string, otherInbox?: string): Promise<string[]> {
     const { transport, brokerCluster, inboxPrefixIn } = this.connected;
     const mayAnswer = await Promise.all(SERVICES.map((service) => this.#mayBeHeardAt(infoSubject(service))));
     const services = SERVICES.filter((_, at) => mayAnswer[at]);
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
-    let { inboxPrefix } = this.connected;
-    if (this.isInboxDenied) {
+    let inboxPrefix = otherInbox ?? this.connected.inboxPrefix;
+    if (otherInbox === undefined && this.isInboxDenied) {
       // The brokers of members have the name of their cluster, and let a user receive only there.
       const other = inboxPrefixIn(brokerCluster());
       if (other === inboxPrefix) return [];
