@@ -22,12 +22,14 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { endpointFlagsOf, installationOf } from "../../connection/cluster-resolver";
 import { withClient, type ReachedCluster } from "../../connection/connection";
 import { homeStatus } from "../../connection/silent-home";
+import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { parseOutputFormat } from "../../output/output-format";
 import { brokerPingFindings } from "./broker-pings";
 import { diagnose, type ClusterFacts, type ExaminedMember } from "./diagnose";
 import { measurePings } from "./measure-pings";
 import {
   keptBySilentMembers,
+  lacksClientCertificate,
   overviewAt,
   secondClusterProblem,
   statusAt,
@@ -57,7 +59,7 @@ export function doctorCommand(): Command {
         const hasLeader =
           status?.leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader);
         const listed = hasLeader ? await client.members() : undefined;
-        const answers = await askAll(listed ?? overview?.members ?? [], flags);
+        const answers = await askAll(listed ?? overview?.members ?? [], flags, overview);
         const survey = { status, overview, answers };
         const [found, second, kept] = await Promise.all([
           listed ? examine(client, listed, survey, flags, reached) : withoutLeader(survey),
@@ -85,13 +87,17 @@ async function overviewOf(client: QuorateClient): Promise<Overview | undefined> 
 }
 
 /** Asks each member at its client addresses. Several `--endpoints` are asked too, because a second cluster may list only itself. */
-function askAll(members: readonly Pick<Member, "clientUrls">[], flags: OutputFlags): Promise<Answer[]> {
+function askAll(
+  members: readonly Pick<Member, "clientUrls">[],
+  flags: OutputFlags,
+  overview: Overview | undefined,
+): Promise<Answer[]> {
   const given = endpointFlagsOf(flags, process.env)?.endpoints.split(",") ?? [];
   const urls = new Set([
     ...members.map(({ clientUrls }) => clientUrls.join()),
     ...(given.length > 1 ? given : []),
   ]);
-  return Promise.all([...urls].filter((url) => url !== "").map((url) => statusAt(url, flags)));
+  return Promise.all([...urls].filter((url) => url !== "").map((url) => statusAt(url, flags, overview)));
 }
 
 /** The others may have a leader. Then nothing is wrong with them, and `quorate recover` would split the cluster. */
@@ -136,7 +142,11 @@ async function examine(
   ];
   const [clocks, certificates, pings] = await Promise.all([
     checkClocks(urls),
-    checkServedCertificates(urls, Date.now()),
+    checkServedCertificates(
+      urls.filter((url) => !lacksClientCertificate(url, flags, overview)),
+      withEtcdctlVariables(flags, process.env),
+      Date.now(),
+    ),
     // `quorate dev` configures its broker itself.
     overview === undefined || reached.isDevelopment || overview.serviceCounts?.isDevelopment
       ? []
@@ -188,11 +198,12 @@ async function hasUsers(client: QuorateClient): Promise<boolean | undefined> {
 }
 
 function examineMember(member: Member, { answers, status: own, overview }: Survey): ExaminedMember {
-  const { status, silence, needsCa } = answers.find(({ url }) => url === member.clientUrls.join()) ?? {};
+  const { status, silence, needsTlsFiles } =
+    answers.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.
   const isOwn = status?.memberId === member.id && status.clusterId === own?.clusterId;
   const seen = overview?.members.find(({ id }) => id === hexId(member.id));
-  if (needsCa === true && seen !== undefined) return { member, status, silence: undefined, seen };
+  if (needsTlsFiles === true && seen !== undefined) return { member, status, silence: undefined, seen };
   return { member, status: isOwn ? status : undefined, silence, seen };
 }
 

@@ -5,6 +5,7 @@ import { compareCopies, isSameCluster, type Relation } from "@quorate/lifecycle"
 import type { Finding } from "@quorate/member";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
+import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { runningCopy } from "../running-copy";
 
 /** What was answered at a client address. */
@@ -13,12 +14,33 @@ export interface Answer {
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
   readonly silence: string | undefined;
-  /** The address answers with TLS, and the user has given no CA for it. That is no fault of the member. */
-  readonly needsCa?: boolean;
+  /** The address answers with TLS, and the user has given no CA or no client certificate for it. That is no fault of the member. */
+  readonly needsTlsFiles?: boolean;
+}
+
+/** Returns true if a handshake at `url` would fail, and leave a warning in the member's log. The brokers tell of that member instead. */
+export function lacksClientCertificate(
+  url: string,
+  flags: ConnectionFlags,
+  overview: Overview | undefined,
+): boolean {
+  const gateways = overview?.details?.gateways ?? [];
+  return (
+    url.startsWith("https:") &&
+    withEtcdctlVariables(flags, process.env).cert === undefined &&
+    gateways.length > 0 &&
+    gateways.every(({ certificates }) => certificates.some(({ flag }) => flag === "--trusted-ca-file"))
+  );
 }
 
 /** Asks at a client address, past the brokers, because they may be cut or belong to another cluster. */
-export async function statusAt(url: string, flags: ConnectionFlags): Promise<Answer> {
+export async function statusAt(
+  url: string,
+  flags: ConnectionFlags,
+  overview: Overview | undefined,
+): Promise<Answer> {
+  if (lacksClientCertificate(url, flags, overview))
+    return { url, status: undefined, silence: `${url} demands a client certificate`, needsTlsFiles: true };
   try {
     return { url, status: await askAt(url, flags, (client) => client.status()), silence: undefined };
   } catch (error) {
@@ -29,7 +51,7 @@ export async function statusAt(url: string, flags: ConnectionFlags): Promise<Ans
       url,
       status: undefined,
       silence,
-      needsCa: !hasCa && silence.includes("not signed by a trusted CA"),
+      needsTlsFiles: !hasCa && silence.includes("not signed by a trusted CA"),
     };
   }
 }

@@ -1,8 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { connect } from "node:tls";
 import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspection";
 import { isLocalUrl, parseListenUrl, withoutZone, type Advice } from "@quorate/service";
+import { TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
 import { ok, warning, type Finding, oldProgramAdvice, validityFinding } from "@quorate/member";
+import type { EndpointFlags } from "../../endpoints/endpoint-flags";
 
 export interface SecurityFacts {
   /** `undefined`: the cluster doesn't tell. */
@@ -141,12 +142,16 @@ function unknownAdvice(
 const ANSWER_MS = 2000;
 
 /** Checks how long the certificates are valid that members show to their clients. A member that doesn't answer is left out. */
-export async function checkServedCertificates(urls: readonly string[], nowMs: number): Promise<Finding[]> {
+export async function checkServedCertificates(
+  urls: readonly string[],
+  { cert, key }: Pick<EndpointFlags, "cert" | "key">,
+  nowMs: number,
+): Promise<Finding[]> {
   const found = await Promise.all(
     urls
       .filter((url) => url.startsWith("https:"))
       .map(async (url) => {
-        const certificate = await servedAt(url);
+        const certificate = await servedAt(url, { cert, key });
         if (certificate === undefined) return undefined;
         const subject = `certificate of ${url}`;
         return (
@@ -157,14 +162,22 @@ export async function checkServedCertificates(urls: readonly string[], nowMs: nu
   return found.filter((finding) => finding !== undefined);
 }
 
-function servedAt(url: string): Promise<X509Certificate | undefined> {
+/** Shows the user's client certificate and ends the handshake. Otherwise the member would log a rejected connection. */
+async function servedAt(url: string, files: CertificateFiles): Promise<X509Certificate | undefined> {
+  let dialer: TlsDialer;
+  try {
+    // Only its dates matter here, also if nobody trusts it any more.
+    dialer = new TlsDialer({ files, expects: "anybody" }, {});
+  } catch (error) {
+    if (error instanceof TlsFilesError) return undefined; // the member's own finding names the file
+    throw error;
+  }
   const { host } = parseListenUrl(url);
   const { port } = new URL(withoutZone(url));
-  return new Promise((resolve) => {
-    // Only its dates matter here, also if nobody trusts it any more.
-    const socket = connect({ host, port: Number(port || 443), rejectUnauthorized: false }, () => {
+  return await new Promise((resolve) => {
+    const socket = dialer.connect({ host, port: Number(port || 443) }, () => {
       resolve(socket.getPeerX509Certificate());
-      socket.destroy();
+      socket.resume().end();
     });
     socket.setTimeout(ANSWER_MS, () => socket.destroy());
     socket.on("error", () => undefined); // "close" follows
