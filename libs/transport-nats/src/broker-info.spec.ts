@@ -1,4 +1,8 @@
-import { startNatsServer, type NatsServer } from "@quorate/testing";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
+import { createServer as createTlsServer } from "node:tls";
+import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
 import { askBroker, independentBrokers } from "./broker-info";
 import { BrokerUnreachableError } from "./errors";
 
@@ -15,6 +19,25 @@ describe("the INFO of a broker", () => {
     const info = await askBroker(broker.url, 2000);
     expect(info).toMatchObject({ cluster: undefined, payloadBytesMax: 1024 * 1024, isLameDuck: false });
     expect(info.version).toMatch(/^\d+\.\d+\.\d+/);
+  });
+
+  it("is followed by the handshake that it demands, so that the broker logs no error", async () => {
+    const [ca, cert, key] = [testCertificate("authority"), testCertificate("server"), testKey("server")].map(
+      (path) => readFileSync(path),
+    );
+    const handshakes = createTlsServer({ ca, cert, key, requestCert: true }, (socket) => socket.resume());
+    const outcome = new Promise((resolve) =>
+      handshakes.on("secureConnection", () => resolve("done")).on("tlsClientError", resolve),
+    );
+    await using server = createServer((socket) =>
+      socket.write('INFO {"tls_required":true}\r\n', () => handshakes.emit("connection", socket)),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+
+    const files = { brokerCertFile: testCertificate("client"), brokerKeyFile: testKey("client") };
+    await askBroker(`tls://127.0.0.1:${(server.address() as AddressInfo).port}`, 5000, files);
+
+    expect(await outcome).toBe("done");
   });
 
   it("is missing if no broker listens", async () => {

@@ -1,7 +1,7 @@
 import { splitLogin } from "@quorate/base";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
 import { BrokerUnreachableError } from "./errors";
-import { readGreeting } from "./read-greeting";
+import { leaveAfterHandshake, readGreeting } from "./read-greeting";
 
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {
@@ -30,16 +30,24 @@ export async function askBroker(
   settings: BrokerTlsSettings | BrokerTls = {},
 ): Promise<BrokerInfo> {
   const server = splitLogin(url).address;
-  const done = new AbortController();
+  const [done, greeted] = [new AbortController(), new AbortController()];
   try {
     const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
-    const plain = readGreeting(server, { timeoutMs, signal: done.signal });
-    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, done.signal).catch(() => plain);
+    const plain = readGreeting(server, {
+      timeoutMs,
+      signal: done.signal,
+      beforeLeaving: async (line, socket) => {
+        greeted.abort();
+        if (/"tls_required": ?true/.test(line)) await leaveAfterHandshake(socket, tls?.ownContext);
+      },
+    });
+    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, greeted.signal).catch(() => plain);
     return infoOf(await Promise.race([plain, encrypted ?? plain]));
   } catch (cause) {
     throw new BrokerUnreachableError([server], timeoutMs, { cause });
   } finally {
     done.abort();
+    greeted.abort();
   }
 }
 

@@ -98,6 +98,11 @@ export class BrokerTls {
     return this.#own.problem ?? this.#trusted.problem ?? expired;
   }
 
+  /** This client's certificate, for a handshake that checks nothing. */
+  get ownContext(): SecureContext {
+    return secureContextOf(this.#own.newest);
+  }
+
   /** Notes that the last attempt has succeeded. */
   accept(): void {
     this.#own.accept();
@@ -106,7 +111,7 @@ export class BrokerTls {
   /** Returns the greeting of a broker with `handshake_first`. It waits first, so that a plain greeting can abort it. */
   async greetingAfterSilence(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
     await silence(signal);
-    return readGreeting(server, { timeoutMs, signal, secureContext: secureContextOf(this.#own.newest) });
+    return readGreeting(server, { timeoutMs, signal, secureContext: this.ownContext });
   }
 
   /**
@@ -121,7 +126,7 @@ export class BrokerTls {
       await silence(signal);
       if (this.#greetings > greetings) return false;
       this.#own.refresh();
-      const options = { timeoutMs, signal, secureContext: secureContextOf(this.#own.newest) };
+      const options = { timeoutMs, signal, secureContext: this.ownContext };
       setMaxListeners(this.servers.length + 1, signal);
       await Promise.any(this.servers.map((server) => readGreeting(server, options)));
       this.#isHandshakeFirst = true;

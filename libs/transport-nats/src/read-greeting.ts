@@ -1,4 +1,4 @@
-import { connect, isIP } from "node:net";
+import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
 import { startTimer } from "@quorate/base";
 
@@ -13,12 +13,14 @@ export interface GreetingOptions {
   readonly secureContext?: SecureContext;
   /** Returns the line after the greeting. Only a broker that refuses the connection sends one by itself. */
   readonly skipsInfo?: boolean;
+  /** Runs between the greeting and the end of the connection. Must not reject. */
+  readonly beforeLeaving?: (line: string, socket: Socket) => Promise<void>;
 }
 
 /** Returns the first line that a broker sends. */
 export async function readGreeting(
   server: string,
-  { timeoutMs, signal, secureContext, skipsInfo = false }: GreetingOptions,
+  { timeoutMs, signal, secureContext, skipsInfo = false, beforeLeaving }: GreetingOptions,
 ): Promise<string> {
   const { hostname, port } = new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`);
   const host = hostname.replace(/^\[|\]$/g, "");
@@ -36,7 +38,7 @@ export async function readGreeting(
   const timer = startTimer(timeoutMs, giveUp);
   signal.addEventListener("abort", giveUp);
   try {
-    return await new Promise((resolve, reject) => {
+    const greeting = await new Promise<string>((resolve, reject) => {
       let received = "";
       socket.on("error", reject).on("end", () => reject(new Error("it closed the connection")));
       socket.setEncoding("utf8").on("data", (text: string) => {
@@ -45,9 +47,28 @@ export async function readGreeting(
         if (later.length > 0 || received.length >= LINE_BYTES_MAX) resolve(line);
       });
     });
+    await beforeLeaving?.(greeting, socket.removeAllListeners("data"));
+    return greeting;
   } finally {
     timer.cancel();
     signal.removeEventListener("abort", giveUp);
     socket.destroy();
   }
+}
+
+/** Longest wait for a handshake whose result nobody needs. */
+const HANDSHAKE_MS = 1000;
+
+/** Makes the TLS handshake that a greeting has demanded, and closes. A broker logs an error for a client that leaves before it. */
+export async function leaveAfterHandshake(
+  socket: Socket,
+  secureContext: SecureContext | undefined,
+): Promise<void> {
+  const encrypted = connectTls(
+    { socket, rejectUnauthorized: false, ...(secureContext && { secureContext }) },
+    () => encrypted.resume().end(),
+  );
+  const timer = startTimer(HANDSHAKE_MS, () => encrypted.destroy());
+  await new Promise((resolve) => encrypted.on("error", resolve).on("close", resolve));
+  timer.cancel();
 }
