@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { QuorateClient } from "@quorate/client";
 
-import { clientFlags } from "../harness/certificate-folder";
+import { clientFlags, clientPaths } from "../harness/certificate-folder";
 import { run } from "../harness/child-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { certificatesFolder } from "../harness/operator";
@@ -15,11 +15,12 @@ describe("a member logs no warning", () => {
   let cleanUp: AsyncDisposableStack;
   let members: MemberCluster;
   let certificates: string;
+  let environment: Record<string, string>;
 
   const adminKey = (): string => join(members.planOf("m1").dataDir, "broker", "admin.nkey");
   const doctor = async (...flags: readonly string[]): Promise<string> => {
     const words = [serviceMain("quorate"), "doctor", ...flags];
-    const { exitCode, stdout, stderr } = await run(nodeExecutable, words, { timeoutMs: 60_000 });
+    const { exitCode, stdout, stderr } = await run(nodeExecutable, words, { environment, timeoutMs: 60_000 });
     expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: "" });
     return stdout;
   };
@@ -32,6 +33,7 @@ describe("a member logs no warning", () => {
   };
 
   beforeEach(async () => {
+    environment = {};
     cleanUp = new AsyncDisposableStack();
     certificates = cleanUp.use(await certificatesFolder()).path;
     members = cleanUp.use(await MemberCluster.plan({ members: 1, certificates }));
@@ -51,6 +53,14 @@ describe("a member logs no warning", () => {
   });
 
   it("for doctor at its broker, without a client certificate", async () => {
+    const flags = ["--nats-url", members.planOf("m1").natsUrl, "--broker-credentials", adminKey()];
+
+    expect(await warningsOf(async () => void (await doctor(...flags)))).toEqual([]);
+  });
+
+  it("for doctor at its broker, with a client certificate but without the CA", async () => {
+    const { certFile, keyFile } = clientPaths(certificates);
+    environment = { ETCDCTL_CERT: certFile, ETCDCTL_KEY: keyFile };
     const flags = ["--nats-url", members.planOf("m1").natsUrl, "--broker-credentials", adminKey()];
 
     expect(await warningsOf(async () => void (await doctor(...flags)))).toEqual([]);

@@ -18,6 +18,8 @@ export class ServerRefusedError extends Error {
   readonly code = "server-refused";
 }
 
+type Target = Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALPNProtocols">;
+
 /** Opens connections with TLS. */
 export class TlsDialer {
   readonly #guard: TlsGuard;
@@ -37,10 +39,16 @@ export class TlsDialer {
    * Connects to `host`, or to a path or over a socket where `host` is expected. Write nothing before `connected` is called.
    * A socket whose server is refused gets a {@link ServerRefusedError} instead.
    */
-  connect(
-    target: Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALPNProtocols">,
-    connected: () => void,
-  ): TLSSocket {
+  connect(target: Target, connected: () => void): TLSSocket {
+    const socket = this.inspect(target, (refusal) => {
+      if (refusal === undefined) connected();
+      else socket.destroy(new ServerRefusedError(refusal));
+    });
+    return socket;
+  }
+
+  /** Like {@link connect}, but the connection to a refused server stays open, so that the caller can close it in order. Write nothing to it. */
+  inspect(target: Target, judged: (refusal: string | undefined) => void): TLSSocket {
     const { host = "localhost" } = target;
     const socket: TLSSocket = connect(
       {
@@ -51,11 +59,7 @@ export class TlsDialer {
         rejectUnauthorized: false,
         checkServerIdentity: () => undefined,
       },
-      () => {
-        const reason = this.#reasonToRefuse(socket, host);
-        if (reason === undefined) connected();
-        else socket.destroy(new ServerRefusedError(reason));
-      },
+      () => judged(this.#reasonToRefuse(socket, host)),
     );
     return socket;
   }

@@ -7,6 +7,7 @@ import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { runningCopy } from "../running-copy";
+import { shakeHands } from "./handshake";
 
 /** What was answered at a client address. */
 export interface Answer {
@@ -41,19 +42,26 @@ export async function statusAt(
 ): Promise<Answer> {
   if (lacksClientCertificate(url, flags, overview))
     return { url, status: undefined, silence: `${url} demands a client certificate`, needsTlsFiles: true };
+  const untrusted = await whyUntrusted(url, flags);
+  if (untrusted !== undefined) return { url, status: undefined, silence: untrusted, needsTlsFiles: true };
   try {
     return { url, status: await askAt(url, flags, (client) => client.status()), silence: undefined };
   } catch (error) {
     const isLate = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
     const silence = isLate ? `it doesn't answer at ${url}` : messageOf(error).replace(/\.$/, "");
-    const hasCa = Boolean(flags.cacert ?? process.env["ETCDCTL_CACERT"]);
-    return {
-      url,
-      status: undefined,
-      silence,
-      needsTlsFiles: !hasCa && silence.includes("not signed by a trusted CA"),
-    };
+    return { url, status: undefined, silence };
   }
+}
+
+/** Returns a sentence if the member has a private CA, and the user has given none. */
+async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<string | undefined> {
+  const { cacert, cert, key, insecureSkipTlsVerify } = withEtcdctlVariables(flags, process.env);
+  if (cacert !== undefined || insecureSkipTlsVerify === true) return undefined;
+  for (const url of urls.split(",")) {
+    const handshake = url.startsWith("https:") ? await shakeHands(url, { cert, key }, "server") : undefined;
+    if (handshake?.refusal?.includes("not signed by a trusted CA") !== true) return undefined;
+  }
+  return `the certificate of ${urls} is not signed by a trusted CA: give that CA with --cacert`;
 }
 
 export function overviewAt(url: string, flags: ConnectionFlags): Promise<Overview | undefined> {

@@ -1,9 +1,8 @@
-import { X509Certificate } from "node:crypto";
 import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspection";
-import { isLocalUrl, parseListenUrl, withoutZone, type Advice } from "@quorate/service";
-import { TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
+import { isLocalUrl, type Advice } from "@quorate/service";
 import { ok, warning, type Finding, oldProgramAdvice, validityFinding } from "@quorate/member";
 import type { EndpointFlags } from "../../endpoints/endpoint-flags";
+import { shakeHands } from "./handshake";
 
 export interface SecurityFacts {
   /** `undefined`: the cluster doesn't tell. */
@@ -139,8 +138,6 @@ function unknownAdvice(
   };
 }
 
-const ANSWER_MS = 2000;
-
 /** Checks how long the certificates are valid that members show to their clients. A member that doesn't answer is left out. */
 export async function checkServedCertificates(
   urls: readonly string[],
@@ -151,7 +148,8 @@ export async function checkServedCertificates(
     urls
       .filter((url) => url.startsWith("https:"))
       .map(async (url) => {
-        const certificate = await servedAt(url, { cert, key });
+        // Only its dates matter here, also if nobody trusts it any more.
+        const certificate = (await shakeHands(url, { cert, key }, "anybody"))?.certificate;
         if (certificate === undefined) return undefined;
         const subject = `certificate of ${url}`;
         return (
@@ -160,27 +158,4 @@ export async function checkServedCertificates(
       }),
   );
   return found.filter((finding) => finding !== undefined);
-}
-
-/** Shows the user's client certificate and ends the handshake. Otherwise the member would log a rejected connection. */
-async function servedAt(url: string, files: CertificateFiles): Promise<X509Certificate | undefined> {
-  let dialer: TlsDialer;
-  try {
-    // Only its dates matter here, also if nobody trusts it any more.
-    dialer = new TlsDialer({ files, expects: "anybody" }, {});
-  } catch (error) {
-    if (error instanceof TlsFilesError) return undefined; // the member's own finding names the file
-    throw error;
-  }
-  const { host } = parseListenUrl(url);
-  const { port } = new URL(withoutZone(url));
-  return await new Promise((resolve) => {
-    const socket = dialer.connect({ host, port: Number(port || 443) }, () => {
-      resolve(socket.getPeerX509Certificate());
-      socket.resume().end();
-    });
-    socket.setTimeout(ANSWER_MS, () => socket.destroy());
-    socket.on("error", () => undefined); // "close" follows
-    socket.on("close", () => resolve(undefined));
-  });
 }

@@ -1,0 +1,38 @@
+// A member logs a warning for each client that breaks a TLS handshake off. A healthy run of `doctor` must leave none.
+import type { X509Certificate } from "node:crypto";
+import { parseListenUrl, withoutZone } from "@quorate/service";
+import { TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
+
+const ANSWER_MS = 2000;
+
+export interface Handshake {
+  readonly certificate: X509Certificate | undefined;
+  /** Why the command would refuse the server, if `expects` is "server". */
+  readonly refusal: string | undefined;
+}
+
+/** Makes a whole handshake with the user's client certificate, and closes. Returns `undefined` if that fails. */
+export async function shakeHands(
+  url: string,
+  files: CertificateFiles,
+  expects: "server" | "anybody",
+): Promise<Handshake | undefined> {
+  let dialer: TlsDialer;
+  try {
+    dialer = new TlsDialer({ files, expects }, {});
+  } catch (error) {
+    if (error instanceof TlsFilesError) return undefined; // the member's own finding names the file
+    throw error;
+  }
+  const { host } = parseListenUrl(url);
+  const { port } = new URL(withoutZone(url));
+  return await new Promise((resolve) => {
+    const socket = dialer.inspect({ host, port: Number(port || 443) }, (refusal) => {
+      resolve({ certificate: socket.getPeerX509Certificate(), refusal });
+      socket.resume().end();
+    });
+    socket.setTimeout(ANSWER_MS, () => socket.destroy());
+    socket.on("error", () => undefined); // "close" follows
+    socket.on("close", () => resolve(undefined));
+  });
+}
