@@ -34,18 +34,20 @@ describe("applicationLogins", () => {
       ["trailing spaces and CRLF", LIST.replaceAll("\n", "  \r\n")],
       ["CR", LIST.replaceAll("\n", "\r")],
       ["indents and tabs", LIST.replace("removed ", "  removed\t")],
-      ["a comment", LIST.replace("a.nkey", "a.nkey # left in May")],
+      ["a comment", LIST.replace("a.nkey", "a.nkey # replaced by client-b.nkey")],
       ["both sides of a merge", LIST.replace("admitted", "admitted client-a.nkey\nadmitted")],
     ])("keeps an application removed despite %s", (_name, list) => {
       expect(admitted(list)).toEqual(["client-b"]);
     });
 
-    it.each(["removed client-a", "Removed client-a.nkey", "- removed client-a.nkey"])(
-      "refuses the line %j, instead of admitting the application",
-      (line) => {
-        expect(() => admitted(LIST.replace("removed client-a.nkey", line))).toThrow(`has the line "${line}"`);
-      },
-    );
+    it.each([
+      "removed client-a",
+      "Removed client-a.nkey",
+      "- removed client-a.nkey",
+      "removed client-a.nkey client-c.nkey",
+    ])("refuses the line %j, instead of admitting the application", (line) => {
+      expect(() => admitted(LIST.replace("removed client-a.nkey", line))).toThrow(`has the line "${line}"`);
+    });
   });
 
   it("doesn't lift a restriction whose file can't be read", () => {

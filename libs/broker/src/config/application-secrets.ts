@@ -25,7 +25,8 @@ export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
 const SECRET = /^(client-.+)\.(?:nkey|password)$/;
 const ADMIN_SECRET = /^(admin-.+)\.nkey$/;
 const LIST = "applications.txt";
-const LIST_LINE = /^(admitted|removed)\s+((?:client|admin)-.+\.(?:nkey|password))(?:\s+#.*)?$/;
+const LIST_LINE =
+  /^(admitted|removed)\s+((?:client|admin)-(?:(?!\.(?:nkey|password)\s).)+\.(?:nkey|password))$/;
 /** It stands last, so that a list which was copied only in part is noticed. */
 const LIST_END = "# Written by `quorate broker-config` for members with --nats-clients.";
 
@@ -106,7 +107,7 @@ export function readSecretList(folder: string): SecretList | undefined {
     );
   if (text === undefined) return undefined;
   // To skip such a line would admit the application that it removes.
-  const unclear = linesOf(text).find((line) => /^[^#]*removed/i.test(line) && !LIST_LINE.test(line));
+  const unclear = linesOf(text).find((line) => /removed/i.test(line) && !LIST_LINE.test(line));
   if (unclear !== undefined)
     throw new BrokerAccessError(
       `--nats-clients: ${join(folder, LIST)} has the line "${printable(unclear)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
@@ -125,8 +126,9 @@ function listIn(text: string): SecretList {
   return list;
 }
 
+/** Returns the lines without their comments. */
 function linesOf(text: string): string[] {
-  return text.split("\n").map((line) => line.trim());
+  return text.split("\n").map((line) => line.replace(/(?:^|\s)#.*/s, "").trim());
 }
 
 function textOfList(folder: string): string | undefined {
