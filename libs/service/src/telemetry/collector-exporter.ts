@@ -1,6 +1,7 @@
 // Adds two things to an exporter of the SDK. It reports what a collector has rejected in a successful response, which the SDK tells only
 // to its diagnostic log. And it goes around a proxy that has never worked, because earlier releases ignored the proxy variables, and
 // their users had no reason to put the collector into NO_PROXY.
+import { connect } from "node:net";
 import { diag, DiagLogLevel } from "@opentelemetry/api";
 import { printable } from "@quorate/base";
 import type { ExportNotice } from "./export-failures";
@@ -26,6 +27,8 @@ export class CollectorExporter<Items, Result extends { readonly error?: Error }>
   #current: Exporter<Items, Result>;
   /** The way without the proxy, until one of the two ways has worked. */
   #direct: Exporter<Items, Result> | undefined;
+  /** Settles when the exports have ended that may try both ways. */
+  #finding: Promise<void> = Promise.resolve();
 
   constructor(
     create: (options: ExporterOptions) => Exporter<Items, Result>,
@@ -44,29 +47,39 @@ export class CollectorExporter<Items, Result extends { readonly error?: Error }>
 
   export(items: Items, done: (result: Result) => void): void {
     const direct = this.#direct;
-    this.#send(this.#current, items, (result) => {
-      const { error } = result;
-      if (error === undefined) this.#direct = undefined;
-      if (error === undefined || direct === undefined) return done(result);
-      this.#send(direct, items, (second) => {
-        if (second.error !== undefined) return done(result);
-        if (this.#direct !== undefined) {
-          [this.#current, this.#direct] = [direct, undefined];
-          this.notify({ kind: "proxy-bypassed", reason: exportFailureText(error) });
-        }
-        done(second);
-      });
-    });
+    if (direct === undefined) return this.#send(this.#current, items, done);
+    const sending = this.#findWay(direct, items).then(done);
+    this.#finding = Promise.allSettled([this.#finding, sending]).then(() => undefined);
   }
 
   async forceFlush(): Promise<void> {
+    await this.#finding;
     await this.#current.forceFlush();
-    await this.#direct?.forceFlush();
   }
 
   async shutdown(): Promise<void> {
     await this.forceFlush();
     await this.#current.shutdown();
+  }
+
+  async #findWay(direct: Exporter<Items, Result>, items: Items): Promise<Result> {
+    const send = (exporter: Exporter<Items, Result>): Promise<Result> =>
+      new Promise((resolve) => this.#send(exporter, items, resolve));
+    // The SDK would try a proxy that is down until its timeout, and a process that exits doesn't wait so long.
+    const unreachable = await connectError(this.collector);
+    const proxied = unreachable === undefined ? await send(this.#current) : undefined;
+    const error = unreachable ?? proxied?.error;
+    if (error === undefined) {
+      this.#direct = undefined;
+      return proxied!;
+    }
+    const result = await send(direct);
+    if (result.error !== undefined) return proxied ?? result;
+    if (this.#direct !== undefined) {
+      [this.#current, this.#direct] = [direct, undefined];
+      this.notify({ kind: "proxy-bypassed", reason: exportFailureText(error) });
+    }
+    return result;
   }
 
   #send(exporter: Exporter<Items, Result>, items: Items, done: (result: Result) => void): void {
@@ -93,4 +106,18 @@ export class CollectorExporter<Items, Result extends { readonly error?: Error }>
     if (count > 0 || message !== "")
       this.notify({ kind: "rejected", count, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
   }
+}
+
+/** Returns why the proxy takes no connection. */
+function connectError({ proxy = "", timeoutMs }: Collector): Promise<Error | undefined> {
+  const { hostname, port, protocol } = new URL(proxy);
+  const address = {
+    host: hostname.replace(/^\[|\]$/g, ""),
+    port: Number(port || (protocol === "https:" ? 443 : 80)),
+  };
+  return new Promise((resolve) => {
+    const socket = connect({ ...address, timeout: timeoutMs }, () => socket.destroy());
+    socket.on("timeout", () => socket.destroy(new Error("the proxy doesn't answer")));
+    socket.on("error", resolve).on("close", () => resolve(undefined));
+  });
 }

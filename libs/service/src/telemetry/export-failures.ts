@@ -32,10 +32,14 @@ export class ExportFailures {
   note(signal: Signal, url: string, notice: ExportNotice): void {
     const { reason } = notice;
     if (notice.kind === "proxy-bypassed")
-      return this.#warn(`${signal} go directly to the collector, because the proxy fails`, url, {
-        reason,
-        remedy: "add the collector's host to NO_PROXY, or correct the proxy variables",
-      });
+      return this.#warn(
+        `${signal} go directly to the collector, because an export through the proxy has failed`,
+        url,
+        {
+          reason,
+          remedy: "add the collector's host to NO_PROXY, or correct the proxy variables",
+        },
+      );
     this.dropped[signal] += notice.count;
     const what = notice.count === 0 ? "warns about" : "has rejected some of";
     this.#warn(`the collector ${what} the ${signal}`, url, { rejected: notice.count, reason });

@@ -1,6 +1,6 @@
 // OpenTelemetry demands a `service.instance.id` that no other process has, and many clusters have a member `m1`. A random id would do, but
 // it would begin new time series at each restart. The member's id isn't known when the log starts. The time at which its data directory
-// was created is known, and is as good as a stored random number.
+// was created is known, and is as good as a stored random number. A start before the directory exists gets a random id.
 import { hash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
