@@ -220,4 +220,6 @@ export const parseGatewayOptions = defineOptions({
   check: (options) => [...checkGatewaySettings(options), ...checkLogOutputs(options.logOutputs)],
 });
 
-export type GatewayProcessOptions = ReturnType<typeof parseGatewayOptions>;
+export type GatewayProcessOptions = ReturnType<typeof parseGatewayOptions> & {
+  readonly isInMember?: boolean;
+};

@@ -41,6 +41,11 @@ function taken(flag: string, url: string, own: string | undefined): Finding {
       text: `${url} is taken by ${owner}: this member runs already`,
       remedy: "If you expect that, ignore this warning.",
     });
+  if (flag === "--listen-metrics-urls" && isSharedMetricsUrl(url))
+    return warning(flag, {
+      text: `${url} is taken by ${owner}, so this process would run without it`,
+      remedy: "Give each process an address of its own.",
+    });
   return failure(flag, {
     text: `${url} is taken by ${owner}`,
     remedy: "Stop that process, or use another port.",
@@ -87,10 +92,7 @@ class OwnAddressError extends Error {
  * @throws {OwnAddressError} The message names each address that can't be used, with its flag.
  */
 export async function checkOwnAddresses(options: MemberOptions): Promise<void> {
-  const needed = planOfMember(options).listens.filter(
-    ({ flag, url }) => flag !== "--listen-metrics-urls" || !isSharedMetricsUrl(url),
-  );
-  const findings = await checkAddresses(needed, undefined);
+  const findings = await checkAddresses(planOfMember(options).listens, undefined);
   const problems = findings.filter(({ state }) => state === "error");
   if (problems.length === 0) return;
   throw new OwnAddressError(

@@ -1,4 +1,9 @@
-import { ConfigurationError, InformationRequest } from "@quorate/service";
+import {
+  ConfigurationError,
+  InformationRequest,
+  parseUnlessShared,
+  type Environment,
+} from "@quorate/service";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { parseNodeOptions } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
@@ -41,9 +46,9 @@ const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => 
     const listens = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
     return { plan: { ...plan, listens }, findings: [ok("options", "understood"), ...findings] };
   },
-  "raft-node": (argv) => understood(planOfNode(parseNodeOptions(argv, process.env))),
-  "kv-gateway": (argv) => understood(planOfGateway(parseGatewayOptions(argv, process.env))),
-  "watch-fanout": (argv) => understood(planOfService("watch-fanout", parseFanoutOptions(argv, process.env))),
+  "raft-node": planner(parseNodeOptions, planOfNode),
+  "kv-gateway": planner(parseGatewayOptions, planOfGateway),
+  "watch-fanout": planner(parseFanoutOptions, (options) => planOfService("watch-fanout", options)),
 };
 
 /** `quorate check`. Its own options come first; the words after them are the process and its flags. */
@@ -86,6 +91,19 @@ function planned(service: CheckPlan["service"], argv: readonly string[]): Planne
   }
 }
 
-function understood(plan: CheckPlan): Planned {
-  return { plan, findings: [ok("options", "understood")] };
+function planner<Options>(
+  parse: (argv: readonly string[], env: Environment) => Options,
+  planOf: (options: Options) => CheckPlan,
+): (argv: readonly string[]) => Planned {
+  return (argv) => {
+    const { options, ignored } = parseUnlessShared(parse)(argv, process.env);
+    const finding =
+      ignored === undefined
+        ? ok("options", "understood")
+        : warning("options", {
+            text: `QUORATE_LISTEN_METRICS_URLS is ignored: ${ignored}`,
+            remedy: "Give each process an address of its own.",
+          });
+    return { plan: planOf(options), findings: [finding] };
+  };
 }
