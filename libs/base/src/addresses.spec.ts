@@ -14,6 +14,10 @@ describe("hideCredentials", () => {
     ["nats://svc:hunter2@a;nats://svc:hunter2@b", "nats://…@b"],
     ["nats://svc:hunter2a:4222", "nats://svc:…"],
     ["nats://svc:hunter2@a,nats://svc:hunter2", "nats://…@a,nats://svc:…"],
+    ["nats://a:4222,svc:hunter2b", "nats://a:4222,svc:…"],
+    ["svc:hunter2a:4222", "svc:…"],
+    ["collector:4318/v1?token=hunter2", "collector:4318/v1"],
+    ["/home/ann/s3:/KEY:hunter2@bucket", "…@bucket"],
     ["m1=https://u:hunter2@a:2380,m2=https://b:2380", "m1=https://…@a:2380,m2=https://b:2380"],
     ["https://collector/v1/traces?token=hunter2", "https://collector/v1/traces"],
   ])("shows %s as %s", (given, shown) => {
@@ -28,6 +32,9 @@ describe("hideCredentials", () => {
     "/var/lib/quorate@1",
     "./data@1",
     "file:///mnt/a@b",
+    "unix:///run/a@b.sock",
+    "s3://bucket/team@x",
+    "2027-01-05T12:30:00",
     "12:30?",
     "",
   ])("leaves %j as it is", (value) => {

@@ -5,7 +5,11 @@
 const SCHEME = /^\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\//;
 const COMMA_BEFORE_SCHEME = /,(?=\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\/)/;
 /** A colon that no port follows: the `@` after a password may be missing. An IPv6 address has its own colons. */
-const NO_PORT = /^(?![\da-f]*:[\da-f]*:[\da-f:]*$)([^:/[]+:)(?!\d*(?:[/,\s]|$)).*/is;
+const NO_PORT = /(?<=^|,)(?![\da-f]*:[\da-f]*:[\da-f:]*(?:,|$))([^:/[,]+:)(?!\d*(?:[/,\s]|$)).*/is;
+/** A value without a scheme that is an address all the same. */
+const HOST_AND_PORT = /^[a-z]\S*:\d+(?:[/,?]|$)/i;
+/** A path may have an `@`, also the one in a bucket. With `:/` in it, it is a URL that has lost a slash. */
+const PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
 /** A value in double quotes, or a word, with a colon and a later `@`. */
 const LOGIN_IN_SENTENCE = /(?<=")[^"\s:]*:[^"]*@[^"]*(?=")|(?<![^\s"'`=(])[^\s"'`=(:]+:\S*@[^\s"'`]*/g;
 
@@ -35,11 +39,12 @@ export function hideQuotedCredentials(sentence: string): string {
 }
 
 function hideInOne(value: string): string {
-  if (/^(?:[/.]|file:\/\/\/)/.test(value)) return value; // a path
+  if (PATH.test(value)) return value;
   const scheme = SCHEME.exec(value)?.[0] ?? "";
   const rest = value.slice(scheme.length);
   const beforeQuery = rest.split(/[?#]/, 1)[0]!;
   const loginEnd = rest.lastIndexOf("@");
   if (loginEnd >= 0) return `${scheme}…${beforeQuery.slice(loginEnd)}`;
-  return scheme === "" ? value : scheme + beforeQuery.replace(NO_PORT, "$1…");
+  if (scheme === "" && !HOST_AND_PORT.test(value)) return value;
+  return scheme + beforeQuery.replace(NO_PORT, "$1…");
 }

@@ -98,6 +98,11 @@ describe("brokerAccess", () => {
       () => ({ brokerCredentials: file("large", "x".repeat(2 ** 21)) }),
       /more than 1048576 bytes/,
     ],
+    [
+      "a password without its @",
+      () => ({ natsUrl: ["nats://u:hunter2a:1"] }),
+      /address nats:..u:… has no port/,
+    ],
     ["a stray %", () => ({ natsUrl: ["nats://u:100%@a:1"] }), /^The login in nats:..…@a:1 has a %/],
     ["users that differ", () => ({ natsUrl: ["u:p@a:1", "b:2"] }), /same user and password/],
     [

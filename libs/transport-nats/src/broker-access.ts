@@ -49,6 +49,12 @@ export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const { natsUrl, brokerCredentials } = settings;
   const urls = natsUrl.map(splitCredentials);
   const servers = urls.map(({ server }) => server);
+  // The errors of the `nats` package would have the whole address, in which a password may have lost its `@`.
+  const mistyped = servers.map(hideCredentials).find((shown) => shown.endsWith(":…"));
+  if (mistyped !== undefined)
+    throw new BrokerAccessError(
+      `The broker's address ${mistyped} has no port after its colon, and no @ after a password`,
+    );
   const tls = BrokerTls.of(servers, settings);
   const [inUrl] = urls.flatMap(({ user, pass }) => (user === undefined ? [] : [{ user, pass }]));
   const access = { servers, ...(tls && { tls }) };

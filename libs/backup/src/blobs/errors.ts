@@ -1,3 +1,5 @@
+import { hideQuotedCredentials } from "@quorate/base";
+
 /** The name is not valid for a blob. */
 export class BlobNameError extends Error {
   override readonly name = "BlobNameError";
@@ -32,7 +34,7 @@ export class BlobStoreError extends Error {
   readonly code = "blob-store";
 
   constructor(place: string, why: string, cause?: unknown) {
-    super(`Cannot use ${place}: ${why}`, { cause });
+    super(hideQuotedCredentials(`Cannot use ${place}: ${why}`), { cause });
   }
 }
 

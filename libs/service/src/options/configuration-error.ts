@@ -1,4 +1,4 @@
-import { hideQuotedCredentials } from "@quorate/base";
+import { hideCredentials, hideQuotedCredentials } from "@quorate/base";
 
 /** One option with an invalid value. */
 export interface ConfigurationProblem {
@@ -69,6 +69,6 @@ export class InformationRequest extends Error {
 
 function describe({ source, given, allowed }: ConfigurationProblem): string {
   const rule = hideQuotedCredentials(allowed);
-  const what = given === undefined ? rule : `given ${JSON.stringify(given)}, ${rule}`;
+  const what = given === undefined ? rule : `given ${JSON.stringify(hideCredentials(given))}, ${rule}`;
   return source === "" ? what : `${source}: ${what}`;
 }

@@ -1,4 +1,3 @@
-import { hideCredentials } from "@quorate/base";
 import { Command, CommanderError, Option as CommanderOption } from "commander";
 import * as z from "zod";
 import { QUORATE_VERSION } from "../telemetry/version";
@@ -296,7 +295,7 @@ function problemOf(
   if (value === undefined) return { source, given: undefined, allowed: `is required, ${needs}` };
   return {
     source,
-    given: setting.option.secret === true ? undefined : hideCredentials(printed(value)),
+    given: setting.option.secret === true ? undefined : printed(value),
     allowed: needs,
   };
 }

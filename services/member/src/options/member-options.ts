@@ -49,6 +49,9 @@ const parse = defineOptions({
     pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
     pushAll(problems, checkFounders(options, hasData(options)));
+    // The broker would refuse such an address for its routes, and log it with the password.
+    if (natsUrl === undefined && foundingPeerUrls(options)?.some((url) => /^https?:.*:.*@/.test(url)))
+      problems.push("this member's peer URL can't have a user and a password");
     if (electionTimeout < heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN)
       problems.push(
         `--election-timeout must be at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval`,

@@ -1,3 +1,4 @@
+import { hideCredentials } from "@quorate/base";
 import { TlsDialer, type TlsDialerOptions } from "@quorate/tls";
 import { TlsFilesError } from "@quorate/service";
 import { goBoolean, goDurationMs } from "@quorate/member";
@@ -93,15 +94,17 @@ const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
 export function parseEndpoints(list: string, usesTls: boolean): GrpcAddress[] {
   // A script that builds the list in a loop leaves a comma at one end.
   const parts = list.split(",").flatMap((part) => part.trim() || []);
-  return (parts.length === 0 ? [list] : parts).map((part) => parseEndpoint(part, usesTls));
+  return (parts.length === 0 ? [list] : parts).map((part) => parseEndpoint(part, usesTls, list));
 }
 
-function parseEndpoint(text: string, usesTls: boolean): GrpcAddress {
+function parseEndpoint(text: string, usesTls: boolean, list: string): GrpcAddress {
   const [, secure, path] = SOCKET.exec(text) ?? [];
   if (path !== undefined) return { text, isTls: secure === "s" || usesTls, target: { path } };
   const [, scheme, host, port] = HOST_AND_PORT.exec(text) ?? [];
   if (host === undefined || !(Number(port) > 0 && Number(port) < 65_536)) {
-    throw usageError(`--endpoints "${text}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
+    // A password may have a comma, so that `text` is only a part of it.
+    const shown = hideCredentials(list.includes("@") ? list : text);
+    throw usageError(`--endpoints "${shown}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
   }
   const isTls = scheme === undefined ? usesTls : scheme === "https";
   // etcd's manual writes `--endpoints=:2379`.

@@ -8,7 +8,7 @@ import {
   type History,
   type Manifest,
 } from "@quorate/backup";
-import { messageOf, parseHexId, pushAll } from "@quorate/base";
+import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
 import { BACKUP, type ClusterIdentity } from "@quorate/lifecycle";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
@@ -63,12 +63,13 @@ export async function findBackups(
 }
 
 function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup {
-  const why = `${target}: ${messageOf(error).replace(/\.$/, "")}`;
+  const shown = hideQuotedCredentials(target);
+  const why = `${shown}: ${messageOf(error).replace(/\.$/, "")}`;
   const isEmpty = error instanceof NoSuchBackupError && !(error instanceof NoReadableBackupError);
   if (isEmpty && revision === undefined) return { gap: { name: BACKUP, why } };
   const reach = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
   const need =
-    `The backups in ${target}${reach} can't be read, and may have more. ` +
+    `The backups in ${shown}${reach} can't be read, and may have more. ` +
     "Make that target readable, give another one with --from, or give their key with --encryption-key-file.";
   return { gap: { name: BACKUP, why, need } };
 }
