@@ -62,7 +62,7 @@ export class AgentMetrics {
     );
     gauge(
       "quorate_backup_late",
-      "1 if there was no new backup for --late-after seconds, else 0.",
+      "1 if no run has succeeded for --late-after seconds, else 0.",
       ({ isLate }) => Number(isLate),
     );
     gauge(
@@ -72,7 +72,7 @@ export class AgentMetrics {
     );
     gauge(
       "quorate_backup_last_success_timestamp_seconds",
-      "Time of the last backup, in seconds since 1970.",
+      "Time of the last successful run, also one that found no changes, in seconds since 1970.",
       (of) => (of.lastSuccessAt === undefined ? undefined : of.lastSuccessAt / 1000),
     );
     gauge("quorate_backup_last_revision", "Revision of the last backup.", (of) => of.lastRevision);

@@ -98,7 +98,7 @@ export const parseAgentOptions = defineOptions({
     },
     lateAfter: {
       schema: integer(1, 31_536_000),
-      description: "Time without a new backup after which the agent reports that backups are late",
+      description: "Time without a successful run after which the agent reports that backups are late",
       unit: "seconds",
       default: 3600,
     },
