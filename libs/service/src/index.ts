@@ -59,7 +59,7 @@ export {
   listenUnlessShared,
   parseUnlessShared,
   warnOfSharedMetricsUrls,
-} from "./options/shared-metrics-urls";
+} from "./pages/shared-metrics-urls";
 export {
   answer,
   answerJson,

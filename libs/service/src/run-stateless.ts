@@ -3,7 +3,7 @@ import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
 import { optionsOfProcess, type Environment } from "./options/define-options";
 import { loggerOptionsOf, type LogSettings } from "./options/log-options";
-import { parseUnlessShared, warnOfSharedMetricsUrls } from "./options/shared-metrics-urls";
+import { parseUnlessShared, warnOfSharedMetricsUrls } from "./pages/shared-metrics-urls";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 import { keepMemoryLimit } from "./memory/process-memory";
 import { tuneV8 } from "./memory/tune-v8";

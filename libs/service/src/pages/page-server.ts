@@ -6,7 +6,7 @@ import { METRICS_CONTENT_TYPE, MetricRegistry } from "../metrics/metric-registry
 import { registerProcessMetrics } from "../metrics/process-metrics";
 import { exportMetrics } from "../telemetry/metric-export";
 import { isEncryptedUrl } from "../options/listen-url";
-import { listenUnlessShared } from "../options/shared-metrics-urls";
+import { listenUnlessShared } from "./shared-metrics-urls";
 import { tlsOptionsOf, type TlsSettings } from "../options/tls-settings";
 import { answer, type HttpHandler } from "./http-exchange";
 import type { HealthCheck } from "./health-check";

@@ -1,10 +1,10 @@
 // A member and the services on its machine often share one file of variables. Before 0.3.0 only the member read QUORATE_LISTEN_METRICS_URLS,
 // so such files give one address to several processes. Only one can listen there. The others warn and run without it.
 import { messageOf } from "@quorate/base";
-import { ListenError } from "../pages/listen";
+import { ListenError } from "./listen";
 import type { Logger } from "../telemetry/logger";
-import { ConfigurationError } from "./configuration-error";
-import type { Environment } from "./define-options";
+import { ConfigurationError } from "../options/configuration-error";
+import type { Environment } from "../options/define-options";
 
 const VARIABLE = "QUORATE_LISTEN_METRICS_URLS";
 

@@ -1,6 +1,6 @@
-import { ListenError } from "../pages/listen";
-import { defineOptions } from "./define-options";
-import { checkProbeOptions, PROBE_OPTIONS } from "./service-options";
+import { ListenError } from "./listen";
+import { defineOptions } from "../options/define-options";
+import { checkProbeOptions, PROBE_OPTIONS } from "../options/service-options";
 import { listenUnlessShared, parseUnlessShared } from "./shared-metrics-urls";
 
 describe("parseUnlessShared", () => {
