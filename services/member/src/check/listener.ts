@@ -35,9 +35,18 @@ function inodesOf(table: string, port: number): string[] {
 function holdsOneOf(pid: string, sockets: ReadonlySet<string>): boolean {
   try {
     const folder = `/proc/${pid}/fd`;
-    return readdirSync(folder).some((fd) => sockets.has(readlinkSync(`${folder}/${fd}`)));
+    return readdirSync(folder).some((fd) => sockets.has(targetOf(`${folder}/${fd}`)));
   } catch {
     return false; // the process has ended, or belongs to another user
+  }
+}
+
+/** A descriptor may have been closed since it was listed. That must not end the search among the others. */
+function targetOf(link: string): string {
+  try {
+    return readlinkSync(link);
+  } catch {
+    return "";
   }
 }
 
