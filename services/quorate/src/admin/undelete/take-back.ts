@@ -1,3 +1,4 @@
+import { splitLogin } from "@quorate/base";
 import { commandName, shellWord } from "../../terminal/command-name";
 
 /** They choose what an undo reads and writes, and would be wrong for its reversal. The password must not be shown. */
@@ -18,9 +19,16 @@ export function takeBackCommand(words: readonly string[], revision: number): str
     if (DROPPED_WITH_VALUE.test(word)) at += word.includes("=") ? 0 : 1;
     else if (word.startsWith("--user=") || before === "--user") kept.push(word.split(":")[0]!);
     else if (WITH_URLS.test(word) || (WITH_URLS.test(before) && !before.includes("=")))
-      kept.push(word.replaceAll(/(^--[a-z-]+=|^|,)(\w+:\/\/)?[^,]*@/g, "$1$2"));
+      kept.push(withoutLogins(word));
     else if (word !== "--yes") kept.push(word);
   }
   const all = [...kept, "--as-of", `${revision}`, "--yes", ...words.slice(end)];
   return [commandName(), ...all.map(shellWord)].join(" ");
+}
+
+/** @param word A list of addresses, with or without its `--flag=`. */
+function withoutLogins(word: string): string {
+  const flag = WITH_URLS.exec(word)?.[0] ?? "";
+  const urls = word.slice(flag.length).split(",");
+  return flag + urls.map((url) => splitLogin(url).address).join(",");
 }
