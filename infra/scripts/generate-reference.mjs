@@ -93,8 +93,9 @@ gRPC and HTTP share the client addresses of a gateway. To call an operation, use
   response. See [etcd clients](../tasks/clients/etcd-clients.md#httpjson).
 - **NATS**: a request to \`quorate.CLUSTER.SUBJECT\`. Nothing streams there: \`LeaseKeepAlive\` renews a lease once for each request. See [NATS](../tasks/clients/nats.md).
 
-An empty cell means that the operation is not served that way. Two more calls exist only over NATS:
-\`kv.batch\` ([batch.proto](../../proto/api/v1/batch.proto)) and \`watch.create\` ([watch.proto](../../proto/api/v1/watch.proto)).
+An empty cell means that the operation is not served that way. These calls exist only over NATS:
+\`kv.batch\` ([batch.proto](../../proto/api/v1/batch.proto)), \`watch.create\` ([watch.proto](../../proto/api/v1/watch.proto)),
+[\`watch.stream.events\`](../tasks/clients/nats.md#changes-as-messages), and [\`backup.status\` and \`backup.now\`](client-details.md#nats-methods).
 
 ${sections.join("\n\n")}
 `;

@@ -50,7 +50,7 @@ export type QuorateErrorCode = Exclude<(typeof CODES)[number], "OK">;
 export type Outcome = "definite" | "unknown";
 
 /**
- * The error of every failed call. Match on `code`. To tell apart errors with the same code, match on `message`, which is etcd's
+ * The error of a failed call. Match on `code`. To tell apart errors with the same code, match on `message`, which is etcd's
  * text.
  */
 export class QuorateError extends JsonError {

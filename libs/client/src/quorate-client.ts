@@ -119,7 +119,7 @@ export interface ClientOptions {
   /** The cluster's name. */
   readonly cluster: string;
   /**
-   * The name of the service, the same in all its instances. The page, `quorate top`, metrics, the audit log and the broker show it.
+   * The name of the service, the same in all its instances. The web UI, `quorate top`, metrics, the audit log and the broker show it.
    * Default: the name of a given `connection`.
    */
   readonly name?: string | undefined;
@@ -202,7 +202,7 @@ const LEASE_RENEWAL = { writes: false, needsLeader: true, isUrgent: true } as co
  * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after another. They may
  * take effect in any order: if the order matters, await each call before the next.
  *
- * Every failed call rejects with a {@link QuorateError}. Reads are repeated until their timeout while the cluster is
+ * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`. Reads are repeated until their timeout while the cluster is
  * unavailable. Writes wait for a connection and a leader, but are never repeated, and the error's `outcome` says whether a write may have taken effect.
  */
 export class QuorateClient implements AsyncDisposable {

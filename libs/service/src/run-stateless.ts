@@ -16,7 +16,7 @@ import type { Tracer } from "./telemetry/tracer";
 /** Exit codes of a process that stores nothing. Invalid options end it with 2, before anything is started. */
 export const STATELESS_EXIT = {
   ok: 0,
-  /** An address, a file or a store can't be used, or tracing is configured wrongly. At boot, this often passes by itself. */
+  /** An address, a file or a store can't be used. At boot, this often passes by itself. */
   cannotStart: 64,
   /** No broker could be reached, or a broker refused the connection. */
   brokerUnavailable: 69,

@@ -31,8 +31,8 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  */
 export const FORMATS = {
   /**
-   * Rows of `raft/`. The row "identity" holds the format. A newer build raises it when it first opens the log; afterwards the older
-   * build can't start any more.
+   * Rows of `raft/`. The row "identity" holds the format. A member raises it with the cluster version `logInTwoColumns`, when no member can
+   * go back to an older build any more.
    */
   log: LOG_FORMAT,
   /**

@@ -52,7 +52,7 @@ const TRACING = "tracing is set by OTEL_* variables";
 const HASH_CHECK = "--corrupt-check-time compares the members";
 const OWN_CONNECTIONS = "a member doesn't connect to its own client addresses";
 const SLOW_REQUESTS = "metrics and traces show slow requests";
-const OLD = "etcd ignores it, too";
+const OLD = "it has no effect in etcd either";
 
 /**
  * All flags of etcd 3.4 to 3.7 and their effect here, in the groups of `etcd --help`. Many had the prefix `experimental-` in some
@@ -196,7 +196,7 @@ export const ETCD_FLAGS = {
     logger: works("text", "`zap` gives JSON, unless `--log-format` is given."),
     debug: works("switch", "The same as `--log-level debug`.", "log-level"),
     "log-package-levels": ignored("text", "use --log-level"),
-    "disable-log-sampling": ignored("switch", "all lines are always written"),
+    "disable-log-sampling": ignored("switch", "repeated lines are always aggregated and counted"),
     "enable-log-rotation": ignored("switch", "use a program such as logrotate with copytruncate"),
     "log-rotation-config-json": ignored("text", "use a program such as logrotate with copytruncate"),
   },

@@ -108,7 +108,7 @@ export const MEMBER_OPTIONS = {
   natsUrl: {
     schema: listOf(text()).optional(),
     description:
-      "Addresses of brokers that run already. This member then starts none, and peer URLs are only names",
+      "Addresses of brokers that run already. This member then starts none, and peer URLs are only names. The variable is ETCD_NATS_URL: QUORATE_NATS_URL is left to the client commands",
   },
   ...BROKER_OPTIONS,
   brokerWaitMs: SERVICE_OPTIONS.brokerWaitMs,

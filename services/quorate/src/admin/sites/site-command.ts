@@ -36,7 +36,7 @@ export function siteCommand(): Command {
           .description(
             "disaster recovery after the loss of the main site: run it at the standby site, to make its standbys the cluster",
           )
-          .argument("[site]", "needed only if the standbys of several sites answer")
+          .argument("[site]", "needed only if the standbys of several sites answer; a,b,c names several")
           .option("--dry-run", "only show what would be done, and what may be lost")
           .option("--yes", "don't ask")
           .action(failOver),
