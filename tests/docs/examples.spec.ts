@@ -1,5 +1,6 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { runInNewContext } from "node:vm";
 import ts from "typescript";
 
 import { repositoryRoot } from "../harness/repository";
@@ -61,4 +62,17 @@ describe("the TypeScript programs in the pages for users", () => {
     const mistakes = mistakesIn(new Map([...programs, ["wrong.mts", WRONG]]));
     expect(mistakes).toEqual([expect.stringContaining("wrong.mts:2: Argument of type 'number'")]);
   }, 60_000);
+});
+
+it("the example of pagination over NATS reads every page at the revision of the first", async () => {
+  const text = readFileSync(join(repositoryRoot, "docs/tasks/clients/nats.md"), "utf8");
+  const example = /^## Pagination\n.*?^```ts\n(.*?)^```$/ms.exec(text)![1];
+  const revisions: string[] = [];
+  // A header has the store's current revision, whichever was read. Here a write follows each page.
+  const call = (_method: string, { revision }: { revision: string }) => {
+    const page = revisions.push(revision);
+    return { header: { revision: `${10 + page}` }, kvs: [{ key: `jobs/${page}` }], more: page < 4 };
+  };
+  await runInNewContext(`(async () => { ${example} })()`, { call, console: { log: () => {} } });
+  expect(revisions).toEqual(["0", "11", "11", "11"]);
 });
