@@ -34,7 +34,7 @@ cluster:
   eventPrefixes: []
 
 members:
-  # Members that found the cluster: 1, 3 or 5, or 2 or 4 with a witness. Don't change it with replicas. It may become 0 once the cluster has run.
+  # The initial members: 1, 3 or 5, or 2 or 4 with a witness. Don't change it with replicas. It may become 0 once the cluster has run.
   founders: 3
   # Members that run. They join and leave by themselves.
   replicas: 3

@@ -196,7 +196,7 @@ describe("the values of the chart", () => {
     [{ ...PLAIN, members: { founders: 2 } }, /members\.founders: an even number/],
     [{ ...PLAIN, backups: { enabled: true } }, /backups\.target: say where backups go/],
     [{ ...PLAIN, backups: { restore: "some-id" } }, /backups\.target: say where/],
-    [over(RESTORING, { members: { founders: 0 } }), /only founders restore/],
+    [over(RESTORING, { members: { founders: 0 } }), /only initial members restore/],
   ])("are refused by the templates if they contradict each other: %j", (values, text) => {
     expect(() => renderChart(values)).toThrow(ChartFailure);
     expect(() => renderChart(values)).toThrow(text);

@@ -56,12 +56,12 @@
 {{- end -}}
 {{- $restores := include "quorate.initialBackup" . -}}
 {{- if and $restores (eq (int .Values.members.founders) 0) -}}
-{{- fail "backups.restore: only founders restore a backup. Set members.founders to 1, 3 or 5, or clear backups.restore" -}}
+{{- fail "backups.restore: only initial members restore a backup. Set members.founders to 1, 3 or 5, or clear backups.restore" -}}
 {{- end -}}
 {{- if and (or .Values.backups.enabled $restores) (not .Values.backups.target) (not .Values.backups.claimName) -}}
 {{- fail "backups.target: say where backups go, such as s3://bucket/prefix?region=…, or name a claim with backups.claimName" -}}
 {{- end -}}
 {{- if and (eq (int .Values.members.founders) 1) (gt (int .Values.members.replicas) 1) -}}
-{{- fail "members.founders: set it to 0 once a cluster of one grows; as 1, the first member would found the cluster anew if it lost its volume" -}}
+{{- fail "members.founders: set it to 0 once a cluster of one grows; as 1, the first member would bootstrap an empty cluster if it lost its volume" -}}
 {{- end -}}
 {{- end -}}
