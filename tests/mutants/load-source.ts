@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { registerHooks } from "node:module";
 import { relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -19,11 +19,10 @@ registerHooks({
     const parent = context.parentURL;
     const isRelativeInSource = specifier.startsWith(".") && parent?.endsWith(".ts") === true;
     if (!isRelativeInSource) return next(specifier, context);
-    try {
-      return next(resolve(fileURLToPath(parent), "..", `${specifier}.ts`), context);
-    } catch {
-      return next(specifier, context); // generated JavaScript
-    }
+    const path = resolve(fileURLToPath(parent), "..", specifier);
+    const source = [`${path}.ts`, `${path}/index.ts`].find((file) => existsSync(file));
+    // Without a source it is generated JavaScript.
+    return next(source ?? specifier, context);
   },
   load(url, context, next) {
     if (!url.startsWith("file:") || !url.endsWith(".ts")) return next(url, context);
