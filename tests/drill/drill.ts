@@ -28,7 +28,7 @@ interface Flags {
   readonly keep?: boolean;
 }
 
-const NEEDED_PROGRAMS = ["chrt", "etcdctl", "ip", "nft", "nsenter", "setpriv", "ss", "unshare"];
+const NEEDED_PROGRAMS = ["etcdctl", "ip", "nft", "nsenter", "setpriv", "ss", "unshare"];
 const SEED_MAX = 999_999_999;
 const COLUMNS = {
   topology: 9,

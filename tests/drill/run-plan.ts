@@ -18,11 +18,6 @@ const ISOLATED = [
   ...["--pdeathsig=KILL", "unshare", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"],
   ...["bash", "-c", '"$@"; exit', "drill"],
 ];
-/**
- * By default, Linux lets a process that a message wakes take the CPU from the sender. Between real machines that can't happen, and with six
- * of them on two cores, these context switches cost more CPU time than there is. Under this policy the sender keeps its time slice.
- */
-const NO_WAKEUP_PREEMPTION = ["chrt", "--batch", "0"];
 const PROGRAM = [
   ...[nodeExecutable, "--import", join(repositoryRoot, "infra/scripts/resolve-sources.mjs")],
   join(repositoryRoot, "tests/dist/drill/isolated-run.js"),
@@ -47,8 +42,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]
   const folder = await temporaryFolder("drill");
   const journalPath = join(folder.path, "journal.log");
   const journal = openSync(journalPath, "a");
-  const program = plan.topology === "standby" ? [...NO_WAKEUP_PREEMPTION, ...PROGRAM] : PROGRAM;
-  const child = spawn("setpriv", [...ISOLATED, ...program, folder.path, JSON.stringify(plan)], {
+  const child = spawn("setpriv", [...ISOLATED, ...PROGRAM, folder.path, JSON.stringify(plan)], {
     stdio: ["ignore", journal, journal, "pipe"],
     env: {
       // The user's own QUORATE_*, ETCD* and OTEL_* variables would change the profile.
