@@ -1,4 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- small files, which change only at the start or in a command */
+/* eslint-disable quorate/no-blocking-calls -- small files, which rarely change while a member runs */
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";

@@ -12,7 +12,7 @@ interface Dispute {
 /**
  * Compares the effect hashes that members report, on the leader. Each member reports the hash at its own applied index.
  * This member keeps its hashes of all recent indexes, so it can compare each report with its own hash. If one differs,
- * either of the two members may be wrong. So all members are asked for their hash at that index, and the majority
+ * either of the two members may be wrong. So all voters are asked for their hash at that index, and the majority
  * decides.
  */
 export class EffectComparison {
