@@ -20,6 +20,7 @@ import type { LoginAttempts } from "./login-attempts";
 import { natsHeaders, NatsMessage } from "./nats-message";
 import type { TransportNotice } from "./notice";
 import type { NatsTransportOptions } from "./options";
+import { explainFailedReconnects } from "./refused-connections";
 import { reportStatus } from "./status-events";
 
 /** The payload size from which a copy costs more than a separate write to the socket. */
@@ -96,6 +97,7 @@ export class NatsLink implements BrokerLink {
         { connection, internals, changed: this.#change },
       );
     });
+    explainFailedReconnects(internals, clock, (error) => onNotice({ kind: "broker-error", error }));
     const pinged: PingedConnection = {
       isConnected: () => internals.connected,
       ping: () => connection.flush(),

@@ -14,7 +14,7 @@ import {
   reconnectWaitMsOf,
   type NatsTransportOptions,
 } from "./options";
-import { readGreeting } from "./read-greeting";
+import { readRefusal } from "./refused-connections";
 import { tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
 
 export interface NatsTransportDependencies {
@@ -104,8 +104,7 @@ export async function dial(
   for (;;) {
     const leftMs = deadline - clock.now();
     if (leftMs <= 0) {
-      const known =
-        tlsError ?? (options.first === undefined ? await readRefusal(options.servers) : undefined);
+      const known = tlsError ?? (options.first === undefined ? await refusalOf(options.servers) : undefined);
       throw new BrokerUnreachableError(options.servers, withinMs, {
         cause: known ?? withTlsHint(cause, options.tls !== undefined),
       });
@@ -141,24 +140,9 @@ export async function dial(
   }
 }
 
-/** A broker at `max_connections` sends its error right behind its greeting. */
-const REFUSAL_MS = 250;
-
-/**
- * Reads the error of a broker that takes no more connections. During a first connect, the library reports a timeout in its place.
- * An account's limit shows only after a login, so this doesn't find it.
- */
-async function readRefusal(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
-  const read = async (server: string): Promise<string> => {
-    const line = await readGreeting(server, {
-      timeoutMs: REFUSAL_MS,
-      signal: new AbortController().signal,
-      skipsInfo: true,
-    });
-    return /^-ERR '(.*)'$/.exec(line)?.[1] ?? "";
-  };
-  const texts = await Promise.all(servers.map((server) => read(server).catch(() => "")));
-  const text = texts.find((each) => each !== "");
+/** During a first connect, the library reports a timeout in place of a broker's refusal. */
+async function refusalOf(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
+  const text = (await Promise.all(servers.map(readRefusal))).find((each) => each !== undefined);
   return text === undefined ? undefined : new BrokerClosedError(`the broker refuses the connection: ${text}`);
 }
 

@@ -3,6 +3,7 @@ import net, { type AddressInfo, type Socket } from "node:net";
 import { systemClock } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
 import { NatsTransport } from "./nats-transport";
+import type { TransportNotice } from "./notice";
 
 const INFO = { server_id: "S", version: "2.10.0", proto: 1, headers: true, max_payload: 1048576 };
 
@@ -47,6 +48,30 @@ describe("a reconnect", () => {
     await reconnected(transport);
     expect(silent.sockets).toHaveLength(1);
   });
+
+  it.each([false, true])(
+    "reports a refusal that the library has missed; TLS: %s",
+    async (hasTls) => {
+      const broker = await startBroker();
+      const refusal = Promise.withResolvers<string>();
+      const onNotice = (notice: TransportNotice) =>
+        notice.kind === "broker-error" && refusal.resolve(notice.error);
+      const options = { name: "test", servers: [broker.url], onNotice };
+      cleanUp.use(await NatsTransport.connect(options, { clock: systemClock }));
+      const attempts = jest.spyOn(net, "createConnection");
+      broker.server.removeAllListeners("connection").on("connection", (socket) => {
+        const isAttempt = attempts.mock.results.some(({ value }) => value.localPort === socket.remotePort);
+        socket.on("error", () => undefined).resume();
+        socket.write(`INFO ${JSON.stringify({ ...INFO, tls_required: hasTls })}\r\n`);
+        socket.end(isAttempt ? "" : "-ERR 'maximum connections exceeded'\r\n");
+      });
+
+      broker.sockets[0]!.destroy();
+
+      expect(await refusal.promise).toBe("maximum connections exceeded");
+    },
+    10_000,
+  );
 
   it("isn't disturbed by an earlier attempt whose socket connects late", async () => {
     const broker = await startBroker();

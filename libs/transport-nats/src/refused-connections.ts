@@ -1,0 +1,42 @@
+// A broker at `max_connections` sends its error right behind its greeting, and closes. The library often misses that error: its own
+// login resets the socket first, or it has begun a TLS handshake. So another connection, which sends nothing, reads the error.
+import type { Clock } from "@quorate/base";
+import { DebugEvents, Events, type Status } from "nats";
+import type { ClientInternals } from "./client-internals";
+import { readGreeting } from "./read-greeting";
+
+const REFUSAL_MS = 250;
+/** The broker logs each connection that it refuses. */
+const ASK_AGAIN_MS = 1000;
+
+/** Returns the error of a broker that takes no more connections. An account's limit shows only after a login, so this doesn't find it. */
+export async function readRefusal(server: string): Promise<string | undefined> {
+  const options = { timeoutMs: REFUSAL_MS, signal: new AbortController().signal, skipsInfo: true };
+  const line = await readGreeting(server, options).catch(() => "");
+  return /^-ERR '(.+)'$/.exec(line)?.[1];
+}
+
+/** Asks a broker for its reason when it has greeted an attempt to reconnect, and the attempt has then failed without one. */
+export function explainFailedReconnects(
+  internals: Pick<ClientInternals, "onStatus" | "connected" | "receivedBytes">,
+  clock: Clock,
+  onRefusal: (text: string) => void,
+): void {
+  /** The broker of the last attempt, until it has let the client in or sent an error. */
+  let dialled: string | undefined;
+  const askedAt = new Map<string, number>();
+  const ask = async (server: string | undefined): Promise<void> => {
+    if (server === undefined || clock.now() - (askedAt.get(server) ?? -Infinity) < ASK_AGAIN_MS) return;
+    askedAt.set(server, clock.now());
+    const text = await readRefusal(server);
+    if (text !== undefined && !internals.connected) onRefusal(text);
+  };
+  internals.onStatus(({ type, data }: Status) => {
+    // The library reports the end of an attempt only after a greeting and any handshake. A failed handshake shows at the next attempt.
+    const isNextAttempt = type === DebugEvents.Reconnecting;
+    if (type === Events.Disconnect || (isNextAttempt && internals.receivedBytes > 0)) void ask(dialled);
+    if (isNextAttempt) dialled = data as string;
+    if (type === Events.Error || type === Events.Reconnect) dialled = undefined;
+    if (type === Events.Reconnect) askedAt.clear();
+  });
+}
