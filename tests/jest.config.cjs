@@ -20,7 +20,10 @@ const common = {
   id: "quorate",
   testEnvironment: join(__dirname, "fast-globals.cjs"),
   transform: { "^.+\\.(t|m?j)s$": join(__dirname, "transform.cjs") },
-  transformIgnorePatterns: ["/node_modules/(?!(commander|@bomb.sh)/)", "/libs/[^/]+/gen/"],
+  transformIgnorePatterns: [
+    "/node_modules/(?!(commander|@bomb.sh|@peculiar|asn1js|fast-check|pure-rand)/)",
+    "/libs/[^/]+/gen/",
+  ],
   moduleNameMapper: {
     "^@quorate/(member|raft-node|kv-gateway|watch-fanout|backup-agent)$": `${root}/services/$1/src/index.ts`,
     "^@quorate/([^/]+)$": `${root}/libs/$1/src/index.ts`,

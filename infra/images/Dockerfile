@@ -2,8 +2,8 @@
 #   npm run images                                             from this checkout, for any builder, also offline
 #   docker build -f infra/images/Dockerfile -t quorate:local . everything from the sources; needs BuildKit and the registries
 
-# With Node 24 at /usr/local/bin/node, a shell, and glibc.
-ARG BASE=node:24.24.0-bookworm-slim
+# With Node 26 at /usr/local/bin/node, a shell, and glibc.
+ARG BASE=node:26.15.1-bookworm-slim
 # With /nats-server: `quorate member` runs a broker of its own.
 ARG BROKER=nats:2.15.1
 

@@ -1,7 +1,14 @@
 // Collects the files of this machine that the given programs need, as a base image for places without a registry.
 import { execFileSync, spawnSync } from "node:child_process";
-// Node 20 may build an image, and lacks `globSync`, which only a release needs.
-import fs, { copyFileSync, chmodSync, existsSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  chmodSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  realpathSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, dirname, join } from "node:path";
 
 /** The user of all programs. As a number, Kubernetes can tell that it is not root. */
@@ -69,14 +76,14 @@ function placeForeignLibraries(folder, users, system) {
       env: { ...process.env, LC_ALL: "C" },
     });
     for (const [, name] of headers.matchAll(/(?:Shared library: \[|program interpreter: )(.+)\]/g)) {
-      const [path] = fs.globSync(`*/{,usr/}lib/*/${basename(name)}`, { cwd: system });
+      const [path] = globSync(`*/{,usr/}lib/*/${basename(name)}`, { cwd: system });
       if (path === undefined)
         throw new Error(`${file} needs ${name}, which none of the fetched packages has.`);
       place(folder, name.startsWith("/") ? name : inImage(path), join(system, path));
       files.add(join(system, path));
     }
   }
-  for (const path of fs.globSync("*/usr/share/doc/*/copyright", { cwd: system }))
+  for (const path of globSync("*/usr/share/doc/*/copyright", { cwd: system }))
     place(folder, inImage(path), join(system, path));
 }
 

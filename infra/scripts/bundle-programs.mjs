@@ -43,6 +43,9 @@ const SOURCES = Object.fromEntries([
   ["@quorate/client/internal", "./libs/client/src/internal.ts"],
 ]);
 
+/** The published libraries run in other people's programs, and earlier releases have promised them Node 20. */
+const APPLICATION_NODE = "node20";
+
 /** This package looks for its native library beside itself. */
 const NATIVE = ["koffi"];
 
@@ -95,7 +98,7 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
     metafile: true,
     bundle: true,
     platform: "node",
-    target: "node24",
+    target: "node26",
     format: "cjs",
     alias: { ...SOURCES, ...alias },
     // `import()` of a module of Node becomes `require`, which needs no second loader.
@@ -149,15 +152,18 @@ async function bundleClient() {
   const folder = join(root, "libs/client/dist/package");
   const packages = await Promise.all([
     bundle({ library: "libs/client/src/library.ts" }, folder, {
-      target: "node20",
+      target: APPLICATION_NODE,
       // An application may hand its own connection to the client, so they share this package if they can.
       plugins: [withoutRequire({ nats: "./nats.js" })],
     }),
-    bundle({ nats: "nats" }, folder, { target: "node20", plugins: [withoutRequire(), keepErrorListeners] }),
+    bundle({ nats: "nats" }, folder, {
+      target: APPLICATION_NODE,
+      plugins: [withoutRequire(), keepErrorListeners],
+    }),
   ]);
   for (const name of ["index", "internal"]) {
     await bundle({ [name]: `libs/client/src/${name}.ts` }, folder, {
-      target: "node20",
+      target: APPLICATION_NODE,
       plugins: [fromLibrary],
     });
     await writeModuleEntry(folder, name);
@@ -184,7 +190,7 @@ async function bundleTestcontainers() {
       },
     };
     await bundle({ [name]: `libs/testcontainers/src/${name}.ts` }, folder, {
-      target: "node20",
+      target: APPLICATION_NODE,
       plugins: [external, withoutRequire()],
     });
     await writeModuleEntry(folder, name, "..");
@@ -225,10 +231,10 @@ async function bundlePrograms() {
   await writeNodePackages(join(folder, "node-packages.json"));
 }
 
-/** For `engine.mjs`, which may run on the system's Node, and where tsc has not run. */
+/** For `engine.mjs`, which also runs where tsc has not run. */
 function bundleEngineFile() {
   const entryPoints = { "engine-file.bundle": "libs/storage-rocksdb/src/engine-file.ts" };
-  return bundle(entryPoints, join(root, "libs/storage-rocksdb/dist"), { target: "node20", external: NATIVE });
+  return bundle(entryPoints, join(root, "libs/storage-rocksdb/dist"), { external: NATIVE });
 }
 
 export function bundleAll() {

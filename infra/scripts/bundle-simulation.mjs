@@ -7,4 +7,4 @@ const entryPoints = {
   "simulate-lives.bundle": "tests/simulation/life/simulate-lives.ts",
   "simulate-backups.bundle": "tests/simulation/backups/simulate-backups.ts",
 };
-await bundle(entryPoints, process.argv[2] ?? "tests/dist/simulation", { target: "node20", sourcemap: true });
+await bundle(entryPoints, process.argv[2] ?? "tests/dist/simulation", { sourcemap: true });

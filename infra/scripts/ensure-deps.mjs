@@ -1,5 +1,5 @@
 // Brings node_modules in step with package-lock.json, so that every documented command works in a fresh clone. A sound installation
-// stays as it is, whoever made it. Runs on Node 18 and newer and imports only built-in modules, because it installs the others.
+// stays as it is, whoever made it. Imports only built-in modules, because it installs the others.
 import { existsSync, mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -12,7 +12,7 @@ const INSTALLED_LIST = "node_modules/.package-lock.json";
 const BINDING = "node_modules/@nxtedition/rocksdb";
 // Not in node_modules, which `npm ci` removes.
 const lockPath = join(root, ".nx", "install.lock");
-const NODE_MAJOR_MIN = 24;
+const NODE_MAJOR_MIN = 26;
 const LOCK_WAIT_MS = 10 * 60_000;
 
 /** @param options `tools`: also the packages of tests and checks, which take most of the time. */
@@ -134,7 +134,7 @@ function holderIsGone() {
   }
 }
 
-/** The services use what Node 24 brought. It comes as an optional dependency, which npm skips on platforms without it. */
+/** The Node of the services comes as an optional dependency, which npm skips on platforms without it. */
 function checkNode() {
   if (existsSync(join(root, "node_modules", ".bin", "node"))) return;
   if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) return;

@@ -97,13 +97,12 @@ export function fromRelease(folder, releases = RELEASES, sha256 = RELEASE_SHA256
   return join(folder, name, "nats-server");
 }
 
-/** Node 20 may run this script, and its `fetch` knows no proxies. So the checkout's Node downloads, with the proxy that npm uses. */
+/** Downloads in a process of its own, whose `fetch` takes the proxy that npm uses. */
 function download(url, file) {
-  const ownNode = join(root, "node_modules/.bin/node");
   const { npm_config_https_proxy: secure, npm_config_proxy: plain, npm_config_noproxy: direct } = process.env;
   const ofNpm = { https_proxy: secure || plain, http_proxy: plain, no_proxy: direct };
   const { status, stderr, error } = spawnSync(
-    existsSync(ownNode) ? ownNode : process.execPath,
+    process.execPath,
     ["--no-warnings", join(root, "infra/scripts/download.mjs"), url, file],
     {
       encoding: "utf8",

@@ -21,8 +21,8 @@ function historyOf(seed: number, mix: Mix, unknownChance = 0.08): RandomHistory 
   return randomHistory(seededPrng(seed), { mix, clients: 4, operations: 90, keys, unknownChance });
 }
 
-function forSeeds(check: (seed: number) => void): void {
-  fc.assert(fc.property(seeds, check), { numRuns: runs });
+async function forSeeds(check: (seed: number) => void): Promise<void> {
+  await fc.assert(fc.property(seeds, check), { numRuns: runs });
 }
 
 /** True if the check finds a violation. Any other exception is a mistake in the test. */
@@ -42,8 +42,8 @@ const bySearch = (operations: readonly Operation[]): boolean => accuses(() => ch
 const byLists = (operations: readonly Operation[]): boolean => accuses(() => checkListAppend(operations));
 
 describe.each<Mix>(["register", "txn", "list-append"])("histories of a correct store, %s", (mix) => {
-  it("are accepted by every checker, including unknown outcomes", () => {
-    forSeeds((seed) => {
+  it("are accepted by every checker, including unknown outcomes", async () => {
+    await forSeeds((seed) => {
       const { operations, log } = historyOf(seed, mix);
       checkRevisions(operations, log);
       checkLinearizable(operations);
@@ -51,8 +51,8 @@ describe.each<Mix>(["register", "txn", "list-append"])("histories of a correct s
     });
   });
 
-  it("are accepted without a log if all outcomes are known", () => {
-    forSeeds((seed) => checkRevisionsWithoutLog(historyOf(seed, mix, 0).operations));
+  it("are accepted without a log if all outcomes are known", async () => {
+    await forSeeds((seed) => checkRevisionsWithoutLog(historyOf(seed, mix, 0).operations));
   });
 
   it("contain enough operations", () => {
@@ -66,9 +66,9 @@ describe.each<Mix>(["register", "txn", "list-append"])("histories of a correct s
 });
 
 describe.each<Mix>(["register", "txn"])("histories with one mistake, %s", (mix) => {
-  it.each(Object.entries(CORRUPTIONS))("are rejected by both checkers: %s", (name, corruption) => {
+  it.each(Object.entries(CORRUPTIONS))("are rejected by both checkers: %s", async (name, corruption) => {
     let places = 0;
-    forSeeds((seed) => {
+    await forSeeds((seed) => {
       const history = historyOf(seed, mix);
       const operations = corruption(seededPrng(seed), history);
       if (operations === undefined) return;
@@ -81,9 +81,9 @@ describe.each<Mix>(["register", "txn"])("histories with one mistake, %s", (mix) 
 
   it.each(Object.entries(REVISION_CORRUPTIONS))(
     "are rejected by their revisions: %s",
-    (_name, corruption) => {
+    async (_name, corruption) => {
       let places = 0;
-      forSeeds((seed) => {
+      await forSeeds((seed) => {
         // No unknown outcomes, because an unknown write could explain the wrong count.
         const history = historyOf(seed, mix, 0);
         const operations = corruption(seededPrng(seed), history);
@@ -97,9 +97,9 @@ describe.each<Mix>(["register", "txn"])("histories with one mistake, %s", (mix) 
 });
 
 describe("list histories with one mistake", () => {
-  it.each(Object.entries(LIST_CORRUPTIONS))("are rejected: %s", (_name, corruption) => {
+  it.each(Object.entries(LIST_CORRUPTIONS))("are rejected: %s", async (_name, corruption) => {
     let places = 0;
-    forSeeds((seed) => {
+    await forSeeds((seed) => {
       const operations = corruption(seededPrng(seed), historyOf(seed, "list-append"));
       if (operations === undefined) return;
       places += 1;
@@ -110,8 +110,8 @@ describe("list histories with one mistake", () => {
 });
 
 describe("the replay and the search", () => {
-  it("agree: the search accepts each history that the replay accepts", () => {
-    forSeeds((seed) => {
+  it("agree: the search accepts each history that the replay accepts", async () => {
+    await forSeeds((seed) => {
       const { operations, log } = historyOf(seed, "txn");
       const prng = seededPrng(seed);
       // Random shifts of the times give both possible and impossible histories.

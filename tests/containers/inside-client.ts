@@ -1,5 +1,3 @@
-import { once } from "node:events";
-
 import { seededPrng } from "@quorate/base";
 
 import { historyLines } from "../checkers/history-file";
@@ -28,7 +26,7 @@ async function main(settings: InsideSettings): Promise<void> {
   ];
   const running = await RecordedLoad.start(load, { recorder, prng: seededPrng(seed), stores });
   console.log("clients run");
-  await once(process, "SIGTERM");
+  await new Promise((resolve) => process.once("SIGTERM", resolve));
   await running.abandon();
   process.stdout.write(historyLines({ ...EMPTY_RUN, title: "inside", operations: recorder.operations }), () =>
     process.exit(0),

@@ -27,7 +27,7 @@ export class InsideClients {
     const program = join(folder, "inside-client.js");
     await succeed(join(repositoryRoot, "node_modules/.bin/esbuild"), [
       join(repositoryRoot, "tests/dist/containers/inside-client.js"),
-      ...["--bundle", "--platform=node", "--target=node24", "--log-level=warning", `--outfile=${program}`],
+      ...["--bundle", "--platform=node", "--target=node26", "--log-level=warning", `--outfile=${program}`],
     ]);
     const told: InsideSettings = { ...settings, ...cluster.inside, cluster: cluster.name };
     const container = new ClusterContainer(

@@ -1,5 +1,13 @@
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 
 import { run, succeed } from "../harness/child-process";
@@ -18,7 +26,7 @@ describe("the Node of an installed package", () => {
     cpSync(join(repositoryRoot, "services/quorate/bin"), path("quorate/services/quorate/bin"), {
       recursive: true,
     });
-    write("old.cjs", 'Object.defineProperty(process.versions, "node", { value: "20.19.0" });');
+    write("old.cjs", 'Object.defineProperty(process.versions, "node", { value: "24.24.0" });');
     write("bin/node", `#!/bin/sh\nexec "${nodeExecutable}" --require "${path("old.cjs")}" "$@"`);
     write("package/bin/node", "#!/bin/sh\necho own Node");
     await succeed("tar", ["-czf", path("node-1.tgz"), "-C", folder.path, "package"]);
@@ -54,6 +62,17 @@ describe("the Node of an installed package", () => {
     ]);
     expect(await quorate()).toEqual([1, "", told]);
     expect(existsSync(path(`${RUNTIME}/node`))).toBe(false);
+  });
+
+  it("is not started again and again if it is itself too old", async () => {
+    write("quorate/services/quorate/dist/main.js", "");
+    mkdirSync(path(RUNTIME));
+    symlinkSync(nodeExecutable, path(`${RUNTIME}/node`));
+    expect(await start("node", path("quorate/services/quorate/bin/quorate.js"))).toEqual([
+      1,
+      "",
+      expect.stringMatching(/needs Node 26, but .* Run `npm run build`/),
+    ]);
   });
 
   function write(name: string, text: string): void {

@@ -2,8 +2,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { createSecureContext } from "node:tls";
-import { credentials } from "@grpc/grpc-js";
 import type { etcdserverpb } from "@quorate/protocol";
 
 import { ControlPlane, missingPrograms } from "../clients/kubernetes/control-plane";
@@ -13,6 +11,7 @@ import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { EtcdMembers } from "../harness/etcd-members";
 import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
+import { grpcTls } from "../harness/grpc-tls";
 import { writeCertificates } from "../harness/kubeadm-members";
 import { MemberCluster } from "../harness/member-cluster";
 import { freePorts } from "../harness/ports";
@@ -596,9 +595,7 @@ whereEtcdIsInstalled("three prepared etcds with TLS and users, under Kubernetes"
       const etcd = stack.use(new EtcdMembers(members));
       const names = members.founders;
       const files = { ca: readFileSync(ca), key: readFileSync(key), cert: readFileSync(cert) };
-      const tls = credentials.createFromSecureContext(
-        createSecureContext({ ...files, allowPartialTrustChain: true }),
-      );
+      const tls = grpcTls({ ...files, allowPartialTrustChain: true });
       const urls = members.plans.map(({ address }) => `https://${address}`);
       const clients = members.plans.map(({ address }) =>
         stack.adopt(new EtcdClient({ address, tls }), (each) => each.close()),

@@ -206,7 +206,7 @@ describe("a plain NATS client", () => {
   it("gets each answer whole or an error, around every limit", async () => {
     let run = 0;
     const seen = { whole: 0, refused: 0 };
-    const one = fc.asyncProperty(
+    const one = fc.property(
       fc.constantFrom(...Object.keys(CALLS)),
       fc.constantFrom(...FORMATS),
       bytesAround,
@@ -248,7 +248,7 @@ describe("a plain NATS client", () => {
       const json = headers();
       json.set("Content-Type", "application/json");
       for (const method of methods) {
-        const [size] = fc.sample(bytesAround, 1) as [number];
+        const [size] = (await fc.sample(bytesAround, { numRuns: 1 })) as [number];
         const name = "n".repeat(Math.min(size, MAX_PAYLOAD - 200));
         const payload = JSON.stringify({ [name]: 1 });
         const answer = await nats.request(`quorate.${cluster.name}.${service}.${method}`, payload, {

@@ -46,11 +46,15 @@ export function missingLines(expected: string, output: string): string[] {
 }
 
 function matches(pattern: string, line: string): boolean {
-  const literal = (text: string): string => text.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&");
   const source = pattern
     .trim()
     .split(/\s+/)
-    .map((word) => word.split("…").map(literal).join(".*"));
+    .map((word) =>
+      word
+        .split("…")
+        .map((text) => RegExp.escape(text))
+        .join(".*"),
+    );
   return new RegExp(`^\\s*${source.join("\\s+")}\\s*$`).test(line);
 }
 

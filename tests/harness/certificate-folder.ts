@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { credentials, type ChannelCredentials } from "@grpc/grpc-js";
+import { grpcTls } from "./grpc-tls";
 
 // Each function takes a folder with the files of `writeCertificates`.
 
@@ -47,6 +48,5 @@ export function natsTls(certificates: string): Record<"caFile" | "certFile" | "k
 /** Without a folder, the client uses no TLS. */
 export function clientTls(certificates: string | undefined): ChannelCredentials {
   if (certificates === undefined) return credentials.createInsecure();
-  const { ca, key, cert } = clientFiles(certificates);
-  return credentials.createSsl(ca, key, cert);
+  return grpcTls(clientFiles(certificates));
 }

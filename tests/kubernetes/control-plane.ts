@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { credentials } from "@grpc/grpc-js";
 
+import { grpcTls } from "../harness/grpc-tls";
 import { repositoryRoot } from "../harness/repository";
 import { isReady, type Kubernetes } from "./kubernetes";
 import type { Machine } from "./machine";
@@ -21,7 +21,7 @@ export function connectToStore(scene: Scene): void {
   );
   scene.connect(
     machines.map(({ address }) => address),
-    credentials.createSsl(ca, key, cert),
+    grpcTls({ ca, key, cert }),
   );
 }
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import { credentials } from "@grpc/grpc-js";
 
 import { etcdMethods } from "../harness/etcd-client";
+import { grpcTls } from "../harness/grpc-tls";
 import { repositoryRoot } from "../harness/repository";
 import { TestAuthority } from "../harness/test-authority";
 import { create, volume } from "./add-ons";
@@ -79,11 +79,10 @@ export class Release {
   async connect(): Promise<void> {
     const address = await this.kubectl(`get service ${NAME} -o jsonpath={.spec.clusterIP}`);
     const { cert, key } = this.#authority.issue();
-    const files = [this.#authority.pair.cert, key, cert].map((text) => Buffer.from(text));
     // The tests don't use the cluster's name server.
     this.scene.connect(
       [address, address],
-      credentials.createSsl(files[0], files[1], files[2], { checkServerIdentity: () => undefined }),
+      grpcTls({ ca: this.#authority.pair.cert, key, cert }, { checkServerIdentity: () => undefined }),
     );
   }
 

@@ -31,7 +31,7 @@ function caught(error: unknown): void {
   const { name, message } = error instanceof Error ? error : new Error(String(error));
   const [line] = message.split("\n");
   tell({ kind: "caught", seed: playing, check: `${name}: ${line}` });
-  process.disconnect();
+  process.disconnect?.();
   process.exitCode = 1;
 }
 
@@ -57,7 +57,7 @@ async function run(first: number, count: number): Promise<void> {
       await new Simulation(seed, schedule, "off").run();
     }
     tell({ kind: "survived" });
-    process.disconnect();
+    process.disconnect?.();
   } catch (error) {
     caught(error);
   }

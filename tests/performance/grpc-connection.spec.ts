@@ -20,7 +20,7 @@ describe("GrpcConnection", () => {
     server = createServer({ settings });
     server.on("session", (opened) => (session = opened));
     server.on("sessionError", (error) => sessionErrors.push(error));
-    server.on("stream", (stream, headers) => {
+    server.on("stream", (stream: ServerHttp2Stream, headers) => {
       const chunks: Buffer[] = [];
       stream.on("error", () => undefined);
       stream.on("data", (chunk: Buffer) => chunks.push(chunk));
@@ -91,7 +91,7 @@ describe("GrpcConnection", () => {
   it("has streams beside calls, whose messages come in any pieces", async () => {
     // The stream ends with the connection.
     await serve({}, (stream, body) => void (stream.destroyed || echo(stream, body)));
-    server.prependListener("stream", (stream) => {
+    server.prependListener("stream", (stream: ServerHttp2Stream) => {
       stream.once("data", (request: Buffer) => {
         if (!request.includes("begin")) return;
         stream.respond({ ":status": 200, "content-type": "application/grpc" });

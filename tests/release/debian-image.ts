@@ -8,7 +8,7 @@ import { temporaryFolder } from "../harness/temporary-folder";
 import { Container } from "./container";
 
 /** What a Debian has besides its essential packages: systemd, apt, and what the package of Quorate depends on. */
-const PACKAGES = ["systemd", "apt", "passwd", "libstdc++6", "procps"];
+const PACKAGES = ["systemd", "apt", "passwd", "libstdc++6", "libatomic1", "procps"];
 const PACKAGE_DATA = "/var/lib/dpkg/info";
 /** Only for readers. */
 const LEFT_OUT = /^\/usr\/share\/(doc|info|lintian|locale|man)(\/|$)/;

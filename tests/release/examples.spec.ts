@@ -82,9 +82,9 @@ describe("the examples for users", () => {
   });
 
   it("fetch Quorate's Node once, if the system's is too old and scripts were off", async () => {
-    const isOld = Number(await install(["node", "-p", "parseInt(process.versions.node)"])) < 24;
+    const isOld = Number(await install(["node", "-p", "parseInt(process.versions.node)"])) < 26;
     const last = isOld
-      ? (expect.stringMatching(/^0 Fetching Node 24\S+ for Quorate, once.\n$/) as string)
+      ? (expect.stringMatching(/^0 Fetching Node 26\S+ for Quorate, once.\n$/) as string)
       : "0 ";
     expect(firstCommands).toEqual(["0 ", "0 ", last]);
   });

@@ -49,10 +49,10 @@ describe("a set of key ranges", () => {
     expect(new KeyRanges(ranges.map(range)).covers(range(wanted))).toBe(expected);
   });
 
-  it("covers a range exactly if it has each of its keys", () => {
+  it("covers a range exactly if it has each of its keys", async () => {
     const letter = fc.constantFrom("a", "b", "c", "d", "e");
     const anyRange: fc.Arbitrary<Range> = fc.tuple(letter, fc.option(letter, { nil: undefined }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyRange, { maxLength: 4 }), anyRange, (ranges, wanted) => {
         const keys = ["a", "a\0", "b", "b\0", "c", "c\0", "d", "d\0", "e", "e\0"];
         const has = (key: string, [start, end]: Range): boolean =>

@@ -25,7 +25,8 @@ jest.mock("node:fs/promises", () => {
         const value = file[name];
         if (typeof value !== "function") return value;
         const bound = value.bind(file) as (...args: never[]) => unknown;
-        return name === "close" ? bound : mortal(bound); // the system closes the files of a dead process
+        // The system closes the files of a dead process.
+        return name === "close" || name === Symbol.asyncDispose ? bound : mortal(bound);
       },
     });
   };

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { zstdCompressSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { BackupKey } from "./backup-key";
 import { decodeData, encodeData } from "./data-file";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
@@ -70,7 +70,7 @@ describe.each([
   it("is returned unchanged, with any division into chunks and pieces", async () => {
     const chunks = fc.array(fc.uint8Array({ maxLength: 3000 }), { maxLength: 20 });
     await fc.assert(
-      fc.asyncProperty(chunks, fc.integer({ min: 1, max: 5000 }), async (wanted, pieceBytes) => {
+      fc.property(chunks, fc.integer({ min: 1, max: 5000 }), async (wanted, pieceBytes) => {
         const file = await encoded(
           ID,
           key,
@@ -177,7 +177,7 @@ describe("the data of a backup", () => {
     const whole = Buffer.concat(parts);
     const change = fc.tuple(fc.nat(), fc.nat(), fc.integer({ min: 0, max: 255 }));
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(change, { minLength: 1, maxLength: 4 }),
         fc.boolean(),
         async (changes, isChained) => {

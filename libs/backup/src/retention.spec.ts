@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Manifest } from "./manifest";
 import { byAge } from "./backup-order";
 import { planRetention, type RetentionPlan, type RetentionPolicy } from "./retention";
@@ -92,14 +92,14 @@ describe("planRetention", () => {
     expect(plan(backups, { ...NONE, last: 1 }, 0).drop).toEqual([]);
   });
 
-  it("never removes a needed parent or the newest backup, with any policy and clock", () => {
+  it("never removes a needed parent or the newest backup, with any policy and clock", async () => {
     const count = fc.integer({ min: 0, max: 4 });
     const policies = fc.record({ last: count, hourly: count, daily: count, weekly: count, monthly: count });
     const histories = fc.array(
       fc.record({ hours: fc.integer({ min: 0, max: 2000 }), isFull: fc.boolean() }),
       { minLength: 1, maxLength: 40 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(policies, histories, fc.boolean(), (policy, history, isClockRight) => {
         const manifests: Manifest[] = [];
         const inTime = isClockRight ? history.toSorted((a, b) => b.hours - a.hours) : history;

@@ -58,7 +58,7 @@ class MortalStore extends MemoryBlobStore {
 
 it("loses no restorable point of a stream, wherever its agent is killed", async () => {
   await fc.assert(
-    fc.asyncProperty(actions, fc.nat(), async (plan, pick) => {
+    fc.property(actions, fc.nat(), async (plan, pick) => {
       const store = new MortalStore();
       const stream = new SampleStream(store);
       const { repository } = stream;

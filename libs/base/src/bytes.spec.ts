@@ -47,8 +47,8 @@ describe("bytes", () => {
     expect(after()).toBeUndefined();
   });
 
-  it("keep order and identity as binary strings", () => {
-    fc.assert(
+  it("keep order and identity as binary strings", async () => {
+    await fc.assert(
       fc.property(anyBytes, anyBytes, (a, b) => {
         const [left, right] = [binaryString(a), binaryString(b)];
         expect(Math.sign(compareBytes(a, b))).toBe(left < right ? -1 : left > right ? 1 : 0);
@@ -62,8 +62,8 @@ describe("bytes", () => {
     expect(binaryString(bytes)).toBe(Buffer.from(bytes).toString("latin1"));
   });
 
-  it("have no key between a key and its successor", () => {
-    fc.assert(
+  it("have no key between a key and its successor", async () => {
+    await fc.assert(
       fc.property(anyBytes, anyBytes, (key, other) => {
         const next = successorOf(key);
         expect(compareBytes(key, next)).toBe(-1);
@@ -88,9 +88,9 @@ describe("bytes", () => {
 });
 
 describe("compactLast", () => {
-  it("keeps the bytes, in few pieces that hold little other memory", () => {
+  it("keeps the bytes, in few pieces that hold little other memory", async () => {
     const chunk = new Uint8Array(65_536).map((_, at) => at % 251);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(fc.nat(3), fc.nat(20_000)), { maxLength: 300 }), (lengths) => {
         const sent = lengths.map((length) => chunk.subarray(length, 2 * length));
         const pieces: Uint8Array[] = [];

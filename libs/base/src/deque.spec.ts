@@ -2,13 +2,13 @@ import * as fc from "fast-check";
 import { Deque } from "./deque";
 
 describe("Deque", () => {
-  it("behaves like an array under any pushes, shifts and drains", () => {
+  it("behaves like an array under any pushes, shifts and drains", async () => {
     const operation = fc.oneof(
       { weight: 6, arbitrary: fc.constant("push" as const) },
       { weight: 5, arbitrary: fc.constant("shift" as const) },
       { weight: 1, arbitrary: fc.constant("drain" as const) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 300 }), (operations) => {
         const deque = new Deque<number>();
         const model: number[] = [];

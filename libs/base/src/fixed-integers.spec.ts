@@ -9,9 +9,9 @@ function encoded(value: number): Uint8Array {
 }
 
 describe("fixed integers", () => {
-  it("decode to every safe integer, and their bytes are in numeric order", () => {
+  it("decode to every safe integer, and their bytes are in numeric order", async () => {
     const safe = fc.maxSafeNat();
-    fc.assert(
+    await fc.assert(
       fc.property(safe, safe, (a, b) => {
         expect(readUint64(encoded(a), 1)).toBe(a);
         expect(Math.sign(compareBytes(encoded(a), encoded(b)))).toBe(Math.sign(a - b));

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Heap } from "./heap";
 
 describe("Heap", () => {
-  it("has the least item first after any additions, moves and deletions", () => {
+  it("has the least item first after any additions, moves and deletions", async () => {
     const step = fc.tuple(fc.nat(15), fc.option(fc.nat(30)));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200, size: "max" }), (steps) => {
         const items = Array.from({ length: 16 }, () => ({ order: 0, place: -1 }));
         const heap = new Heap<(typeof items)[number]>((a, b) => a.order < b.order);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { printable } from "./printable";
 
 describe("printable", () => {
@@ -16,8 +16,8 @@ describe("printable", () => {
     expect(printable(text)).toBe(text);
   });
 
-  it("keeps the meaning of JSON, and changes nothing the second time", () => {
-    fc.assert(
+  it("keeps the meaning of JSON, and changes nothing the second time", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "binary" }), (text) => {
         expect(JSON.parse(printable(JSON.stringify(text)))).toBe(text);
         expect(printable(printable(text))).toBe(printable(text));

@@ -1,5 +1,5 @@
 import { binaryString, bytesOfBinaryString, compareBytes } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DatabaseReader } from "./bbolt/database-reader";
 import { DamagedDatabaseError } from "./file/errors";
 import { readAtOf } from "./file/read-at";
@@ -24,8 +24,8 @@ const buckets: fc.Arbitrary<Rows> = fc.dictionary(
 );
 
 describe("a database", () => {
-  it("is read as it was written", () => {
-    fc.assert(
+  it("is read as it was written", async () => {
+    await fc.assert(
       fc.property(buckets, (rows) => {
         expect(readRows(writtenDatabase(rows))).toEqual(sorted(rows));
       }),
@@ -43,12 +43,12 @@ describe("a database", () => {
     expect(readRows(writtenDatabase(rows))).toEqual(rows);
   });
 
-  it("with damage is read to the end, or refused with a clear error", () => {
+  it("with damage is read to the end, or refused with a clear error", async () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 2, 16, 255))), {
       minLength: 1,
       maxLength: 8,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(buckets, damage, fc.nat(), (rows, bites, cut) => {
         const file = writtenDatabase(rows);
         // Only the meta pages have checksums, so the damage is after them.

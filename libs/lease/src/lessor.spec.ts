@@ -125,7 +125,7 @@ describe("Lessor", () => {
     expect(lessor.takeCheckpoints(160_000, 10)).toMatchObject([{ remainingSeconds: 140 }]);
   });
 
-  it("behaves like a simple list of deadlines", () => {
+  it("behaves like a simple list of deadlines", async () => {
     const ids = fc.integer({ min: 1, max: 6 });
     const step = fc.oneof(
       fc.record({ kind: fc.constant("grant" as const), id: ids, ttl: fc.integer({ min: 1, max: 9 }) }),
@@ -136,7 +136,7 @@ describe("Lessor", () => {
       fc.record({ kind: fc.constant("change leader" as const) }),
       fc.record({ kind: fc.constant("wait" as const), ms: fc.integer({ min: 1, max: 4000 }) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
         const lessor = primary();
         const model = new Map<number, { ttl: number; deadline: number; taken: boolean }>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isVoter, membersOf, roleIn, votersOf, type Configuration as ConfigurationOf } from "./configuration";
 import { includesMajority, spareVoters } from "./majority";
 import { isQuorum, quorumValue, voteResult } from "./quorum";
@@ -28,8 +28,8 @@ function quorumsOf({ incoming, outgoing }: Configuration): Set<MemberId>[] {
 }
 
 describe("quorums", () => {
-  it("the result is the greatest value that all members of some quorum have reached", () => {
-    fc.assert(
+  it("the result is the greatest value that all members of some quorum have reached", async () => {
+    await fc.assert(
       fc.property(
         configurations,
         fc.array(fc.nat(9), { minLength: 7, maxLength: 7 }),
@@ -46,9 +46,9 @@ describe("quorums", () => {
     );
   });
 
-  it("a vote is won when a quorum granted it, and lost when no quorum can any more", () => {
+  it("a vote is won when a quorum granted it, and lost when no quorum can any more", async () => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(configurations, votes, (configuration, given) => {
         const voteOf = (member: MemberId): boolean | undefined => given[Number(member) - 1];
         const quorums = quorumsOf(configuration).map((quorum) => [...quorum]);
@@ -63,14 +63,14 @@ describe("quorums", () => {
     );
   });
 
-  it("two quorums of one configuration always overlap", () => {
-    fc.assert(
-      fc.property(configurations, (configuration) => {
+  it("two quorums of one configuration always overlap", async () => {
+    await fc.assert(
+      fc.property(configurations, async (configuration) => {
         const voters = new Set(votersOf(configuration));
         const quorums = quorumsOf(configuration).map((quorum) =>
           [...quorum].filter((member) => voters.has(member)),
         );
-        const first = fc.sample(fc.constantFrom(...quorums), { numRuns: 5, seed: 1 });
+        const first = await fc.sample(fc.constantFrom(...quorums), { numRuns: 5, seed: 1 });
         for (const one of first)
           for (const other of quorums) expect(one.some((id) => other.includes(id))).toBe(true);
       }),

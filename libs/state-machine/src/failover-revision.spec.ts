@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { revisionAfterFailover } from "./failover-revision";
 import { RESTORED_REVISION_MAX } from "./last-revision";
 
 const NOW = Date.UTC(2027, 0);
 
 describe("the revision after a failover", () => {
-  it("jumps by a billion and leaves room, whatever the clock says", () => {
-    fc.assert(
+  it("jumps by a billion and leaves room, whatever the clock says", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 2 ** 51 }),
         fc.integer({ min: 0, max: Date.UTC(2300, 0) }),

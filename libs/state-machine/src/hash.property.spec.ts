@@ -40,8 +40,8 @@ function member(
 }
 
 describe("HashKV", () => {
-  it("equals the naive hash at every kept revision, with any batches and compaction progress", () => {
-    fc.assert(
+  it("equals the naive hash at every kept revision, with any batches and compaction progress", async () => {
+    await fc.assert(
       fc.property(logs, fc.array(habits, { minLength: 2, maxLength: 2 }), (log, ways) => {
         const model = new NaiveState();
         const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());
@@ -66,9 +66,9 @@ describe("HashKV", () => {
     );
   });
 
-  it("covers the state at its beginning, also if the store changes before it ends", () => {
+  it("covers the state at its beginning, also if the store changes before it ends", async () => {
     const steps = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(logs, logs, steps, fc.constantFrom(2, 3, 4), (before, after, works, format) => {
         const state = new StateFixture();
         state.upgrade(format, 1);

@@ -114,9 +114,9 @@ const fullLogs = fc
 
 // Goal: memory limits change nothing that a client or another member can see. Method: a twin without limits applies the same log.
 describe("a member with little memory", () => {
-  it("has the same rows, hashes and answers, also if it reads the answers much later", () => {
+  it("has the same rows, hashes and answers, also if it reads the answers much later", async () => {
     let [steps, unread] = [0, 0];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fullLogs,
         formats,
@@ -149,8 +149,8 @@ describe("a member with little memory", () => {
     expect(Math.min(steps, unread)).toBeGreaterThan(50);
   });
 
-  it("shows readers the state before an unfinished entry, and returns to that state after a crash", () => {
-    fc.assert(
+  it("shows readers the state before an unfinished entry, and returns to that state after a crash", async () => {
+    await fc.assert(
       fc.property(
         fullLogs,
         formats,
@@ -186,8 +186,8 @@ describe("a member with little memory", () => {
     );
   });
 
-  it("reads any range in chunks as it reads it at once", () => {
-    fc.assert(
+  it("reads any range in chunks as it reads it at once", async () => {
+    await fc.assert(
       fc.property(
         fc.array(putRequests, { minLength: 20 }),
         formats,

@@ -1,6 +1,6 @@
 import { binaryString, EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
 import type { PartSize, PrefixSizes } from "@quorate/mvcc";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { deleteRequest, putRequest, rangeRequest } from "../../mvcc/testing/requests";
 import { logs } from "../testing/log-arbitraries";
 import { StateFixture } from "../testing/state-fixture";
@@ -88,8 +88,8 @@ describe("the sizes of a prefix", () => {
     expect(lineOf(measure(fixture, "k").total)).toBe("k 3000 3315000");
   });
 
-  it.each([1, 2, 3, 4])("follow every change in state format %d", (format) => {
-    fc.assert(
+  it.each([1, 2, 3, 4])("follow every change in state format %d", async (format) => {
+    await fc.assert(
       fc.property(logs, (log) => {
         const fixture = new StateFixture({ earlyWritesAfter: 1 });
         fixture.upgrade(format, 1);

@@ -23,7 +23,7 @@ import type { Command, CommandOutcome, CommittedEntry, LeaseChange, ReadCommand 
  */
 const RUNS = Number(process.env["PROPERTY_RUNS"] ?? 1000);
 /** Shrinking can take very long. After this time the smallest failure found so far is reported. */
-const LIMITS = { interruptAfterTimeLimit: 90_000, markInterruptAsFailure: true };
+const LIMITS = { plugins: [fc.interruptAfterTimeLimit(90_000, { failOnInterrupt: true })] };
 jest.setTimeout(120_000);
 
 type Step = fc.Command<NaiveState, StateFixture>;
@@ -175,9 +175,9 @@ const steps = [
 const earlyWrites = fc.constantFrom(0, 1, 2, 1000);
 
 describe("StateMachine", () => {
-  it("answers like the naive model after any sequence of steps", () => {
+  it("answers like the naive model after any sequence of steps", async () => {
     const rowBytes = fc.constantFrom(1, 40, 1 << 20);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.commands(steps, { maxCommands: 30, size: "max" }),
         rowBytes,
@@ -194,9 +194,9 @@ describe("StateMachine", () => {
     );
   });
 
-  it("reaches the same state and effect hashes without answers, wherever its cost ends a batch", () => {
+  it("reaches the same state and effect hashes without answers, wherever its cost ends a batch", async () => {
     const logs = fc.array(fc.array(commands, { maxLength: 3 }), { minLength: 1, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         logs,
         fc.nat({ max: 30 }),
@@ -224,10 +224,10 @@ describe("StateMachine", () => {
     );
   });
 
-  it("reaches the same state, outcomes and effect hash in any batches", () => {
+  it("reaches the same state, outcomes and effect hash in any batches", async () => {
     const logs = fc.array(fc.array(commands, { maxLength: 3 }), { minLength: 1, maxLength: 12 });
     const splits = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 12, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         logs,
         splits,

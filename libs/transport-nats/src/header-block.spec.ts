@@ -1,5 +1,5 @@
 import { headers as libraryHeaders } from "nats";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HEADERS_MAX, readHeaderBlock } from "./header-block";
 
 function block(text: string): Uint8Array {
@@ -7,10 +7,10 @@ function block(text: string): Uint8Array {
 }
 
 describe("readHeaderBlock", () => {
-  it("reads headers that the library has written", () => {
+  it("reads headers that the library has written", async () => {
     const name = fc.stringMatching(/^[A-Za-z][A-Za-z0-9-]{0,10}$/);
     const value = fc.stringMatching(/^[ -~é-ž]{0,20}$/).map((text) => text.trim());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(name, value, { maxKeys: 20, noNullPrototype: true }), (headers) => {
         const encoded = libraryHeaders();
         for (const [key, text] of Object.entries(headers)) encoded.set(key, text);
@@ -43,8 +43,8 @@ describe("readHeaderBlock", () => {
     expect(Object.getPrototypeOf(headers)).toBe(Object.prototype);
   });
 
-  it("never throws, whatever the bytes are", () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readHeaderBlock(bytes)));
+  it("never throws, whatever the bytes are", async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readHeaderBlock(bytes)));
   });
 
   it("reads a limited number of headers, in linear time", () => {

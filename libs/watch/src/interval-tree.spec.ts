@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IntervalTree, type Interval } from "./interval-tree";
 
 const key = fc.string({ unit: fc.constantFrom("\u0000", "a", "b", "\u00ff"), maxLength: 3 });
@@ -6,8 +6,8 @@ const interval: fc.Arbitrary<Interval> = fc.record({ from: key, to: fc.option(ke
 const step = fc.record({ add: fc.boolean(), interval, value: fc.integer({ min: 0, max: 2 }) });
 
 describe("IntervalTree", () => {
-  it("finds the same values as a search through a list", () => {
-    fc.assert(
+  it("finds the same values as a search through a list", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.array(key, { maxLength: 20 }), (steps, keys) => {
         const tree = new IntervalTree<string>();
         const list = new Map<string, { readonly interval: Interval; readonly value: string }>();

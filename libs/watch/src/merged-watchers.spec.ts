@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { binaryString, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import {
@@ -92,7 +92,7 @@ const step = fc.oneof(
 );
 const script = fc.record({
   steps: fc.array(step, { maxLength: 120, size: "max" }),
-  keys: fc.infiniteStream(key),
+  keys: fc.iterator(key, { minLength: Infinity }),
   start: fc.integer({ min: 0, max: 20 }),
   takesParts: fc.boolean(),
 });
@@ -178,12 +178,12 @@ function withoutMerge(command: WatchCommand): WatchCommand {
 }
 
 describe("a watch of several ranges", () => {
-  it("gets each event once and in the order of the store, also if its ranges overlap", () => {
+  it("gets each event once and in the order of the store, also if its ranges overlap", async () => {
     const range = fc.oneof(
       key.map(one),
       fc.tuple(key, fc.oneof(key, fc.constant("\0"))).map(([from, to]) => between(from, to)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(range, { minLength: 2, maxLength: 4 }), script, (ranges, steps) => {
         const { got, expected } = run(ranges, steps, () => false);
         expect(got).toEqual(expected);
@@ -192,9 +192,9 @@ describe("a watch of several ranges", () => {
     );
   });
 
-  it("gets each event once, in order for each key, if it moves between old and new fan-outs", () => {
+  it("gets each event once, in order for each key, if it moves between old and new fan-outs", async () => {
     const byKey = (events: string[]): string[] => [...events].sort((a, b) => a[0]!.localeCompare(b[0]!));
-    fc.assert(
+    await fc.assert(
       fc.property(script, fc.func(fc.boolean()), (steps, isOld) => {
         const { got, expected } = run([one("e"), between("b", "d"), one("a")], steps, isOld);
         expect(byKey(got)).toEqual(byKey(expected));

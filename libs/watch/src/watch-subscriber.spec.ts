@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { binaryString } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import {
@@ -188,12 +188,12 @@ const step = fc.oneof(
 describe("a hub and a subscriber", () => {
   // Goal: each watcher gets exactly the events of its keys from its start on, in order and once. Method: a log of all events, a
   // hub that is fed from it with gaps, lost deliveries and replaced fan-outs.
-  it("deliver each event once and in order despite losses, gaps, slow readers and new fan-outs", () => {
-    fc.assert(
+  it("deliver each event once and in order despite losses, gaps, slow readers and new fan-outs", async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 80 }),
         fc.array(fc.integer({ min: 0, max: 12 }), { minLength: 3, maxLength: 3 }),
-        fc.infiniteStream(fc.constantFrom(...KEYS)),
+        fc.iterator(fc.constantFrom(...KEYS), { minLength: Infinity }),
         fc.boolean(),
         (steps, starts, keys, takesParts) => {
           const log: WatchEvent[] = [];

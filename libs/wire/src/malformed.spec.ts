@@ -23,7 +23,7 @@ import {
 import { decodeNodeStatus } from "./node/node-status";
 import { decodePeerEnvelope } from "./peers/peer";
 import { decodeWatchRequest } from "./etcd-api/watch-responses";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeBatchRequest,
   decodeBatchResponse,
@@ -128,9 +128,9 @@ const damaged = fc
   });
 
 describe.each(Object.entries(decoders))("%s", (_, decode) => {
-  it("returns a value or throws a DecodeError for any bytes", () => {
+  it("returns a value or throws a DecodeError for any bytes", async () => {
     const bytes = fc.oneof(fc.uint8Array({ maxLength: 64 }), damaged);
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (input) => {
         try {
           decode(input);

@@ -7,7 +7,7 @@ const { createHash } = require("node:crypto");
 const fs = require("node:fs");
 const { dirname, join } = require("node:path");
 
-const NODE_MAJOR_MIN = 24;
+const NODE_MAJOR_MIN = 26;
 const PLATFORM = `${process.platform}-${process.arch}`;
 const IN_PACKAGE = join(__dirname, "../runtime");
 const IN_CHECKOUT = join(__dirname, "../../../node_modules/.bin");

@@ -2,10 +2,10 @@
 "use strict";
 // Starts the program, or says what is missing. The script `quorate` beside this file runs this file with Quorate's own Node. If a Node
 // that is too old runs this file, the process replaces itself with Quorate's Node. A child process would not end with its parent.
-const { existsSync } = require("node:fs");
+const { existsSync, realpathSync } = require("node:fs");
 const { join } = require("node:path");
 
-const NODE_MAJOR_MIN = 24;
+const NODE_MAJOR_MIN = 26;
 const main = join(__dirname, "../dist/main.js");
 
 if (!existsSync(main)) {
@@ -19,7 +19,11 @@ if (!existsSync(main)) {
   fail(`An argument is not UTF-8. Run ${join(__dirname, "quorate")}, which keeps its bytes.`);
 } else {
   try {
-    become([require("./own-node.js").ownNode(), ...process.argv.slice(1)]);
+    const node = require("./own-node.js").ownNode();
+    // After an update of a checkout, its Node may be this one. The process would then replace itself for ever.
+    if (realpathSync(node) === process.execPath)
+      fail(`Quorate needs Node ${NODE_MAJOR_MIN}, but ${node} is ${process.version}. Run \`npm run build\`.`);
+    else become([node, ...process.argv.slice(1)]);
   } catch (error) {
     fail(error.message);
   }

@@ -98,11 +98,11 @@ const CASES = [
 ] as const;
 
 const schema = readChartFile("values.schema.json");
-const validate = new Ajv({ allErrors: true }).compile(schema);
+const validate = new Ajv({ allErrors: true, strictTypes: false }).compile(schema);
 
 function problemsOf(values: Mapping): string[] {
   void validate(valuesOf(values));
-  return (validate.errors ?? []).map(({ dataPath, message }) => `${dataPath} ${message}`);
+  return (validate.errors ?? []).map(({ instancePath, message }) => `${instancePath} ${message}`);
 }
 
 function settingsOf(values: Mapping, map = "-members"): Readonly<Record<string, string>> {
@@ -170,17 +170,23 @@ describe("the values of the chart", () => {
   });
 
   it.each([
-    [{ topologie: "stacked" }, "should NOT have additional properties"],
-    [{ topology: "both" }, ".topology should be equal to one of the allowed values"],
-    [{ members: { founders: 6 } }, ".members.founders should be equal to one of the allowed values"],
-    [{ members: { settings: { "quota-backend-bytes": [1] } } }, "should be string,boolean"],
-    [{ members: { settings: { "data-dir": "/elsewhere" } } }, "property name 'data-dir' is invalid"],
-    [{ members: { settings: { "initial-cluster": "a=b" } } }, "property name 'initial-cluster' is invalid"],
-    [{ members: { terminationGracePeriodSeconds: 5 } }, "should be >= 20"],
-    [{ backups: { settings: { target: "/elsewhere" } } }, "property name 'target' is invalid"],
-    [{ cluster: { eventPrefixes: ["config"] } }, "should match pattern"],
-    [{ brokers: { urls: ["tls://me:secret@a:4222"] } }, "should match pattern"],
-    [{ cluster: { token: "two words" } }, ".cluster.token should match pattern"],
+    [{ topologie: "stacked" }, "must NOT have additional properties"],
+    [{ topology: "both" }, "/topology must be equal to one of the allowed values"],
+    [{ members: { founders: 6 } }, "/members/founders must be equal to one of the allowed values"],
+    [{ members: { settings: { "quota-backend-bytes": [1] } } }, "must be string,boolean"],
+    [
+      { members: { settings: { "data-dir": "/elsewhere" } } },
+      "/members/settings property name must be valid",
+    ],
+    [
+      { members: { settings: { "initial-cluster": "a=b" } } },
+      "/members/settings property name must be valid",
+    ],
+    [{ members: { terminationGracePeriodSeconds: 5 } }, "must be >= 20"],
+    [{ backups: { settings: { target: "/elsewhere" } } }, "/backups/settings property name must be valid"],
+    [{ cluster: { eventPrefixes: ["config"] } }, "must match pattern"],
+    [{ brokers: { urls: ["tls://me:secret@a:4222"] } }, "must match pattern"],
+    [{ cluster: { token: "two words" } }, "/cluster/token must match pattern"],
   ])("are refused by the schema if they are wrong: %j", (values, problem) => {
     expect(problemsOf(values)).toContainEqual(expect.stringContaining(problem));
   });

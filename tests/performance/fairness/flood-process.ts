@@ -1,4 +1,3 @@
-import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 
 import { openConnection } from "./connection";
@@ -36,7 +35,7 @@ async function main({ flood, door, connections, warmUpSeconds, victimSeconds }: 
   const [from, cpuBefore] = [performance.now(), process.cpuUsage()];
   process.send!("warm");
   const ownVictim = await victim?.(victimSeconds!);
-  if (ownVictim === undefined) await once(process, "message");
+  if (ownVictim === undefined) await new Promise((resolve) => process.once("message", resolve));
   const seconds = (performance.now() - from) / 1000;
   const { user, system } = process.cpuUsage(cpuBefore);
   const figures: FloodFigures = { ...counts, seconds, cores: (user + system) / 1e6 / seconds };

@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { VirtualTime } from "./virtual-time";
 
 describe("VirtualTime", () => {
-  it("runs timers by time, then in the order they were set", () => {
-    fc.assert(
+  it("runs timers by time, then in the order they were set", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 20 }), { maxLength: 60 }), (delays) => {
         const time = new VirtualTime();
         const ran: { at: number; order: number }[] = [];

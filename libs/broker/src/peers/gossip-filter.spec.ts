@@ -9,7 +9,7 @@ function passed(text: string, partBytes: number, heard: string[] = []): string {
   const filter = new GossipFilter((address) => heard.push(address));
   const bytes = Buffer.from(text);
   for (let at = 0; at < bytes.length; at += partBytes) filter.write(bytes.subarray(at, at + partBytes));
-  return String(filter.read() ?? "");
+  return String(filter.read(filter.readableLength) ?? "");
 }
 
 describe("GossipFilter", () => {

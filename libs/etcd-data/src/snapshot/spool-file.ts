@@ -25,7 +25,11 @@ export class SpoolFile implements AsyncDisposable {
     await makeDirectory(directory);
     const path = join(directory, `quorate-spool-${randomUUID()}`);
     const handle = await open(path, "wx+", 0o600);
-    await unlink(path);
+    await unlink(path).catch(async (error: unknown) => {
+      // Node ends the process when it collects a file that is still open.
+      await handle.close();
+      throw error;
+    });
     return new SpoolFile(handle);
   }
 

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { ChunkPool, systemClock } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Http2Connection } from "./connection";
 import { ErrorCode, Flag, FrameType, PREFACE, uint32s } from "./frames";
 import type { Http2Stream } from "./stream";
@@ -67,7 +67,7 @@ describe("Http2Connection", () => {
   it("serves concurrent streams of any size with any window", async () => {
     served = echo;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.nat({ max: 400_000 }), { minLength: 1, maxLength: 8 }),
         fc.constantFrom(1, 1000, 65_535, 10_000_000),
         async (sizes, initialWindowSize) => {

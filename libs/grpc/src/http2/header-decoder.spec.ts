@@ -6,7 +6,7 @@ import {
   type OutgoingHttpHeaders,
 } from "node:http2";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Flag, FRAME_HEAD_BYTES, FrameType, PREFACE } from "./frames";
 import { HeaderDecoder, type HeaderFault } from "./header-decoder";
 import { encodeHeaders } from "./header-encoder";
@@ -80,7 +80,7 @@ describe("HeaderDecoder", () => {
 
   it("decodes the headers of Node's client, with dynamic table and Huffman codes", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.dictionary(name, value, { maxKeys: 8 }), async (sent) => {
+      fc.property(fc.dictionary(name, value, { maxKeys: 8 }), async (sent) => {
         expect(await readBack(sent)).toMatchObject({ ":method": "POST", ":path": "/a.B/C", ...sent });
       }),
       { numRuns: 200 },
@@ -188,8 +188,8 @@ describe("HeaderDecoder", () => {
     expect(decoder.decode(Buffer.alloc(100, 0xbe))).toBe("too-large");
   });
 
-  it("returns headers or a fault for any bytes", () => {
-    fc.assert(
+  it("returns headers or a fault for any bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         const headers = new HeaderDecoder().decode(bytes);
         expect(typeof headers === "object" || FAULTS.includes(headers)).toBe(true);

@@ -1,12 +1,12 @@
 import { compareBytes } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CACHED_ROW_BYTES_MAX, RowCache } from "./row-cache";
 
 const MIB = 1024 * 1024;
 const row = (length: number, fill: number): Uint8Array => new Uint8Array(length).fill(fill);
 
 describe("RowCache", () => {
-  it("returns the row that was set last, or none", () => {
+  it("returns the row that was set last, or none", async () => {
     const change = fc.record({
       name: fc.integer({ min: 0, max: 400 }).map(String),
       length: fc.oneof(
@@ -15,7 +15,7 @@ describe("RowCache", () => {
       ),
       isDeleted: fc.integer({ min: 0, max: 9 }).map((number) => number === 0),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 3000, size: "max" }), (changes) => {
         const cache = new RowCache(MIB / 2);
         const rows = new Map<string, Uint8Array>();

@@ -105,7 +105,7 @@ describe("ScannedRows", () => {
     expect(scan.mock.calls.filter(([, from]) => from.length === 1)).toEqual([]);
   });
 
-  it("shows the same rows as the store after any writes and reads", () => {
+  it("shows the same rows as the store after any writes and reads", async () => {
     const number = fc.integer({ min: 0, max: KEYS });
     const end = fc.option(number, { nil: undefined, freq: 8 });
     const step = fc.oneof(
@@ -130,7 +130,7 @@ describe("ScannedRows", () => {
         rowsMax: fc.constantFrom(3, 1000),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60, size: "max" }),
         fc.constantFrom(0, 3000, 40_000, 1 << 20),

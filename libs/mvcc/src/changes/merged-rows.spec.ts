@@ -64,8 +64,8 @@ const ordered = (a: Uint8Array, b: Uint8Array | undefined): boolean =>
   b === undefined || compareBytes(a, b) < 0;
 
 describe("MergedRows", () => {
-  it("shows the rows with the changes applied, in order and within bounds", () => {
-    fc.assert(
+  it("shows the rows with the changes applied, in order and within bounds", async () => {
+    await fc.assert(
       fc.property(
         cases.filter(({ from, to }) => ordered(from, to)),
         fc.boolean(),
@@ -79,9 +79,9 @@ describe("MergedRows", () => {
     );
   });
 
-  it("seeks ahead from any row, and never back", () => {
+  it("seeks ahead from any row, and never back", async () => {
     const jumps = cases.filter(({ from, to }) => ordered(from, to));
-    fc.assert(
+    await fc.assert(
       fc.property(jumps, fc.nat({ max: 4 }), keys, fc.boolean(), (example, steps, target, reverse) => {
         const order = (key: Uint8Array): number => (reverse ? -1 : 1) * compareBytes(key, target);
         const merged = open(example, reverse);

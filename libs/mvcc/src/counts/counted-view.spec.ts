@@ -89,7 +89,7 @@ describe("CountedView", () => {
     expect(reads(451, 900).reads).toBe(0);
   });
 
-  it("counts the same keys as a scan after any writes and counts, also within a batch", () => {
+  it("counts the same keys as a scan after any writes and counts, also within a batch", async () => {
     const key = fc.integer({ min: 0, max: KEYS });
     const put = fc.record({ kind: fc.constant("put" as const), key });
     const remove = fc.record({ kind: fc.constant("delete" as const), key, to: key });
@@ -116,7 +116,7 @@ describe("CountedView", () => {
       const { kvs } = range(view, request, revision(current));
       expect(countInParts(view, request, revision(current), rowsMax)).toBe(kvs.length);
     };
-    fc.assert(
+    await fc.assert(
       fc.property(
         options,
         fc.array(fc.oneof(batch, count, ahead), { maxLength: 40, size: "max" }),

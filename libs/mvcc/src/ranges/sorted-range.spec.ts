@@ -58,7 +58,7 @@ describe("SortedRange", () => {
     expect(store.scans.map(({ rows }) => rows)).toEqual([1]);
   });
 
-  it("answers like the naive store, with writes between its steps", () => {
+  it("answers like the naive store, with writes between its steps", async () => {
     const key = fc.integer({ min: 0, max: 15 }).map((number) => utf8(`k${number}`));
     const bound = fc.constantFrom(0, 0, 0, 4, 9).map(revision);
     const sorted = fc.record({
@@ -74,7 +74,7 @@ describe("SortedRange", () => {
     });
     const put = fc.record({ key, value: fc.constantFrom("", "a", "b") });
     const puts = fc.array(put, { minLength: 8, maxLength: 25 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         puts,
         puts,

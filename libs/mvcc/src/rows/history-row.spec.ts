@@ -25,8 +25,8 @@ const keys = fc.uint8Array({ maxLength: 6 }).chain((random) =>
 const revisions = fc.integer({ min: 1, max: 2 ** 53 - 1 }).map(revision);
 
 describe("a history key", () => {
-  it("contains the user key and the revision", () => {
-    fc.assert(
+  it("contains the user key and the revision", async () => {
+    await fc.assert(
       fc.property(keys, revisions, (key, mod) => {
         const row = historyKey(key, mod);
         expect(Buffer.from(userKeyOfPrefix(prefixOfHistoryKey(row)))).toEqual(Buffer.from(key));
@@ -36,8 +36,8 @@ describe("a history key", () => {
     );
   });
 
-  it("orders by user key, then newest first, and stays within the bounds of its prefix", () => {
-    fc.assert(
+  it("orders by user key, then newest first, and stays within the bounds of its prefix", async () => {
+    await fc.assert(
       fc.property(keys, revisions, keys, revisions, (keyA, modA, keyB, modB) => {
         const order = Math.sign(compareBytes(keyA, keyB)) || Math.sign(modB - modA);
         const [a, b] = [historyKey(keyA, modA), historyKey(keyB, modB)];

@@ -350,7 +350,7 @@ describe("compaction", () => {
 describe("the row of a version with a large value", () => {
   const revisions = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 
-  it("tells the size of its event row", () => {
+  it("tells the size of its event row", async () => {
     const event = fc.record({
       main: revisions.map((main) => Math.max(main, 1)),
       sub: fc.nat({ max: 300 }),
@@ -363,7 +363,7 @@ describe("the row of a version with a large value", () => {
       historyBytes: fc.oneof(fc.constant(0), fc.nat({ max: 2 ** 32 })),
       supersededValue: fc.option(fc.record({ sub: fc.nat(), rowBytes: fc.nat() }), { nil: undefined }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         event,
         ({ main, sub, keyBytes, valueBytes, version, superseded, created, historyBytes, ...rest }) => {

@@ -44,7 +44,7 @@ function finish(run: ReadTxn, rows: number, between: () => void): { result: Read
 }
 
 describe("ReadTxn", () => {
-  it("answers as in one step at its first revision, while the store changes", () => {
+  it("answers as in one step at its first revision, while the store changes", async () => {
     const ops = fc.array(
       fc
         .record({
@@ -59,7 +59,7 @@ describe("ReadTxn", () => {
         .map(opOf),
       { maxLength: 3 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         ops,
         ops,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readableValue } from "./readable-value";
 
 /** A short protobuf field with a length. */
@@ -51,8 +51,8 @@ describe("readableValue", () => {
     expect(podWith(content).text).toBe(`1: ${JSON.stringify(content)}`);
   });
 
-  it("keeps the meaning of any JSON", () => {
-    fc.assert(
+  it("keeps the meaning of any JSON", async () => {
+    await fc.assert(
       fc.property(fc.json(), (json) => {
         expect(JSON.parse(readableValue(Buffer.from(`[${json}]`)).text)).toEqual([JSON.parse(json)]);
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import Long from "long";
 import { DecodeError } from "./errors";
 import { counterOf, saturatingNumber, signedId, unsignedId, wireId } from "./int64";
@@ -8,8 +8,8 @@ const signed = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 const unsigned = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 
 describe("saturatingNumber", () => {
-  it("is exact for every safe integer", () => {
-    fc.assert(
+  it("is exact for every safe integer", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), (value) => saturatingNumber(Long.fromNumber(value)) === value),
     );
   });
@@ -25,8 +25,8 @@ describe("saturatingNumber", () => {
     expect(saturatingNumber(Long.fromString(text))).toBe(expected);
   });
 
-  it("keeps the order of any two int64 values", () => {
-    fc.assert(
+  it("keeps the order of any two int64 values", async () => {
+    await fc.assert(
       fc.property(signed, signed, (a, b) => {
         const [low, high] = a <= b ? [a, b] : [b, a];
         return saturatingNumber(wireId(low)) <= saturatingNumber(wireId(high));
@@ -44,8 +44,8 @@ describe("counterOf", () => {
 });
 
 describe("64-bit identities", () => {
-  it("are decoded as they were encoded", () => {
-    fc.assert(fc.property(unsigned, (id) => unsignedId(wireId(id)) === id));
-    fc.assert(fc.property(signed, (id) => signedId(wireId(id)) === id));
+  it("are decoded as they were encoded", async () => {
+    await fc.assert(fc.property(unsigned, (id) => unsignedId(wireId(id)) === id));
+    await fc.assert(fc.property(signed, (id) => signedId(wireId(id)) === id));
   });
 });

@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EVENT_VALUE_BYTES_MAX, eventMessageOf } from "./event-message";
 import { wireId } from "../encoding/int64";
 import { mvccpb } from "../encoding/messages";
@@ -65,8 +65,8 @@ describe("an event subject", () => {
     .array(fc.oneof(trickyByte, fc.nat(255)), { minLength: 1, maxLength: 12 })
     .map((bytes) => Uint8Array.from(bytes));
 
-  it("is accepted by a broker and can be decoded to its key, whatever bytes the key has", () => {
-    fc.assert(
+  it("is accepted by a broker and can be decoded to its key, whatever bytes the key has", async () => {
+    await fc.assert(
       fc.property(key, (bytes) => {
         const subject = subjects.event("put", bytes)!;
         expect(subject).toMatch(/^quorate\.c1\.event\.put(\.[A-Za-z0-9_%-]+)+$/);

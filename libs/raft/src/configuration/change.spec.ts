@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { quorumsMeet } from "../../testing/naive-quorum";
 import type { Configuration, MemberId } from "../types";
 import { changeConfiguration, isJoint, isSafeStep, type ConfigurationChange } from "./change";
@@ -35,8 +35,8 @@ function overlap(a: Configuration, b: Configuration): boolean {
 }
 
 describe("configuration changes", () => {
-  it("keep every old majority overlapping with every new one", () => {
-    fc.assert(
+  it("keep every old majority overlapping with every new one", async () => {
+    await fc.assert(
       fc.property(
         fc.subarray(members, { minLength: 1 }),
         fc.array(changes, { maxLength: 12 }),
@@ -58,14 +58,14 @@ describe("configuration changes", () => {
     );
   });
 
-  it("are safe steps only if all majorities overlap", () => {
+  it("are safe steps only if all majorities overlap", async () => {
     const halves = fc.oneof(fc.constant<MemberId[]>([]), fc.subarray(members, { minLength: 1 }));
     const configurations: fc.Arbitrary<Configuration> = fc.record({
       incoming: fc.subarray(members, { minLength: 1 }),
       outgoing: halves,
       learners: fc.constant([]),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(configurations, configurations, (from, to) => {
         if (isSafeStep(from, to)) expect(overlap(from, to)).toBe(true);
       }),
@@ -131,13 +131,13 @@ describe("changes with a witness", () => {
     voters: fc.subarray(members.slice(0, 4)),
   });
 
-  it("keep all successive quorums overlapping, whichever halves claim", () => {
+  it("keep all successive quorums overlapping, whichever halves claim", async () => {
     const step = fc.tuple(
       fc.oneof(changes, switches),
       fc.boolean(),
       fc.shuffledSubarray(members, { minLength: members.length }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 30 }), (steps) => {
         const claims = new Map([["old", [one]]]);
         let from: Configuration = pair;

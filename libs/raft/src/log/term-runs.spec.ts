@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { EntryId, LogIndex, Term } from "../types";
 import { TermRuns } from "./term-runs";
 
@@ -16,8 +16,8 @@ function runsOf(terms: readonly number[]): TermRuns {
 }
 
 describe("TermRuns", () => {
-  it("knows the term of every entry, also after a truncation", () => {
-    fc.assert(
+  it("knows the term of every entry, also after a truncation", async () => {
+    await fc.assert(
       fc.property(logs, fc.nat(29), (terms, cut) => {
         const runs = runsOf(terms);
         const kept = terms.slice(0, cut);
@@ -28,8 +28,8 @@ describe("TermRuns", () => {
     );
   });
 
-  it("finds the last entry with a term of at most a given one", () => {
-    fc.assert(
+  it("finds the last entry with a term of at most a given one", async () => {
+    await fc.assert(
       fc.property(logs, fc.nat(30), fc.nat(60), (terms, from, term) => {
         const index = Math.min(from, terms.length);
         let expected = index;

@@ -1,4 +1,5 @@
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 import { AMPLE_BYTES } from "./memory-budget";
 import { memoryLimitOf } from "./memory-limit";
@@ -25,35 +26,31 @@ describe("a full collection of garbage", () => {
       (async () => console.log(await after(young), await after(gc), await after(young)))();`;
     expect(run(program, "--expose-gc")).toBe("false true false");
   });
+});
 
-  it.each([AMPLE_BYTES, AMPLE_BYTES / 2])(
-    "of a quiet process keeps optimized code only with ample memory: %d bytes",
-    (limit) => {
-      // A container may have less than the limit.
-      const code = memoryLimitOf(limit).bytes >= AMPLE_BYTES ? "optimized" : "dropped";
-      // The function uses a class without a living object, like the code that decodes a message.
-      // V8 plans such a collection when its old objects have grown, and symbols are old from the start.
-      const program = `
-      class Message { constructor(id) { this.id = id; } }
-      const last = {};
-      function decode(id) { last.message = new Message(id); const read = last.message.id; last.message = null; return read; }
-      %PrepareFunctionForOptimization(decode); decode(1); decode(2);
-      %OptimizeFunctionOnNextCall(decode); decode(3);
-      const alive = setInterval(() => {}, 10);
-      const observer = new PerformanceObserver((list) => {
-        const { NODE_PERFORMANCE_GC_MAJOR } = require("node:perf_hooks").constants;
-        if (!list.getEntries().some(({ detail }) => detail.kind === NODE_PERFORMANCE_GC_MAJOR)) return;
-        console.log(%ActiveTierIsTurbofan(decode) ? "optimized" : "dropped");
-        observer.disconnect();
-        clearInterval(alive);
-      });
-      observer.observe({ entryTypes: ["gc"] });
+describe("V8's memory reducer, which drops optimized code,", () => {
+  it.each([AMPLE_BYTES, AMPLE_BYTES / 2])("runs only with little memory: %d bytes", async (limit) => {
+    // V8 plans the reducer when its old objects have grown, and symbols are old from the start.
+    const program = `
+      process.stdin.resume();
+      setInterval(() => {}, 10).unref();
       setImmediate(() => {
         ${built("tune-v8")}.tuneV8(${limit});
         globalThis.old = Array.from({ length: 100_000 }, () => Symbol());
       });`;
-      const startsAtOnce = ["--optimize-for-size", "--gc-memory-reducer-start-delay-ms=10"];
-      expect(run(program, "--allow-natives-syntax", ...startsAtOnce)).toBe(code);
-    },
-  );
+    const startsAtOnce = ["--optimize-for-size", "--gc-memory-reducer-start-delay-ms=10"];
+    const child = spawn(process.execPath, ["--trace-memory-reducer", ...startsAtOnce, "-e", program]);
+    let output = "";
+    // The task that prints the first line also decides, so the process may end after it.
+    for (const stream of [child.stdout, child.stderr])
+      stream.on("data", (text) => {
+        output += text;
+        child.stdin.end();
+      });
+    await once(child, "close");
+
+    expect(output).toMatch(/^(?:.*Memory reducer: .*\n)+$/);
+    // A container may have less than the limit.
+    expect(output.includes("started GC")).toBe(memoryLimitOf(limit).bytes < AMPLE_BYTES);
+  });
 });

@@ -47,7 +47,7 @@ const WORK_BYTES = 8 * 1024 * 1024;
 const SHRUNK_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * Under a light load, V8 lets garbage pile up for half an hour. So a small heap is checked this often, and collected if V8 has not done so
- * since the last check. At the usual load of a cluster, V8 does it about every three minutes, and keeps the optimized code.
+ * since the last check. V8's own collections keep the optimized code.
  */
 const ROUTINE_MS = 300_000;
 

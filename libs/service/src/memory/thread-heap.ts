@@ -47,12 +47,15 @@ export function keepHeap(thread: ThreadName, looked?: () => void): HeapKeeper | 
   return keeper;
 }
 
-/** Returns a function that says whether there was a full collection since its last call. Only a full collection clears a weak reference. */
+/**
+ * Returns a function that says whether there was a full collection since its last call. V8 puts a new symbol among the old objects, so
+ * only a full collection clears a weak reference to it.
+ */
 export function fullCollectionProbe(): () => boolean {
-  let reference = new WeakRef({});
+  let reference = new WeakRef(Symbol());
   return () => {
     const isCleared = reference.deref() === undefined;
-    reference = new WeakRef({});
+    reference = new WeakRef(Symbol());
     return isCleared;
   };
 }

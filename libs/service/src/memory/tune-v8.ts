@@ -30,6 +30,6 @@ export function tuneV8(memoryLimit: number | undefined): void {
   setFlagsFromString("--external-memory-accounted-in-global-limit");
   if (memoryLimitOf(memoryLimit).bytes < AMPLE_BYTES)
     setFlagsFromString(`--invocation-count-for-turbofan=${SCARCE_OPTIMIZED_AFTER_CALLS}`);
-  // V8's memory reducer takes a cluster's usual load for idleness, and runs about every two minutes. With this flag it keeps the optimized code.
-  else setFlagsFromString("--no-memory-reducer-favors-memory");
+  // V8's memory reducer takes a cluster's usual load for idleness, and would drop the optimized code about every two minutes.
+  else setFlagsFromString("--memory-reducer-gc-count=0");
 }

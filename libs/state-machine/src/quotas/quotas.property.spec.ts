@@ -149,10 +149,10 @@ function expectUse(state: StateFixture, model: ReadonlyMap<string, Modelled>): v
 }
 
 describe("quotas under random commands", () => {
-  it("refuse what a recount refuses, whatever the batches, restarts and compaction of a member are", () => {
+  it("refuse what a recount refuses, whatever the batches, restarts and compaction of a member are", async () => {
     const refusals = new Set<string>();
-    fc.assert(
-      fc.property(logs, fc.infiniteStream(fc.nat(11)), (commands, choices) => {
+    await fc.assert(
+      fc.property(logs, fc.iterator(fc.nat(11), { minLength: Infinity }), (commands, choices) => {
         const [state, entries] = play(commands, refusals);
         const other = new StateFixture({ earlyWritesAfter: 0 });
         other.upgrade(4, 0);

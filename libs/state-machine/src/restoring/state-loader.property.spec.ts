@@ -54,8 +54,8 @@ function withoutSequencesUpTo(index: number, command: Command): Command {
 }
 
 describe("a state that is loaded from an etcd store", () => {
-  it("answers like its source at every revision, and goes on like it", () => {
-    fc.assert(
+  it("answers like its source at every revision, and goes on like it", async () => {
+    await fc.assert(
       fc.property(
         logs,
         fc.nat({ max: 60 }),
@@ -115,8 +115,8 @@ describe("a state that is loaded from an etcd store", () => {
 });
 
 describe("a state that is loaded in rounds, while etcd writes and compacts", () => {
-  it("answers like its source, has the hash of one that is loaded at once, and keeps nothing that is compacted", () => {
-    fc.assert(
+  it("answers like its source, has the hash of one that is loaded at once, and keeps nothing that is compacted", async () => {
+    await fc.assert(
       fc.property(
         logs,
         fc.array(

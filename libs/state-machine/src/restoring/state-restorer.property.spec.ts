@@ -91,8 +91,8 @@ function restore(
 }
 
 describe("a restored state", () => {
-  it("answers like its source at every revision, with the same HashKV and leases", () => {
-    fc.assert(
+  it("answers like its source at every revision, with the same HashKV and leases", async () => {
+    await fc.assert(
       fc.property(logs, backups, fc.nat({ max: 30 }), upgrades, styles, (log, plan, back, upgrade, style) => {
         const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());
         const entries = lists.map((list, at): CommittedEntry => ({ index: at + 1, term: 1, commands: list }));

@@ -17,7 +17,7 @@ function written(messages: readonly Message[]): Promise<Buffer> {
   const writer = new FrameWriter(socket);
   for (const { subject, payload, reply, headers } of messages)
     writer.write(subject, utf8(payload), reply, headers);
-  return new Promise((resolve) => setImmediate(() => resolve(socket.read() as Buffer)));
+  return new Promise((resolve) => setImmediate(() => resolve(socket.read(socket.readableLength) as Buffer)));
 }
 
 function read(parts: Iterable<Buffer>): Message[] {

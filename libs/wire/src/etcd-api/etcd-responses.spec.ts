@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, ResponseOp, Revision } from "@quorate/mvcc";
 import { ResponseEncoder } from "./etcd-responses";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { etcdserverpb, wireAlarm, wireId } from "@quorate/protocol";
 
 const { RangeResponse, PutResponse, DeleteRangeResponse, TxnResponse, CompactionResponse } = etcdserverpb;
@@ -99,7 +99,7 @@ describe("ResponseEncoder", () => {
     );
   });
 
-  it("encodes any key-value as protobufjs does", () => {
+  it("encodes any key-value as protobufjs does", async () => {
     const anyKeyValue = fc.record({
       key: fc.uint8Array({ maxLength: 200 }),
       createRevision: fc.maxSafeNat().map(revision),
@@ -108,7 +108,7 @@ describe("ResponseEncoder", () => {
       value: fc.uint8Array({ maxLength: 200 }),
       lease: fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map((id) => id as LeaseId),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyKeyValue, { maxLength: 5 }), (kvs) => {
         expectBytes(
           encoder.range({ revision: revision(1), kvs, more: false, count: kvs.length }, 1),

@@ -7,7 +7,7 @@ import type {
   TxnResponse,
   UnreadRanges,
 } from "@quorate/mvcc";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { etcdserverpb } from "@quorate/protocol";
 import { ResponseEncoder } from "./etcd-responses";
 import {
@@ -74,8 +74,8 @@ function header(at: Revision): Uint8Array {
 }
 
 describe("a response in parts", () => {
-  it("equals the encoder's output after the header: transactions", () => {
-    fc.assert(
+  it("equals the encoder's output after the header: transactions", async () => {
+    await fc.assert(
       fc.property(txn, (response) => {
         const whole = Buffer.from(encoder.txn(response, 3));
         expect(joined(header(response.revision), txnParts(response)).equals(whole)).toBe(true);
@@ -83,8 +83,8 @@ describe("a response in parts", () => {
     );
   });
 
-  it("equals the encoder's output after the header: deletions", () => {
-    fc.assert(
+  it("equals the encoder's output after the header: deletions", async () => {
+    await fc.assert(
       fc.property(deletion, (response) => {
         const whole = Buffer.from(encoder.deleteRange(response, 3));
         expect(joined(header(response.revision), deletionParts(response)).equals(whole)).toBe(true);

@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { around } from "@quorate/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError, etcdserverpb, quorate } from "@quorate/protocol";
 import { encodeAuthCommand } from "../etcd-api/auth";
 import {
@@ -18,7 +18,7 @@ import { encodeLeaseCheckpoint, encodeLeaseExpire } from "./lease-commands";
 const key = utf8("k");
 
 describe("command batches", () => {
-  it("contain the clients' own bytes, in order", () => {
+  it("contain the clients' own bytes, in order", async () => {
     const kind = fc.constantFrom<RawCommand["kind"]>(
       "put",
       "delete-range",
@@ -31,7 +31,7 @@ describe("command batches", () => {
       "alarm",
     );
     const command = fc.record({ kind, bytes: fc.uint8Array({ maxLength: 300 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command), (commands) => {
         const decoded = decodeRawCommandBatch(encodeCommandBatch(commands));
         expect(decoded.map(({ kind }) => kind)).toEqual(commands.map(({ kind }) => kind));
@@ -161,8 +161,8 @@ describe("isApplicable", () => {
     expect(isApplicable(Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1), 1)).toBe(false);
   });
 
-  it("agrees with the decoder about random bytes: accepted batches have no unknown kinds", () => {
-    fc.assert(
+  it("agrees with the decoder about random bytes: accepted batches have no unknown kinds", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 30 }), (bytes) => {
         if (!isApplicable(bytes, 1)) return;
         try {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { ClusterMember, MembershipChange } from "@quorate/state-machine";
@@ -57,8 +57,8 @@ const change: fc.Arbitrary<Exclude<MembershipChange, { kind: "leave-joint" }>> =
 const request = fc.record({ changeId: identity, change });
 
 describe("membership messages", () => {
-  it("are decoded from configuration entries as they were encoded", () => {
-    fc.assert(
+  it("are decoded from configuration entries as they were encoded", async () => {
+    await fc.assert(
       fc.property(request, (sent) => {
         expect(decodeMembershipEntry(encodeMembershipEntry(sent))).toEqual(sent);
       }),
@@ -71,13 +71,13 @@ describe("membership messages", () => {
     expect(decodeMembershipEntry(new Uint8Array(0))).toEqual(request);
   });
 
-  it("are decoded from requests to the leader as they were encoded", () => {
+  it("are decoded from requests to the leader as they were encoded", async () => {
     const order: fc.Arbitrary<MembershipChangeRequest["order"]> = fc.oneof(
       fc.record({ kind: kind("change"), request }),
       fc.record({ kind: kind("move-leader"), to: id }),
       fc.record({ kind: kind("witness"), address: fc.string() }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ order, skipHealthCheck: fc.boolean() }), (sent) => {
         expect(decodeMembershipOrder(encodeMembershipOrder(sent))).toEqual(sent);
       }),

@@ -1,6 +1,6 @@
 import type { AppendMessage, EntryId, EntryType, LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import { decodePeerEnvelope, encodePeerEnvelope, type PeerEnvelope } from "./peer";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError, quorate } from "@quorate/protocol";
 
 const term = fc.maxSafeNat().map((value) => value as Term);
@@ -153,8 +153,8 @@ const appendOfOneEntry: PeerEnvelope = {
 };
 
 describe("peer envelopes", () => {
-  it("are decoded as they were encoded", () => {
-    fc.assert(
+  it("are decoded as they were encoded", async () => {
+    await fc.assert(
       fc.property(envelope, (sent) => {
         expect(decodePeerEnvelope(encodePeerEnvelope(sent))).toEqual(sent);
       }),

@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DecodeError, quorate } from "@quorate/protocol";
 import {
   decodeSnapshotChunk,
@@ -16,7 +16,7 @@ const bytes = fc.uint8Array({ maxLength: 40 });
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff });
 
 describe("snapshot chunks", () => {
-  it("are decoded as they were encoded", () => {
+  it("are decoded as they were encoded", async () => {
     const summary = fc.record({
       rows: counter,
       bytes: counter,
@@ -32,7 +32,7 @@ describe("snapshot chunks", () => {
       chain: fc.uint8Array({ minLength: 32, maxLength: 32 }),
       summary: fc.option(summary, { nil: undefined }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(chunk, (sent) => expect(decodeSnapshotChunk(encodeSnapshotChunk(sent))).toEqual(sent)),
     );
   });

@@ -1,5 +1,5 @@
 import { NO_PRESSURE } from "@quorate/service";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Share } from "@quorate/protocol";
 import { AnswerBudget, type AnswerClaim } from "./answer-budget";
 
@@ -81,32 +81,37 @@ describe("AnswerBudget", () => {
     expect(results.slice(2)).toEqual(["one ok", "one ok", "other ok"]);
   });
 
-  it("completes all responses within the limit, whatever their sizes and order", () => {
+  it("completes all responses within the limit, whatever their sizes and order", async () => {
     const sizes = fc.array(fc.array(fc.integer({ min: 1, max: 25 }), { minLength: 1, maxLength: 4 }), {
       maxLength: 8,
     });
-    fc.assert(
-      fc.property(sizes, fc.infiniteStream(fc.nat()), fc.boolean(), (answers, picks, isShort) => {
-        const budget = new AnswerBudget({ bytesMax: 100 }, { ...NO_PRESSURE, isShort });
-        const ready: (() => void)[] = [];
-        let sent = 0;
-        const read = (parts: readonly number[], claim: AnswerClaim, at: number): void => {
-          const isLast = at === parts.length - 1;
-          const next = (refusal: string | undefined) => (): void => {
-            if (refusal !== undefined) return read(parts, budget.open(OTHER), 0);
-            if (!isLast) return read(parts, claim, at + 1);
-            sent += 1;
-            claim.release();
+    await fc.assert(
+      fc.property(
+        sizes,
+        fc.iterator(fc.nat(), { minLength: Infinity }),
+        fc.boolean(),
+        (answers, picks, isShort) => {
+          const budget = new AnswerBudget({ bytesMax: 100 }, { ...NO_PRESSURE, isShort });
+          const ready: (() => void)[] = [];
+          let sent = 0;
+          const read = (parts: readonly number[], claim: AnswerClaim, at: number): void => {
+            const isLast = at === parts.length - 1;
+            const next = (refusal: string | undefined) => (): void => {
+              if (refusal !== undefined) return read(parts, budget.open(OTHER), 0);
+              if (!isLast) return read(parts, claim, at + 1);
+              sent += 1;
+              claim.release();
+            };
+            claim.grow(parts[at]!, (refusal) => ready.push(next(refusal)), isLast);
           };
-          claim.grow(parts[at]!, (refusal) => ready.push(next(refusal)), isLast);
-        };
-        for (const parts of answers) read(parts, budget.open(ONE), 0);
-        for (let steps = 0; ready.length > 0 && steps < 1000; steps += 1) {
-          expect(budget.held).toBeLessThanOrEqual(112);
-          ready.splice((picks.next().value as number) % ready.length, 1)[0]!();
-        }
-        expect([sent, budget.held, budget.hasWaiting]).toEqual([answers.length, 0, false]);
-      }),
+          for (const parts of answers) read(parts, budget.open(ONE), 0);
+          for (let steps = 0; ready.length > 0 && steps < 1000; steps += 1) {
+            expect(budget.held).toBeLessThanOrEqual(112);
+            ready.splice((picks.next().value as number) % ready.length, 1)[0]!();
+          }
+          expect([sent, budget.held, budget.hasWaiting]).toEqual([answers.length, 0, false]);
+        },
+      ),
       { numRuns: 300 },
     );
   });

@@ -42,9 +42,9 @@ describe("checks of what a process runs on", () => {
 
   it("warns of an old version of Node, and refuses one that can't run Quorate", () => {
     expect(checkNode(SHIPPED_VERSIONS.node).state).toBe("ok");
-    expect(checkNode("24.21.0").state).toBe("warning");
+    expect(checkNode("26.0.0").state).toBe("warning");
     expect(checkNode("18.20.0").state).toBe("error");
-    expect(checkNode("20.18.3").state).toBe("error");
+    expect(checkNode("24.24.0").state).toBe("error");
   });
 
   it("needs x86-64-v2, but no AVX2", () => {

@@ -9,7 +9,7 @@ import { isOlder, oldProgramAdvice } from "./versions";
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 
 /** The oldest version that package.json allows. */
-const NODE_OLDEST = "20.19";
+const NODE_OLDEST = "26";
 
 /** Checks the nats-server that a member would start. */
 export function checkBrokerProgram(path = findNatsServer()): Finding {

@@ -1,7 +1,7 @@
 import type { Advice } from "@quorate/service";
 
 /** The versions that a release brings along. Older ones may lack security fixes. */
-export const SHIPPED_VERSIONS = { node: "24.24.0", "nats-server": "2.15.1" } as const;
+export const SHIPPED_VERSIONS = { node: "26.15.1", "nats-server": "2.15.1" } as const;
 
 /** Returns the warning for an old program, or `undefined` if it is current. */
 export function oldProgramAdvice(

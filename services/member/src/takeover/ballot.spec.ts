@@ -1,5 +1,5 @@
 import { jsonWithIds } from "@quorate/storage";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   answerBallot,
   choiceFor,
@@ -95,7 +95,7 @@ describe("the source of a cluster that etcd has left", () => {
     );
     let choices = 0;
     await fc.assert(
-      fc.asyncProperty(scene, async ({ size, ends, attempts }) => {
+      fc.property(scene, async ({ size, ends, attempts }) => {
         const majority = Math.floor(size / 2) + 1;
         const voters = [ends.map((_, at) => at + 1)];
         const members = ends.map(({ behind, isOlder }, at) =>

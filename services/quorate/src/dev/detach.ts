@@ -75,6 +75,6 @@ export async function runDetached(options: DevOptions): Promise<string> {
 export function reportStart(report: StartReport): void {
   process.removeAllListeners("disconnect");
   process.send?.(report, () => {
-    if (process.connected) process.disconnect();
+    if (process.connected) process.disconnect?.();
   });
 }

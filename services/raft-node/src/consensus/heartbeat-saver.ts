@@ -121,8 +121,6 @@ export class HeartbeatSaver {
   }
 
   #speedOf(member: MemberId): Speed {
-    let speed = this.#speeds.get(member);
-    if (speed === undefined) this.#speeds.set(member, (speed = new Speed()));
-    return speed;
+    return this.#speeds.getOrInsertComputed(member, () => new Speed());
   }
 }

@@ -460,7 +460,5 @@ function isFailure(answer: NodeAnswer): boolean {
 }
 
 function waitersOf(waiters: Map<LeaseId, LeaseWaiter[]>, id: LeaseId): LeaseWaiter[] {
-  let list = waiters.get(id);
-  if (list === undefined) waiters.set(id, (list = []));
-  return list;
+  return waiters.getOrInsert(id, []);
 }

@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { DeliveryWindow, SENDERS_MAX, SEQUENCES_MAX } from "./delivery-window";
 
 describe("DeliveryWindow", () => {
-  it("lets each number of a sender pass once, in any order", () => {
-    fc.assert(
+  it("lets each number of a sender pass once, in any order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 50 }), { maxLength: 200 }), (sequences) => {
         const window = new DeliveryWindow();
         const seen = new Set<number>();

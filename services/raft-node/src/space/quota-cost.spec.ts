@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { etcdserverpb } from "@quorate/protocol";
 import { around } from "@quorate/testing";
 import { encodeCommandBatch, type RawCommand } from "@quorate/wire";
@@ -56,9 +56,9 @@ describe("what requests cost", () => {
     expect(costOfBatch(Uint8Array.of(0xff))).toBe(0);
   });
 
-  it("never exceeds the bound that needs no decoding", () => {
+  it("never exceeds the bound that needs no decoding", async () => {
     const ops = fc.array(fc.tuple(fc.nat({ max: 3 }), fc.nat({ max: 3 })), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(ops, { maxLength: 5 }), fc.nat({ max: 5 }), (lists, grants) => {
         const commands = [
           ...lists.map((list) => txn(list.map(([key, value]) => putOp(key, value)))),

@@ -35,7 +35,7 @@ describe("a lane", () => {
       waits: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 8 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 8 }), async (steps) => {
         const { sender, receiver, turns, turn } = connect();
         const sent: Message[] = [];
         for (const { sizes, waits } of steps) {

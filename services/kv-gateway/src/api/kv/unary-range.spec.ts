@@ -1,5 +1,5 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { etcdserverpb, saturatingNumber } from "@quorate/protocol";
 import type { CallContext } from "../../call/api-method";
 import type { CallOutcome } from "../../call/routed-call";
@@ -50,14 +50,14 @@ function readable(bytes: Uint8Array) {
 }
 
 describe("a Range whose response comes in slices", () => {
-  it("has the same response as a whole one, with any limit and slice size", () => {
+  it("has the same response as a whole one, with any limit and slice size", async () => {
     const cases = fc.record({
       keys: fc.nat(40),
       keysAtOnce: fc.integer({ min: 1, max: 12 }),
       limit: fc.nat(45),
       countOnly: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ keys, keysAtOnce, limit, countOnly }) => {
         const { range, names } = build(keys, keysAtOnce);
         const expected = countOnly ? [] : names.slice(0, limit > 0 ? limit : undefined);

@@ -76,7 +76,7 @@ function shown({ key, value, createRevision, modRevision, version, lease }: KeyV
 describe("an etcd snapshot", () => {
   it("has the same keys at every readable revision, and the same leases", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         batches,
         fc.integer({ min: 1, max: 9 }),
         fc.nat(20),

@@ -110,7 +110,7 @@ describe("a client port with TLS", () => {
     clients.push(plain);
     plain.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
     const received: Buffer[] = [];
-    plain.on("data", (chunk) => received.push(chunk));
+    plain.on("data", (chunk: Buffer) => received.push(chunk));
     await once(plain, "close");
     expect(received).toEqual([]);
   });

@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JsonSplitter, JsonStreamError } from "./json-splitter";
 
 describe("JsonSplitter", () => {
@@ -23,12 +23,12 @@ describe("JsonSplitter", () => {
     expect(split([objects.join("")])).toEqual(objects);
   });
 
-  it("finds the same objects wherever chunks end", () => {
+  it("finds the same objects wherever chunks end", async () => {
     const value = fc.dictionary(fc.string({ unit: "grapheme" }), fc.jsonValue(), { maxKeys: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(value, { maxLength: 4 }),
-        fc.infiniteStream(fc.integer({ min: 1, max: 9 })),
+        fc.iterator(fc.integer({ min: 1, max: 9 }), { minLength: Infinity }),
         (values, sizes) => {
           const bytes = utf8(values.map((item) => JSON.stringify(item)).join("\n"));
           const splitter = new JsonSplitter(10_000);

@@ -21,9 +21,9 @@ describe("the text of a key", () => {
     expect(keyText(key)).toBe(text);
   });
 
-  it("can be read back, whatever the bytes are", () => {
+  it("can be read back, whatever the bytes are", async () => {
     const bytes = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.string({ unit: "binary" }).map(utf8));
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (key) => {
         expect(hexOf(keyOfText(keyText(key)))).toBe(hexOf(key));
       }),

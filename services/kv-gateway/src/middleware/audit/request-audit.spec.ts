@@ -468,14 +468,14 @@ describe("the secrets in requests", () => {
     ),
   );
 
-  it("never get into an entry", () => {
+  it("never get into an entry", async () => {
     const spellings = [SECRET, secret, SECRET.slice(0, 8)].map((form) => Buffer.from(form as string));
     const hidden = spellings.flatMap((form) => [
       form.toString(),
       form.toString("hex"),
       form.toString("base64").slice(0, 8),
     ]);
-    fc.assert(
+    await fc.assert(
       fc.property(requests, outcomes, ([name, request], outcome) => {
         const bench = new Bench();
         bench.call(name, request, outcome, { token: SECRET });

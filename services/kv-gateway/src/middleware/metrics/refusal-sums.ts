@@ -32,8 +32,7 @@ export class RefusalSums {
       this.#sums = new Map();
     }
     const reason = this.#sums.has(given) || this.#sums.size < SUMMED_QUOTAS_MAX ? given : OTHERS;
-    let sum = this.#sums.get(reason);
-    if (sum === undefined) this.#sums.set(reason, (sum = { time: now, until: now, count: 0, toldCount: 0 }));
+    const sum = this.#sums.getOrInsert(reason, { time: now, until: now, count: 0, toldCount: 0 });
     sum.count += 1;
     sum.until = now;
   }

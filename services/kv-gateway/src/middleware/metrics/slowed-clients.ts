@@ -85,7 +85,5 @@ export class SlowedClients {
 }
 
 function countedIn(all: Map<string, Counted>, id: string, kind: Kind, name: string): Counted {
-  let counted = all.get(id);
-  if (counted === undefined) all.set(id, (counted = { kind, name, at: 0, ...totalSetbacks([]) }));
-  return counted;
+  return all.getOrInsertComputed(id, () => ({ kind, name, at: 0, ...totalSetbacks([]) }));
 }
