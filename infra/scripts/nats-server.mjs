@@ -1,7 +1,7 @@
 // Gets nats-server, which npm doesn't have, as a copy inside the checkout. It needs no root and installs nothing on the system.
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { root } from "./projects.mjs";
 
