@@ -197,4 +197,25 @@ describe("with TLS", () => {
     const impatient = config(true).replace("tls {", "tls { timeout: 0.001,");
     await expect(start(impatient, {})).rejects.toThrow("handshake_first");
   });
+
+  describe.each([false, true])("a broker at max_connections (handshake_first: %s)", (isFirst) => {
+    const limitedTo = (connections: number): string => `${config(isFirst)}\nmax_connections: ${connections}`;
+    const REFUSAL = "maximum connections exceeded";
+
+    it("is named at the first connect", async () => {
+      await expect(start(limitedTo(-1), settings())).rejects.toThrow(REFUSAL);
+    });
+
+    it("is named at a reconnect, and one free connection is enough to come back", async () => {
+      await start(config(isFirst), settings());
+
+      await restartWith(limitedTo(-1));
+      await eventually("the refusal", WAIT, () =>
+        notices.some((notice) => notice.kind === "broker-error" && notice.error.includes(REFUSAL)),
+      );
+
+      await restartWith(limitedTo(1));
+      expect(await answeredAt()).toBe("none");
+    });
+  });
 });

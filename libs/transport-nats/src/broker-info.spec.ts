@@ -40,6 +40,15 @@ describe("the INFO of a broker", () => {
     expect(await outcome).toBe("done");
   });
 
+  it("is missing if the broker refuses the connection at once, and the error gives its reason", async () => {
+    await using server = createServer((socket) => socket.end("-ERR 'maximum connections exceeded'\r\n"));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+
+    const asking = askBroker(`nats://127.0.0.1:${(server.address() as AddressInfo).port}`, 5000);
+
+    await expect(asking).rejects.toThrow("the broker refuses the connection: maximum connections exceeded");
+  });
+
   it("is missing if no broker listens", async () => {
     await expect(askBroker("nats://127.0.0.1:1", 2000)).rejects.toThrow(BrokerUnreachableError);
   });

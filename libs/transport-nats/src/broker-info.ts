@@ -1,7 +1,7 @@
 import { splitLogin } from "@quorate/base";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
-import { BrokerUnreachableError } from "./errors";
-import { leaveAfterHandshake, readGreeting } from "./read-greeting";
+import { BrokerClosedError, BrokerUnreachableError } from "./errors";
+import { errorTextOf, leaveAfterHandshake, readGreeting } from "./read-greeting";
 
 /** The INFO that a broker sends before a client logs in. */
 export interface BrokerInfo {
@@ -22,7 +22,7 @@ export interface BrokerInfo {
  *
  * @param url `nats://HOST:PORT`, as for services.
  * @param settings For a broker that greets only after the TLS handshake.
- * @throws {BrokerUnreachableError} There was no answer within `timeoutMs`, or it wasn't from a NATS broker.
+ * @throws {BrokerUnreachableError} There was no answer within `timeoutMs`, or it was no INFO.
  */
 export async function askBroker(
   url: string,
@@ -72,6 +72,8 @@ export async function independentBrokers(
 }
 
 function infoOf(line: string): BrokerInfo {
+  const refusal = errorTextOf(line);
+  if (refusal !== undefined) throw new BrokerClosedError(refusal);
   if (!line.startsWith("INFO ")) throw new Error("it is not a NATS server");
   const info = JSON.parse(line.slice(5)) as Readonly<Record<string, unknown>>;
   const { server_id: id, version, cluster, connect_urls: others, max_payload: payloadBytesMax } = info;

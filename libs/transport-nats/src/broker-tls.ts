@@ -14,7 +14,7 @@ import {
 } from "@quorate/tls";
 import type { TlsOptions } from "nats";
 import { BrokerAccessError } from "./errors";
-import { readGreeting } from "./read-greeting";
+import { errorTextOf, readGreeting, type GreetingOptions } from "./read-greeting";
 import { Renewable } from "./renewable";
 
 /** Files in PEM format. */
@@ -33,8 +33,8 @@ const TLS_FLAGS = {
 };
 /** A broker that hasn't greeted after this time may wait for a TLS handshake. Other brokers log such a handshake as an error. */
 const SILENCE_MS = 200;
-/** What OpenSSL reports if it gets a plain greeting. */
-const PLAIN_GREETING = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
+/** What OpenSSL reports if it gets plain text. */
+const PLAIN_TEXT = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
 /** Before 1.4, Bun trusts the system's CAs in spite of a given one. Some of these versions don't check the host name either. */
 const UNSAFE_BUN = /^(?:0|1\.[0-3])\./;
 
@@ -87,6 +87,10 @@ export class BrokerTls {
     );
   }
 
+  get isHandshakeFirst(): boolean {
+    return this.#isHandshakeFirst;
+  }
+
   /** What is wrong with the files, as far as this side can tell. */
   get problem(): string | undefined {
     const { cert } = this.#own.newest;
@@ -132,10 +136,21 @@ export class BrokerTls {
       this.#isHandshakeFirst = true;
     } catch (error) {
       const { errors = [] } = error as { readonly errors?: readonly NodeJS.ErrnoException[] };
-      if (!signal.aborted && errors.some(({ code = "" }) => PLAIN_GREETING.test(code)))
-        this.#isHandshakeFirst = false;
+      const plain = this.servers.filter((_, at) => PLAIN_TEXT.test(errors[at]?.code ?? ""));
+      if (!signal.aborted) await this.#followFirstLines(plain, { timeoutMs, signal });
     }
     return this.#isHandshakeFirst !== before;
+  }
+
+  /**
+   * At `max_connections`, a broker with `handshake_first` answers in plain text too, but without an INFO. If that counted as a greeting,
+   * each later attempt would wait for one, and so keep the last free connection from the search that could correct the mistake.
+   */
+  async #followFirstLines(servers: readonly string[], options: GreetingOptions): Promise<void> {
+    const lines = await Promise.all(servers.map((server) => readGreeting(server, options).catch(() => "")));
+    if (options.signal.aborted) return;
+    if (lines.some((line) => line.startsWith("INFO "))) this.#isHandshakeFirst = false;
+    else if (lines.some((line) => errorTextOf(line) !== undefined)) this.#isHandshakeFirst = true;
   }
 
   /** An earlier certificate of this client may be tried again, but a CA that was removed is never trusted again. */

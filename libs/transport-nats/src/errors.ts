@@ -5,6 +5,11 @@ import { BrokerTlsError } from "./tls-advice";
 export class BrokerClosedError extends Error {
   override readonly name = "BrokerClosedError";
   readonly code = "broker-closed";
+
+  /** @param reason The broker's own text. */
+  constructor(reason: string) {
+    super(`the broker refuses the connection: ${reason}`);
+  }
 }
 
 /** No broker answered in time. */

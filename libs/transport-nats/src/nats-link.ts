@@ -13,6 +13,7 @@ import {
 } from "@quorate/transport";
 import { createInbox, Events, type Msg, type NatsConnection, type ServerInfo } from "nats";
 import type { BrokerPings, PingedConnection } from "./broker-pings";
+import type { BrokerTls } from "./broker-tls";
 import { endpointStatsOf, guardDiscovery, type ClientInternals } from "./client-internals";
 import { UnsendableSubjectError } from "./errors";
 import { leaveLameDuck, type LameDuckOptions } from "./lame-duck";
@@ -28,6 +29,7 @@ const LARGE_BYTES = 64 * 1024;
 
 export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses" | "onSilent"> {
   readonly logins: LoginAttempts;
+  readonly tls: BrokerTls | undefined;
   readonly inboxTag?: string | undefined;
   readonly onBroker?: ((info: ServerInfo) => void) | undefined;
   readonly drainTimeoutMs: number;
@@ -97,7 +99,9 @@ export class NatsLink implements BrokerLink {
         { connection, internals, changed: this.#change },
       );
     });
-    explainFailedReconnects(internals, clock, (error) => onNotice({ kind: "broker-error", error }));
+    explainFailedReconnects(internals, options.tls, clock, (error) =>
+      onNotice({ kind: "broker-error", error }),
+    );
     const pinged: PingedConnection = {
       isConnected: () => internals.connected,
       ping: () => connection.flush(),

@@ -57,6 +57,7 @@ export const NatsTransport = {
           onBroker: options.onBroker,
           onAddresses: options.onAddresses,
           onSilent: options.onSilent,
+          tls: options.tls,
           drainTimeoutMs: options.drainTimeoutMs ?? 1000,
           neededPayloadBytes: neededPayloadBytes(options),
           onNotice: options.onNotice ?? (() => {}),
@@ -143,7 +144,7 @@ export async function dial(
 /** During a first connect, the library reports a timeout in place of a broker's refusal. */
 async function refusalOf(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
   const text = (await Promise.all(servers.map(readRefusal))).find((each) => each !== undefined);
-  return text === undefined ? undefined : new BrokerClosedError(`the broker refuses the connection: ${text}`);
+  return text === undefined ? undefined : new BrokerClosedError(text);
 }
 
 /** The library limits neither the time of a DNS lookup nor the total time of its attempts. */

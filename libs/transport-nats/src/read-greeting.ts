@@ -11,7 +11,7 @@ export interface GreetingOptions {
   readonly signal: AbortSignal;
   /** Begins with a TLS handshake. The broker's certificate isn't checked: no secret is sent, and a plain greeting proves nothing either. */
   readonly secureContext?: SecureContext;
-  /** Returns the line after the greeting. Only a broker that refuses the connection sends one by itself. */
+  /** Returns the first line that is no INFO. Only a broker that refuses the connection sends one by itself. */
   readonly skipsInfo?: boolean;
   /** Runs between the greeting and the end of the connection. Must not reject. */
   readonly beforeLeaving?: (line: string, socket: Socket) => Promise<void>;
@@ -43,7 +43,9 @@ export async function readGreeting(
       socket.on("error", reject).on("end", () => reject(new Error("it closed the connection")));
       socket.setEncoding("utf8").on("data", (text: string) => {
         received += text;
-        const [line = "", ...later] = received.split("\r\n").slice(skipsInfo ? 1 : 0);
+        const [line = "", ...later] = received
+          .split("\r\n")
+          .slice(skipsInfo && received.startsWith("INFO ") ? 1 : 0);
         if (later.length > 0 || received.length >= LINE_BYTES_MAX) resolve(line);
       });
     });
@@ -54,6 +56,11 @@ export async function readGreeting(
     signal.removeEventListener("abort", giveUp);
     socket.destroy();
   }
+}
+
+/** Returns the text of a line with an error of the broker, and `undefined` for other lines. */
+export function errorTextOf(line: string): string | undefined {
+  return /^-ERR '(.+)'$/.exec(line)?.[1];
 }
 
 /** Longest wait for a handshake whose result nobody needs. */

@@ -1,9 +1,11 @@
-// A broker at `max_connections` sends its error right behind its greeting, and closes. The library often misses that error: its own
-// login resets the socket first, or it has begun a TLS handshake. So another connection, which sends nothing, reads the error.
+// A broker at `max_connections` sends its error right behind its greeting, and closes. With `handshake_first` it sends only the error, in
+// plain text. The library often misses that error: its own login resets the socket first, or it has begun a TLS handshake. So another
+// connection, which sends nothing, reads the error.
 import type { Clock } from "@quorate/base";
 import { DebugEvents, Events, type Status } from "nats";
+import type { BrokerTls } from "./broker-tls";
 import type { ClientInternals } from "./client-internals";
-import { readGreeting } from "./read-greeting";
+import { errorTextOf, readGreeting } from "./read-greeting";
 
 const REFUSAL_MS = 250;
 /** The broker logs each connection that it refuses. */
@@ -12,13 +14,13 @@ const ASK_AGAIN_MS = 1000;
 /** Returns the error of a broker that takes no more connections. An account's limit shows only after a login, so this doesn't find it. */
 export async function readRefusal(server: string): Promise<string | undefined> {
   const options = { timeoutMs: REFUSAL_MS, signal: new AbortController().signal, skipsInfo: true };
-  const line = await readGreeting(server, options).catch(() => "");
-  return /^-ERR '(.+)'$/.exec(line)?.[1];
+  return errorTextOf(await readGreeting(server, options).catch(() => ""));
 }
 
-/** Asks a broker for its reason when it has greeted an attempt to reconnect, and the attempt has then failed without one. */
+/** Asks a broker for its reason when it has answered an attempt to reconnect, and the attempt has then failed without one. */
 export function explainFailedReconnects(
   internals: Pick<ClientInternals, "onStatus" | "connected" | "receivedBytes">,
+  tls: Pick<BrokerTls, "isHandshakeFirst"> | undefined,
   clock: Clock,
   onRefusal: (text: string) => void,
 ): void {
@@ -34,7 +36,9 @@ export function explainFailedReconnects(
   internals.onStatus(({ type, data }: Status) => {
     // The library reports the end of an attempt only after a greeting and any handshake. A failed handshake shows at the next attempt.
     const isNextAttempt = type === DebugEvents.Reconnecting;
-    if (type === Events.Disconnect || (isNextAttempt && internals.receivedBytes > 0)) void ask(dialled);
+    // If the handshake comes first and fails, the library shows no socket, and so no bytes.
+    const mayBeAnswered = internals.receivedBytes > 0 || tls?.isHandshakeFirst === true;
+    if (type === Events.Disconnect || (isNextAttempt && mayBeAnswered)) void ask(dialled);
     if (isNextAttempt) dialled = data as string;
     if (type === Events.Error || type === Events.Reconnect) dialled = undefined;
     if (type === Events.Reconnect) askedAt.clear();
