@@ -137,7 +137,7 @@ function optionsPage() {
 
 Every option can be given as a flag or as an environment variable. A flag wins over its variable, and an empty variable counts
 as unset. A list has commas between its items. An option without a value is a switch: \`--name\`, \`--no-name\` or \`--name=false\`, and \`true\` or
-\`false\` in its variable. \`--help\` prints the same texts.
+\`false\` in its variable. \`--help\` prints the same texts; for a member, that is \`quorate member run --help\`.
 
 An option has the same name in \`quorate member\` and in each service. A second name in a row is an alias. One that ends in \`-ms\` takes
 milliseconds. If both variables are set, that of the alias wins, but \`QUORATE_CLUSTER\` wins over \`QUORATE_INITIAL_CLUSTER_TOKEN\`.

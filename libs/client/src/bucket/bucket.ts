@@ -31,7 +31,10 @@ export interface BucketClient {
 }
 
 export interface BucketPutOptions extends GuardOptions, CallOptions {
-  /** Seconds after which the key is deleted, unless it is put again. Default: it stays. */
+  /**
+   * Seconds after which the key is deleted, unless it is put again. It may live a tenth longer, rounded up to whole seconds, but at most a minute longer.
+   * Default: it stays.
+   */
   readonly ttlSeconds?: number | undefined;
   /** A key that has a TTL or a lease keeps it. `ttlSeconds` or `lease` is then for a key without one. Default: false. */
   readonly keepTtl?: boolean | undefined;

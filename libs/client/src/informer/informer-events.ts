@@ -12,7 +12,7 @@ export interface InformerEventsOptions {
  * The events for one listener: `for await (const event of informer.events())`.
  *
  * A slow listener delays neither the cache nor other listeners. Up to `pendingMax` changes wait one by one. Above it, the
- * changes of a key are joined to one, so that at most one change for each key waits.
+ * changes of a key are joined to one, so that at most one more change waits for each key.
  */
 export class InformerEvents<T>
   implements AsyncIterable<InformerEvent<T>>, AsyncIterator<InformerEvent<T>, undefined>, AsyncDisposable

@@ -252,7 +252,7 @@ export const ETCD_COMMAND_FLAGS = {
   "config-file": "A YAML file in etcd's format. Other flags and variables are ignored then, with a warning.",
   "feature-gates": "`InitialCorruptCheck` works. The others have no effect.",
   version: "Prints the version of etcd whose API is served.",
-  help: "Prints the options of a member.",
+  help: "`quorate member run --help` and `etcd --help` print the options. `quorate member --help` lists subcommands.",
 } as const;
 
 const BY_NAME: ReadonlyMap<string, EtcdFlag> = new Map(
