@@ -198,6 +198,12 @@ describe("with TLS", () => {
     await expect(start(impatient, {})).rejects.toThrow("handshake_first");
   });
 
+  it("a connection follows a broker that turns handshake_first on and has one free connection", async () => {
+    await start(config(false), settings());
+    await restartWith(`${config(true)}\nmax_connections: 1`);
+    expect(await answeredAt()).toBe("none");
+  });
+
   describe.each([false, true])("a broker at max_connections (handshake_first: %s)", (isFirst) => {
     const limitedTo = (connections: number): string => `${config(isFirst)}\nmax_connections: ${connections}`;
     const REFUSAL = "maximum connections exceeded";

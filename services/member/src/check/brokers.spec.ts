@@ -6,12 +6,16 @@ describe("checks of brokers", () => {
   const ABSENT = "nats://127.0.0.1:1";
 
   /** Starts a fake broker that sends `info` to each client, like nats-server. @returns Its address. */
-  async function fakeBroker(info: object): Promise<string> {
+  function fakeBroker(info: object): Promise<string> {
+    return sending(
+      `INFO ${JSON.stringify({ server_id: "A", version: "3.0.0", max_payload: 1048576, ...info })}`,
+    );
+  }
+
+  async function sending(line: string): Promise<string> {
     const server = createServer((socket) => {
       socket.on("error", () => undefined);
-      socket.write(
-        `INFO ${JSON.stringify({ server_id: "A", version: "3.0.0", max_payload: 1048576, ...info })}\r\n`,
-      );
+      socket.write(`${line}\r\n`);
     });
     servers.push(server);
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -32,6 +36,16 @@ describe("checks of brokers", () => {
     expect(await checkBrokers([await fakeBroker({}), ABSENT])).toMatchObject([
       { state: "ok" },
       { state: "warning" },
+    ]);
+  });
+
+  it("give the reason of a broker that runs but refuses connections", async () => {
+    expect(await checkBrokers([await sending("-ERR 'maximum connections exceeded'")])).toMatchObject([
+      {
+        state: "error",
+        text: "the broker refuses the connection: maximum connections exceeded",
+        remedy: expect.stringContaining("max_connections"),
+      },
     ]);
   });
 

@@ -3,6 +3,7 @@ import { parseClusterName } from "@quorate/protocol";
 import {
   askBroker,
   brokerAccess,
+  BrokerClosedError,
   BrokerUnreachableError,
   connectWithRetry,
   type BrokerTlsSettings,
@@ -78,11 +79,15 @@ async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Pro
     const shape = cluster === undefined ? "by itself" : `in the cluster ${cluster}, ${others.length} known`;
     return ok(subject, `nats-server ${version}, ${shape}`);
   } catch (error) {
-    return failure(subject, { text: noAnswerText(error), remedy: "Start it first, or correct --nats-url." });
+    const cause = error instanceof BrokerUnreachableError ? error.cause : error;
+    if (cause instanceof BrokerClosedError)
+      return failure(subject, {
+        text: cause.message,
+        remedy: "Raise max_connections in its configuration, or close other connections.",
+      });
+    return failure(subject, {
+      text: `no answer within ${ANSWER_MS / 1000} s (${messageOf(cause)})`,
+      remedy: "Start it first, or correct --nats-url.",
+    });
   }
-}
-
-function noAnswerText(error: unknown): string {
-  const cause = error instanceof BrokerUnreachableError ? error.cause : error;
-  return `no answer within ${ANSWER_MS / 1000} s (${messageOf(cause)})`;
 }
