@@ -6,8 +6,8 @@ import { untilAborted, withDeadline } from "../calls/abort";
 
 export interface TimeToLiveOptions {
   /**
-   * Deletes the key after this time, unless it is written again. It may live a tenth longer, rounded up to whole seconds, but at most a minute. This needs no
-   * lease, so `lease` must not be given.
+   * Deletes the key after this time, unless it is written again. It may live a tenth longer, rounded up to whole seconds, but at most a minute longer.
+   * This needs no lease, so `lease` must not be given.
    */
   readonly ttlSeconds?: number | undefined;
   /** A key that has a TTL or a lease keeps it, and so expires when it would have. `ttlSeconds` or `lease` is then for a key without one. Default: false. */
