@@ -229,7 +229,9 @@ describe("a release on other processors", () => {
       "Architecture",
       "Depends",
     ]);
-    expect(fields).toMatch(/^Architecture: arm64\nDepends: libc6 \(>= 2\.34\).*libstdc\+\+6 \(>= 12\)/);
+    expect(fields).toMatch(
+      /^Architecture: arm64\nDepends: libatomic1 .*libc6 \(>= 2\.34\).*libstdc\+\+6 \(>= 12\)/,
+    );
   });
 
   it.each([
