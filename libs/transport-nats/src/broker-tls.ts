@@ -143,8 +143,10 @@ export class BrokerTls {
   }
 
   /**
-   * At `max_connections`, a broker with `handshake_first` answers in plain text too, but without an INFO. If that counted as a greeting,
-   * each later attempt would wait for one, and so keep the last free connection from the search that could correct the mistake.
+   * Sets the order by the first line of brokers that have answered a handshake in plain text. An ordinary broker sends an INFO. A broker with
+   * `handshake_first` sends an error if it is at `max_connections`.
+   *
+   * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so the broker refuses `findOrder`.
    */
   async #followFirstLines(servers: readonly string[], options: GreetingOptions): Promise<void> {
     const lines = await Promise.all(servers.map((server) => readGreeting(server, options).catch(() => "")));
