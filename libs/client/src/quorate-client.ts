@@ -97,6 +97,7 @@ import {
 import { Session } from "./session/session";
 import { Markers } from "./transact/markers";
 import type { TransactDependencies } from "./transact/attempts";
+import { Contention } from "./transact/contention";
 import { KeyTurns } from "./transact/key-turns";
 import { transact, type TransactOptions } from "./transact/transact";
 import type { Transaction } from "./transact/transaction-scope";
@@ -182,6 +183,7 @@ interface SharedParts {
   readonly spans: ClientSpans;
   readonly markers: Markers;
   readonly turns: KeyTurns;
+  readonly contention: Contention;
   readonly expiring: ExpiringLeases;
   readonly policy: CallPolicy;
   readonly store: KnownStore;
@@ -869,6 +871,7 @@ export class QuorateClient implements AsyncDisposable {
       markers: this.#shared.markers,
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       turns: this.#shared.turns,
+      contention: this.#shared.contention,
       // A worker has its jobs already, so it doesn't wait behind new work.
       admission: this.#marginOf === undefined ? this.#shared.policy.admission : undefined,
       clock: this.#clock,
@@ -1029,6 +1032,7 @@ export class QuorateClient implements AsyncDisposable {
         (task) => spans.inBackground(task),
       ),
       turns: new KeyTurns(this.#scheduler),
+      contention: new Contention(this.#clock),
       expiring: new ExpiringLeases((ttlSeconds) => this.grantLease(ttlSeconds), this.#clock, this.#timeoutMs),
       starting: new StartingWatches(this.#clock, () => this.#readRevision()),
     };

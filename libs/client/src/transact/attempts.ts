@@ -19,6 +19,7 @@ import {
   type Decision,
   type PlanOf,
 } from "./commit-with-known-outcome";
+import type { Contention } from "./contention";
 import type { KeyTurns, Turn } from "./key-turns";
 import { Reservation, type ReservationKeys } from "./reservation";
 import { Forecast, SentWrite } from "./sent-write";
@@ -31,6 +32,7 @@ export interface TransactDependencies extends CommitDependencies {
   };
   readonly keys: KeySpace;
   readonly turns: KeyTurns;
+  readonly contention: Contention;
   readonly expiring: Pick<ExpiringLeases, "leaseFor" | "forget">;
   /** Default: every transaction begins at once. */
   readonly admission?: Admission | undefined;
@@ -56,6 +58,8 @@ interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
   readonly turn: Turn;
   readonly sharing: Sharing | undefined;
+  /** A call with `attemptsMax` has no attempt to spare, so it backs off after each loss. */
+  readonly hasAttemptsMax: boolean;
 }
 
 /** The pauses after failures. */
@@ -73,14 +77,16 @@ export class Attempts<T> {
   /** `undefined` if the transaction is too large for the steps of a reservation. */
   #reservation: Reservation | undefined = new Reservation();
   #count = 0;
+  /** The losses after which the call has paused. */
   #losses = 0;
+  #hasLost = false;
   /** The TTLs whose shared leases it has used. */
   #ttls: Set<number> | undefined;
   #hasNewLeases = false;
   #startedAt = 0;
   /** How long the function ran the last time, without the wait for its turn. */
   #functionMs = 0;
-  /** How long the last lost commit took. */
+  /** The time of the last lost commit, as `Contention` counts it. */
   #commitMs = 0;
   #turnTimer: Timer | undefined;
   #compacted: QuorateError | undefined;
@@ -242,7 +248,7 @@ export class Attempts<T> {
     value: T,
     isLast: boolean,
   ): Promise<AttemptResult<T> | undefined> {
-    const { clock } = this.dependencies;
+    const { contention } = this.dependencies;
     const { read, changed } = scope.reads;
     const names = (ranges: readonly KeyRange[]): string[] => ranges.map((range) => this.#nameOf(range));
     const keys = { read: names(read), changed: names(changed) };
@@ -257,10 +263,12 @@ export class Attempts<T> {
         this.options.signal,
       );
     if (isLast) this.#reservation = undefined;
-    const sentAt = clock.now();
+    const endCommit = contention.timeCommit();
     const decision = (await this.#commitShared(scope)) ?? (await this.#commit(scope, keys, changed));
+    const commitMs = endCommit();
     const header = headerIfApplied(decision);
     if (header !== undefined) {
+      if (this.#losses === 0) contention.isLow = true;
       if (forecast !== undefined) await this.#findRevision(forecast, header).catch(() => undefined);
       return { kind: "done", value, header, hasWritten: true };
     }
@@ -271,7 +279,7 @@ export class Attempts<T> {
     const reservedMs = this.#reservation?.failed(decision.result) ?? 0;
     // Without a read, only an assumed condition can have failed, and no pause helps with that.
     const isNext = othersWentFirst || read.length === 0 || this.#reservation?.isHeld === true;
-    const pauseMs = Math.max(reservedMs, isNext ? 0 : this.#lost(clock.now() - sentAt));
+    const pauseMs = Math.max(reservedMs, isNext ? 0 : this.#lost(commitMs));
     return { kind: "conflict", pauseMs, keys: scope.keysRead };
   }
 
@@ -337,9 +345,14 @@ export class Attempts<T> {
     return this.#commit(scope, keys, ranges);
   }
 
-  /** Counts a loss to another client, and returns the pause after it. */
+  /** Counts a loss to another client, and returns the pause after it. A first loss is taken for chance if contention is low. */
   #lost(commitMs: number): number {
-    this.#commitMs = Math.max(1, commitMs);
+    const { contention } = this.dependencies;
+    const isChance = !this.#hasLost && contention.isLow && !this.options.hasAttemptsMax;
+    this.#hasLost = true;
+    if (isChance) return 0;
+    contention.isLow = false;
+    this.#commitMs = commitMs;
     const commits = PAUSE_COMMITS[this.#losses] ?? PAUSE_COMMITS.at(-1)!;
     this.#losses += 1;
     const leftMs = this.options.turn.end - this.dependencies.clock.now();

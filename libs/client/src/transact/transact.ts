@@ -40,7 +40,7 @@ const NAMED_KEYS = 3;
  *
  * The writes take effect once and at one revision, or not at all. That also holds if answers are lost:
  * see commit-with-known-outcome.ts. Calls of one client that meet on a key take turns (key-turns.ts), each on the result of the one before
- * (sent-write.ts). Calls of different clients pause, and one that keeps losing makes the others wait (reservation.ts).
+ * (sent-write.ts). Calls of different clients pause (contention.ts), and one that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(
   run: TransactionFunction<T>,
@@ -53,13 +53,18 @@ export async function transact<T>(
   const { clock, admission } = dependencies;
   const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
   const leavePlace = (): void => place?.[Symbol.dispose]();
-  const mayFollow = attemptsMax === Infinity;
+  const hasAttemptsMax = attemptsMax !== Infinity;
+  const mayFollow = !hasAttemptsMax;
   using turn = new Turn({ timeoutMs, timeoutMsMax, signal, waits: leavePlace, mayFollow }, dependencies);
   const entered = options[PLACE] ?? admission?.enter({ timeoutMs, signal });
   using place = entered instanceof Promise ? await entered : entered;
   const guard = absoluteGuard(options.guard, dependencies.keys);
   const guarded: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
-  const attempts = new Attempts(guarded, { signal, turn, sharing: options[SHARING] }, dependencies);
+  const attempts = new Attempts(
+    guarded,
+    { signal, turn, sharing: options[SHARING], hasAttemptsMax },
+    dependencies,
+  );
   for (let attempt = 1; ; attempt += 1) {
     if (signal?.aborted === true) throw cancelled(signal);
     const result = await attempts.next(attempt >= attemptsMax);
