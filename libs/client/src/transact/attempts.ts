@@ -64,7 +64,7 @@ interface AttemptOptions {
 
 /** The pauses after failures. */
 const BACK_OFF = { firstMs: 8, maxMs: 500 };
-/** The pause after each loss to another client. It is counted in commits, so it is short on an idle machine and long on a busy one. */
+/** The backoffs after losses to other clients. They are counted in commits, so they are short on an idle machine and long on a busy one. */
 const PAUSE_COMMITS = [16, 48, 64];
 const LOSS_PAUSE_MS_MAX = 2000;
 /** A function that runs longer loses its turn, since it may be waiting for a call that stands behind it. */
@@ -77,9 +77,8 @@ export class Attempts<T> {
   /** `undefined` if the transaction is too large for the steps of a reservation. */
   #reservation: Reservation | undefined = new Reservation();
   #count = 0;
-  /** The losses after which the call has paused. */
   #losses = 0;
-  #hasLost = false;
+  #backoffs = 0;
   /** The TTLs whose shared leases it has used. */
   #ttls: Set<number> | undefined;
   #hasNewLeases = false;
@@ -268,7 +267,7 @@ export class Attempts<T> {
     const commitMs = endCommit();
     const header = headerIfApplied(decision);
     if (header !== undefined) {
-      if (this.#losses === 0) contention.isLow = true;
+      if (this.#backoffs === 0) contention.isLow = true;
       if (forecast !== undefined) await this.#findRevision(forecast, header).catch(() => undefined);
       return { kind: "done", value, header, hasWritten: true };
     }
@@ -277,6 +276,7 @@ export class Attempts<T> {
       return { kind: "conflict", pauseMs: this.#failurePauseMs(), keys: scope.keysRead };
     for (const key of keys.changed) this.dependencies.turns.slowDown(key, 1);
     const reservedMs = this.#reservation?.failed(decision.result) ?? 0;
+    if (reservedMs > 0) contention.isLow = false;
     // Without a read, only an assumed condition can have failed, and no pause helps with that.
     const isNext = othersWentFirst || read.length === 0 || this.#reservation?.isHeld === true;
     const pauseMs = Math.max(reservedMs, isNext ? 0 : this.#lost(commitMs));
@@ -345,16 +345,15 @@ export class Attempts<T> {
     return this.#commit(scope, keys, ranges);
   }
 
-  /** Counts a loss to another client, and returns the pause after it. A first loss is taken for chance if contention is low. */
+  /** Counts a loss to another client, and returns the pause after it. There is none after a first loss while contention is low. */
   #lost(commitMs: number): number {
     const { contention } = this.dependencies;
-    const isChance = !this.#hasLost && contention.isLow && !this.options.hasAttemptsMax;
-    this.#hasLost = true;
-    if (isChance) return 0;
-    contention.isLow = false;
     this.#commitMs = commitMs;
-    const commits = PAUSE_COMMITS[this.#losses] ?? PAUSE_COMMITS.at(-1)!;
     this.#losses += 1;
+    if (this.#losses === 1 && contention.isLow && !this.options.hasAttemptsMax) return 0;
+    contention.isLow = false;
+    const commits = PAUSE_COMMITS[this.#backoffs] ?? PAUSE_COMMITS.at(-1)!;
+    this.#backoffs += 1;
     const leftMs = this.options.turn.end - this.dependencies.clock.now();
     return Math.max(0, Math.min(commits * this.#commitMs, LOSS_PAUSE_MS_MAX, leftMs / 4)) * this.#fraction();
   }

@@ -160,6 +160,19 @@ describe("clients that meet on a key", () => {
     expect(bench.runs / all.length).toBeLessThan(5);
   });
 
+  it.each([
+    [20, 1],
+    [20, 10],
+    [100, 2],
+  ])("need under 6 if each has won elsewhere before: %i clients with %i calls", async (count, calls) => {
+    const bench = new BusyBench();
+    const clients = bench.clients(count);
+    await bench.settled(Promise.all(clients.map((one, at) => one.transact((tx) => tx.put(`own${at}`, "")))));
+    const all = clients.flatMap((client) => times(calls, () => client.transact(bench.increment)));
+    expect(Math.max(...(await bench.settled(Promise.all(all))))).toBe(count * calls);
+    expect(bench.runs / all.length).toBeLessThan(6);
+  });
+
   it("all get their share", async () => {
     const bench = new BusyBench();
     const shares = await bench.settled(

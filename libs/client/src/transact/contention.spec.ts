@@ -10,14 +10,18 @@ async function unluckyClient() {
   const client = bench.client("unlucky", { randomId: () => ((ids += 1n) << 16n) | 0xffffn });
 
   /**
-   * Runs a call that loses so often. The cluster holds each lost commit up for `heldMs`.
+   * Runs a call that loses `losses` times. The cluster holds each lost commit up for `heldMs`.
    *
    * @returns The time from each loss to the next attempt, with the round trips.
    */
-  async function pausesOf({ losses = 1, heldMs = 0, key = "n" }, options: TransactOptions = {}) {
+  async function pausesOf(
+    { losses = 1, heldMs = 0, key = "n", onAttempt = (): unknown => undefined },
+    options: TransactOptions = {},
+  ) {
     const pauses: number[] = [];
     let lostAt: number | undefined;
     await client.transact(async (tx) => {
+      onAttempt();
       if (lostAt !== undefined) pauses.push(bench.time.now() - lostAt);
       await tx.get(key);
       tx.put(key, "mine");
@@ -53,16 +57,37 @@ describe("a call that loses to another writer", () => {
     expect(await backoffs({ losses: 1 })).toEqual([false]);
   });
 
+  it("reserves its key with the fourth loss, though it has skipped a backoff", async () => {
+    const { bench, backoffs } = await unluckyClient();
+    const isReserved: boolean[] = [];
+    const onAttempt = () => isReserved.push(bench.cluster.keys.some((key) => key.includes("/reserved/")));
+    expect(await backoffs({ losses: 4, onAttempt })).toEqual([false, true, true, false]);
+    expect(isReserved).toEqual([false, false, false, false, true]);
+  });
+
+  it("backs off if it has lost to a reservation", async () => {
+    const { bench, backoffs } = await unluckyClient();
+    const rival = bench.client("rival");
+    const reserving = rival.transact(async (tx) => {
+      if (bench.cluster.keys.some((key) => key.includes("/reserved/"))) throw new RangeError("reserved");
+      tx.put("n", `${(await tx.get("n"))?.text}`);
+      await rival.put("n", "theirs");
+    });
+    await expect(bench.settled(reserving)).rejects.toThrow("reserved");
+    expect(await backoffs({ losses: 1 })).toEqual([true]);
+  });
+
   it("always backs off if its attempts are limited", async () => {
     const { backoffs } = await unluckyClient();
     expect(await backoffs({ losses: 1 }, { attemptsMax: 2 })).toEqual([true]);
   });
 
-  it("backs off no longer for a commit that has waited for an election, also beside others that have", async () => {
+  it("counts commits that have waited for the same election as twice as slow as the one before", async () => {
     const { bench, pausesOf } = await unluckyClient();
     const calls = ["a", "b", "c"].map((key) => pausesOf({ heldMs: 900, key }, { attemptsMax: 2 }));
     const pauses = (await bench.settled(Promise.all(calls))).flat();
-    expect(pauses.map((ms) => ms < 500)).toEqual([true, true, true]);
+    // 16 commits of 20 ms, and the answer's way.
+    expect(pauses.map((ms) => ms > 320 && ms < 400)).toEqual([true, true, true]);
   });
 
   it("backs off longer if commits stay slow", async () => {

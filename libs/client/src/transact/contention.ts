@@ -10,13 +10,13 @@ const GROWTH_MAX = 2;
  * election, when their commits arrive together. So neither one loss nor one slow commit proves that the cluster is busy.
  */
 export class Contention {
-  /** Whether a call has won without a backoff, and none has backed off since. */
+  /** Whether a call has won without a backoff, and none has backed off or met a reservation since. */
   isLow = false;
   #lastCommitMs = Infinity;
 
   constructor(private readonly clock: Clock) {}
 
-  /** Call it when a commit is sent. @returns A function to call at its end, which gives the milliseconds that count. */
+  /** Call it when a commit is sent. @returns A function to call at its end, which gives its duration, capped by that of the commit before. */
   timeCommit(): () => number {
     // Taken now: other commits that wait for the same election would raise it.
     const maxMs = GROWTH_MAX * this.#lastCommitMs;

@@ -40,7 +40,7 @@ const NAMED_KEYS = 3;
  *
  * The writes take effect once and at one revision, or not at all. That also holds if answers are lost:
  * see commit-with-known-outcome.ts. Calls of one client that meet on a key take turns (key-turns.ts), each on the result of the one before
- * (sent-write.ts). Calls of different clients pause (contention.ts), and one that keeps losing makes the others wait (reservation.ts).
+ * (sent-write.ts). Calls of different clients pause, and one that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(
   run: TransactionFunction<T>,
