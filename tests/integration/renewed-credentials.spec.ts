@@ -181,7 +181,10 @@ describe("with TLS", () => {
     for (const isFirst of [true, false]) {
       await restartWith(config(isFirst));
       expect(await answeredAt()).toBe("none");
-      expect(await askBroker(broker.url, 5000, settings())).toMatchObject({ payloadBytesMax: 2 ** 20 });
+      expect(await askBroker(broker.url, 5000, settings())).toMatchObject({
+        payloadBytesMax: 2 ** 20,
+        isHandshakeFirst: isFirst,
+      });
     }
   });
 

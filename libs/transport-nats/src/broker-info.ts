@@ -15,6 +15,8 @@ export interface BrokerInfo {
   /** The maximum message size in bytes. */
   readonly payloadBytesMax: number;
   readonly isLameDuck: boolean;
+  /** Whether it has sent the INFO only after a TLS handshake. */
+  readonly isHandshakeFirst: boolean;
 }
 
 /**
@@ -40,9 +42,13 @@ export async function askBroker(
         greeted.abort();
         if (/"tls_required": ?true/.test(line)) await leaveAfterHandshake(socket, tls?.ownContext);
       },
-    });
-    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, greeted.signal).catch(() => plain);
-    return infoOf(await Promise.race([plain, encrypted ?? plain]));
+    }).then((line) => ({ line, isHandshakeFirst: false }));
+    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, greeted.signal).then(
+      (line) => ({ line, isHandshakeFirst: true }),
+      () => plain,
+    );
+    const { line, isHandshakeFirst } = await Promise.race([plain, encrypted ?? plain]);
+    return { ...infoOf(line), isHandshakeFirst };
   } catch (cause) {
     throw new BrokerUnreachableError([server], timeoutMs, { cause });
   } finally {
@@ -71,7 +77,7 @@ export async function independentBrokers(
   return new Set(known.map(({ id }) => id)).size;
 }
 
-function infoOf(line: string): BrokerInfo {
+function infoOf(line: string): Omit<BrokerInfo, "isHandshakeFirst"> {
   const refusal = errorTextOf(line);
   if (refusal !== undefined) throw new BrokerClosedError(refusal);
   if (!line.startsWith("INFO ")) throw new Error("it is not a NATS server");

@@ -33,6 +33,8 @@ const TLS_FLAGS = {
 };
 /** A broker that hasn't greeted after this time may wait for a TLS handshake. Other brokers log such a handshake as an error. */
 const SILENCE_MS = 200;
+/** A reconnect to brokers that used to greet waits longer. After a failure they are busy, and further handshakes add to their load. */
+const RECONNECT_SILENCE_MS = 1000;
 /** What OpenSSL reports if it gets plain text. */
 const PLAIN_TEXT = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
 /** Before 1.4, Bun trusts the system's CAs in spite of a given one. Some of these versions don't check the host name either. */
@@ -114,7 +116,7 @@ export class BrokerTls {
 
   /** Returns the greeting of a broker with `handshake_first`. It waits first, so that a plain greeting can abort it. */
   async greetingAfterSilence(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
-    await silence(signal);
+    await silence(SILENCE_MS, signal);
     return readGreeting(server, { timeoutMs, signal, secureContext: this.ownContext });
   }
 
@@ -124,10 +126,10 @@ export class BrokerTls {
    *
    * @returns True if the attempt has the wrong order, and later ones will have the other. Never rejects.
    */
-  async findOrder(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+  async findOrder(timeoutMs: number, signal: AbortSignal, isReconnect: boolean): Promise<boolean> {
     const [before, greetings] = [this.#isHandshakeFirst, this.#greetings];
     try {
-      await silence(signal);
+      await silence(isReconnect && !before ? RECONNECT_SILENCE_MS : SILENCE_MS, signal);
       if (this.#greetings > greetings) return false;
       this.#own.refresh();
       const options = { timeoutMs, signal, secureContext: this.ownContext };
@@ -164,9 +166,9 @@ export class BrokerTls {
 }
 
 /** Rejects when `signal` is aborted, and then leaves no timer that would keep a short program alive. */
-function silence(signal: AbortSignal): Promise<void> {
+function silence(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((passed, reject) => {
-    const timer = startTimer(SILENCE_MS, passed);
+    const timer = startTimer(ms, passed);
     signal.addEventListener("abort", () => {
       timer.cancel();
       reject(new Error("the attempt has ended"));

@@ -93,7 +93,7 @@ export class LoginAttempts {
       this.#mayLook()
     ) {
       this.#report(tls.problem);
-      void this.hasWrongOrder();
+      void this.#findOrder(true);
     }
     if (type !== Events.Error || data !== ErrorCode.AuthorizationViolation) return false;
     this.#refusals += 1;
@@ -107,19 +107,24 @@ export class LoginAttempts {
     return this.#mayLook() && this.options.credentialsFile?.refresh() === true;
   }
 
-  /** See `BrokerTls.findOrder`. */
+  /** Checks the order of the first attempt. See `BrokerTls.findOrder`. */
   async hasWrongOrder(): Promise<boolean> {
-    const { tls } = this.options;
-    if (tls === undefined) return false;
-    const search = (this.#search = new AbortController());
-    const isWrong = await tls.findOrder(connectTimeoutMsOf(this.options), search.signal);
-    if (this.#search === search) this.endSearch();
-    return isWrong;
+    const { tls, first } = this.options;
+    return first?.isHandshakeFirst !== tls?.isHandshakeFirst && this.#findOrder(false);
   }
 
   endSearch(): void {
     this.#search?.abort();
     this.#search = undefined;
+  }
+
+  async #findOrder(isReconnect: boolean): Promise<boolean> {
+    const { tls } = this.options;
+    if (tls === undefined) return false;
+    const search = (this.#search = new AbortController());
+    const isWrong = await tls.findOrder(connectTimeoutMsOf(this.options), search.signal, isReconnect);
+    if (this.#search === search) this.endSearch();
+    return isWrong;
   }
 
   #mayLook(): boolean {

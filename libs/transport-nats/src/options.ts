@@ -23,6 +23,8 @@ export interface BrokerAddress {
   readonly address: string;
   /** The name that its certificate must have, if the address has none. */
   readonly tlsName: string;
+  /** Set if its greeting has just been read. The connection then needn't probe the brokers for `handshake_first`. */
+  readonly isHandshakeFirst?: boolean;
 }
 
 export interface NatsTransportOptions extends TransportCoreOptions {

@@ -188,12 +188,12 @@ async function connectToBroker(
     dial: async (address: string, isOtherWanted: boolean): Promise<GreetedConnection> => {
       const broker = known.get(address)!;
       // The greeting is read apart, before a secret is sent. And `nats` would leave its socket open at a broker that is paused.
-      const { name, cluster } = await askBroker(broker.url, GREETING_MS, access.tls);
+      const { name, cluster, isHandshakeFirst } = await askBroker(broker.url, GREETING_MS, access.tls);
       const present = choice.current.greeting();
       if (isOtherWanted && name === present?.server_name) throw new Error("it is the same broker");
       if (broker.withdrawnAt < Infinity && cluster !== present?.cluster)
         throw new Error("the address belongs to another cluster now");
-      const connection = await dial(broker);
+      const connection = await dial({ ...broker, isHandshakeFirst });
       if (options.credentials === undefined || connection.isPrivate() || !choice.current.isPrivate())
         return connection;
       await connection.transport[Symbol.asyncDispose]();
