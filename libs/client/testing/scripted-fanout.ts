@@ -32,6 +32,8 @@ export class ScriptedFanout {
   authVersion = 0;
   /** Which store the deliveries name. */
   lineage: Pick<WatchOrigin, "clusterId" | "lineageMark"> = { clusterId: 1n };
+  /** Whether deliveries say that it reaches no leader. */
+  isCutOff = false;
   /** The number of control messages from subscribers. */
   controls = 0;
   /** The first revisions that the watchers of each opened stream requested. 0 means only new events. */
@@ -87,7 +89,13 @@ export class ScriptedFanout {
   }
 
   get #origin(): WatchOrigin {
-    return { ...this.lineage, memberId: 2n, term: 3, authVersion: this.authVersion };
+    return {
+      ...this.lineage,
+      memberId: 2n,
+      term: 3,
+      authVersion: this.authVersion,
+      ...(this.isCutOff && { isCutOff: true }),
+    };
   }
 
   #isRefused({ reply, headers }: InboundMessage): boolean {

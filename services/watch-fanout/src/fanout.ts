@@ -323,7 +323,10 @@ export class Fanout {
 
   /** Each stream stays with its fan-out, so a client opens the next one elsewhere. */
   #instanceFor(subject: string): InstanceOptions {
-    return { subjects: [subject], state: () => (this.isFed ? "spread" : "unready") };
+    return {
+      subjects: [subject],
+      state: () => (this.isFed && !this.#actor.isStarved ? "spread" : "unready"),
+    };
   }
 
   #keepHistoryFrom(revision: Revision | undefined): void {

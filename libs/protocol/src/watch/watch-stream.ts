@@ -53,6 +53,8 @@ export interface WatchOrigin extends AuthStamp {
   readonly term: number;
   /** Tells apart clusters with the same id. */
   readonly lineageMark?: number | undefined;
+  /** The fan-out has reached no leader for some seconds, so the cluster may have newer events. */
+  readonly isCutOff?: boolean | undefined;
 }
 
 export type WatchDeliveryMessage =
@@ -138,12 +140,13 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   const { source, origin, delivery } = message;
   const { stream, sequence, commands, revision, behind } = delivery;
   const { term, authVersion = 0, lineageMark = 0 } = origin;
+  const cutOff = Number(origin.isCutOff === true);
   const items = delivery.items.map((item) =>
     item.kind === "events" ? item : wire.WatchItem.encode(wireItem(item)).finish(),
   );
   const traces = encodeRevisionTraces(message.traces);
   let size = 4 * FIXED_ID_SIZE + packedSize(behind) + repeatedSize(traces);
-  for (const number of [sequence, commands, revision, term, authVersion, lineageMark])
+  for (const number of [sequence, commands, revision, term, authVersion, lineageMark, cutOff])
     size += numberSize(number);
   for (const item of items) size += fieldSize("kind" in item ? fieldSize(eventsSize(item)) : item.length);
   const writer = new PartWriter(size, Buffer.allocUnsafe);
@@ -163,6 +166,7 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   writer.number(12, authVersion);
   for (const trace of traces) writer.bytes(13, trace);
   writer.number(14, lineageMark);
+  writer.number(15, cutOff);
   return writer.takeWhole();
 }
 
@@ -204,6 +208,7 @@ export function decodeWatchDelivery(bytes: Uint8Array): WatchDeliveryMessage {
       term: counterOf(message.term, "term"),
       ...authStampOf(message),
       ...(message.lineageMark !== 0 && { lineageMark: message.lineageMark }),
+      ...(message.cutOff && { isCutOff: true }),
     },
     delivery: {
       stream,

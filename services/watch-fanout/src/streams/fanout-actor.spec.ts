@@ -81,6 +81,8 @@ function start(clientMemory = new ClientMemory()) {
   const json: string[] = [];
   /** The subjects that got events, with the version of the users in the delivery. */
   const delivered: string[] = [];
+  /** What the answers to heartbeats have said. */
+  const saidCutOff: boolean[] = [];
   const clock = new VirtualTime();
   const tokens = newTokenProvider({ authToken: "simple", tokenTtlMs: 1000 }, { now: () => clock.now() });
   let broken: string | undefined;
@@ -113,6 +115,8 @@ function start(clientMemory = new ClientMemory()) {
         const message = subject.startsWith("to") ? decodeWatchDelivery(payload) : undefined;
         if (message?.kind === "delivery" && message.delivery.items.some(({ kind }) => kind === "events"))
           delivered.push(`${subject} ${message.origin.authVersion}`);
+        const answer = subject === "answer" ? decodeWatchDelivery(payload) : undefined;
+        if (answer?.kind === "delivery") saidCutOff.push(answer.origin.isCutOff === true);
         published.push(isUnknown ? "unknown" : subject);
       },
       flush: () => undefined,
@@ -168,7 +172,21 @@ function start(clientMemory = new ClientMemory()) {
   };
   follow();
   const breakDelivery = (subject: string): void => void (broken = subject);
-  return { actor, clock, follow, lead, login, open, ask, told, json, delivered, logged, breakDelivery };
+  return {
+    actor,
+    saidCutOff,
+    clock,
+    follow,
+    lead,
+    login,
+    open,
+    ask,
+    told,
+    json,
+    delivered,
+    logged,
+    breakDelivery,
+  };
 }
 
 describe("FanoutActor", () => {
@@ -601,6 +619,23 @@ describe("a fan-out that is cut off", () => {
     open(5, live, ANYBODY);
     lead(NO_AUTH);
     expect(told()).toEqual(["opened5", "to5"]);
+  });
+
+  it("tells gateways so, until its node names a leader", () => {
+    const { actor, open, ask, told, saidCutOff, cutOff } = startCutOff();
+    const position = { clusterId: 1n, memberId: 1n, term: 2, leader: 2n, revision, compactRevision };
+    open(1, live);
+    for (const change of [
+      () => cutOff(false),
+      () => cutOff(),
+      () =>
+        actor.receive({ kind: "position", position: position as unknown as FeedPosition, isCutOff: true }),
+    ]) {
+      change();
+      ask(1);
+      told();
+    }
+    expect(saidCutOff).toEqual([false, true, false]);
   });
 
   it("ends a watch in JSON, and tells one that asks again to try on", () => {

@@ -176,6 +176,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#streams.size;
   }
 
+  get isStarved(): boolean {
+    return this.#streams.isStarved;
+  }
+
   watchersByUser(): Map<string, number> {
     return this.#streams.watchersByUser();
   }
@@ -218,7 +222,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       }
       case "position":
         this.#moveTo(message.position);
-        return this.#streams.setCutOff(message.isCutOff === true);
+        return this.#streams.setCutOff(message.isCutOff === true, message.position.leader !== undefined);
       case "feed-lost":
         return this.#forgetAll();
       case "history":

@@ -153,6 +153,7 @@ export class SubscriberStreams {
   #positionRequests: PositionRequest[] = [];
   /** Set while the fan-out is cut off: when each of the newest streams was opened. */
   #cutOff: Map<StreamId, number> | undefined;
+  #knowsLeader = true;
 
   constructor(
     private readonly options: SubscriberStreamsOptions,
@@ -163,6 +164,11 @@ export class SubscriberStreams {
 
   get size(): number {
     return this.#streams.size + this.#json.size;
+  }
+
+  /** True if it is cut off, and its node names no leader yet. Once the node does, events flow again, so subscribers have no reason to leave. */
+  get isStarved(): boolean {
+    return this.#cutOff !== undefined && !this.#knowsLeader;
   }
 
   /** The newest request that waits for the leader to tell the revision of the store, and the users. */
@@ -220,9 +226,10 @@ export class SubscriberStreams {
 
   /**
    * While the fan-out is cut off, it ends the streams of applications that have all its events. Their silence would look like a store
-   * without changes. Gateways decide that for their clients, by `require-leader`.
+   * without changes. Gateways are told, and decide for their clients.
    */
-  setCutOff(isCutOff: boolean): void {
+  setCutOff(isCutOff: boolean, knowsLeader: boolean): void {
+    this.#knowsLeader = knowsLeader;
     const { hub, clock, logger } = this.dependencies;
     if (isCutOff && this.#cutOff === undefined)
       logger.warn("no leader is known: the watches of applications are ended", {});
@@ -388,6 +395,7 @@ export class SubscriberStreams {
       ...this.dependencies.origin(),
       ...this.dependencies.permissions.stamp,
       ...(lineageMark && { lineageMark }),
+      ...(this.isStarved && { isCutOff: true }),
     };
   }
 

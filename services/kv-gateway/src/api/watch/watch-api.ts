@@ -189,6 +189,7 @@ export class WatchApi {
         quotas: this.dependencies.quotas,
         connect: (consumer) => this.#connect(share, consumer, () => this.#unserved.lost(stream)),
         startSpan,
+        cutOff: () => this.#unserved.lost(stream),
         ended: () => {
           this.#streams.delete(stream);
           this.#unserved.forget(stream);

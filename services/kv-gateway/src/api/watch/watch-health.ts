@@ -10,6 +10,8 @@ const PROBE = { rounds: 10, roundMs: 250 };
 const FAULT_KEPT_MS = 1000;
 /** A stream ends after this many rounds without a fan-out. A restarted one is back sooner. */
 const UNSERVED = { rounds: 8, roundMs: 1000 };
+/** The rounds at a fan-out that is cut off. After an outage of the whole cluster, the gateway hears within 2 s that this is over. */
+const CUT_OFF_ROUNDS = 4;
 
 /**
  * Opens a stream at a fan-out as a client's watch does, and waits for its first delivery. The stream has no watcher, so it needs no
@@ -64,6 +66,8 @@ export class WatchProbe {
 export interface UnservedStream {
   /** True while it looks for a fan-out. */
   readonly isUnserved: boolean;
+  /** True while its fan-out answers, but reaches no leader. */
+  readonly isCutOff: boolean;
 }
 
 /**
@@ -99,12 +103,15 @@ export class UnservedStreams<Stream extends UnservedStream> {
   #round(): void {
     const { clock, isLed, giveUp } = this.dependencies;
     this.#timer = clock.setTimer(UNSERVED.roundMs, () => this.#round());
-    for (const stream of this.#rounds.keys()) if (!stream.isUnserved) this.forget(stream);
+    for (const stream of this.#rounds.keys()) if (!stream.isUnserved && !stream.isCutOff) this.forget(stream);
     if (this.#rounds.size === 0) return;
     isLed(UNSERVED.roundMs, (led) => {
       for (const [stream, rounds] of this.#rounds) {
         this.#rounds.set(stream, led ? rounds + 1 : 0);
-        if (led && rounds + 1 >= UNSERVED.rounds && stream.isUnserved) giveUp(stream);
+        const isOver = stream.isUnserved
+          ? rounds + 1 >= UNSERVED.rounds
+          : stream.isCutOff && rounds + 1 >= CUT_OFF_ROUNDS;
+        if (led && isOver) giveUp(stream);
       }
     });
   }

@@ -309,6 +309,38 @@ describe("WatchStream", () => {
     expect(bench.failure).toBeUndefined();
   });
 
+  it.each([
+    [false, "no-fanout"],
+    [true, "no-fanout-told"],
+  ])(
+    "ends a stream whose fan-out is cut off while the cluster works (requires a leader: %s)",
+    (requireLeader, code) => {
+      const bench = new Bench({ requireLeader });
+      bench.create();
+      bench.received();
+      bench.fanout.isCutOff = true;
+      bench.received(3500);
+      expect(bench.failure).toBeUndefined();
+      bench.received(2500);
+      expect(bench.failure).toMatchObject({ code });
+    },
+  );
+
+  it("keeps a stream whose fan-out is cut off with the whole cluster, and hears of the leader 2 s late", () => {
+    const bench = new Bench();
+    const [node] = bench.parts.nodes;
+    bench.create();
+    bench.received();
+    node.follows(undefined, 5);
+    bench.fanout.isCutOff = true;
+    bench.received(60_000);
+    node.leads(6);
+    bench.received(2000);
+    bench.fanout.isCutOff = false;
+    bench.received(60_000);
+    expect(bench.failure).toBeUndefined();
+  });
+
   it("notices by itself that the leader is gone", () => {
     const bench = new Bench({ requireLeader: true });
     bench.received();

@@ -80,6 +80,8 @@ export interface WatchStreamDependencies {
   ) => WatchConnection;
   /** Set if tracing is on. Returns `undefined` for a trace that isn't sampled. */
   readonly startSpan?: ((range: KeyRange) => CallTrace | undefined) | undefined;
+  /** Called when the fan-out begins to say that it reaches no leader. */
+  readonly cutOff: () => void;
   readonly ended: () => void;
   /** `undefined`: the gateway watches for itself, and no event reaches a client. */
   readonly watchable?: WatchableRanges | undefined;
@@ -177,6 +179,7 @@ export class WatchStream {
   /** Made when the client first asks for progress. */
   #progress: ProgressRequests | undefined;
   #lastDelivery = 0;
+  #isCutOff = false;
   #isBusy = false;
   /** The memory of the requests in `#requests`. */
   #waitingBytes = 0;
@@ -219,6 +222,10 @@ export class WatchStream {
   get isUnserved(): boolean {
     const next = this.#outgoing.peek();
     return this.#connection.isUnserved || (next !== undefined && "relay" in next && next.relay.isUnserved);
+  }
+
+  get isCutOff(): boolean {
+    return this.#isCutOff;
   }
 
   get user(): string | undefined {
@@ -465,6 +472,9 @@ export class WatchStream {
 
   /** A fan-out of an earlier build tells no version. Its events wait for a linearizable read. */
   #admit(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
+    const wasCutOff = this.#isCutOff;
+    this.#isCutOff = origin.isCutOff === true;
+    if (this.#isCutOff && !wasCutOff) this.dependencies.cutOff();
     // A position repeats the last number. It is of no use while deliveries wait. The next one follows within a second.
     if (delivery === this.#lastDelivery && this.#deliveries.size > 0) return;
     this.#lastDelivery = delivery;
