@@ -142,6 +142,19 @@ describe("InstanceChoice", () => {
     });
   });
 
+  it("finds the instances that come back from a frozen broker, beside their silent subscriptions", () => {
+    const names = ["a", "b", "c"];
+    const { time, network, serve, connect } = build(names);
+    const clients = Array.from({ length: 300 }, (_, at) => connect(`client ${at}`));
+    for (const { answerer } of clients) answerer();
+    for (const name of names) clients.forEach((_, at) => network.faults.cut(name, `client ${at}`));
+    const reads = clients.map(({ send }) => send("read", false));
+    time.advance(1500);
+    for (const name of ["a again", "b again"]) serve(name);
+    time.advance(2300);
+    expect(reads.filter(({ result }) => result === "open").length).toBeLessThanOrEqual(2);
+  });
+
   it("doesn't wait for the requests that an instance has lost with its connection", () => {
     const { time, network, send, settle, silence } = build(["a"]);
     silence(settle()[0]!);

@@ -60,6 +60,11 @@ const ROUNDS = { firstMs: 100, maxMs: 1000 };
 /** With one of two instances failing, the draws of so many rounds all miss the other in one of 4,000 cases. */
 const QUICK_ROUNDS = 4;
 const DRAWS_OF_A_ROUND = 3;
+/**
+ * Rounds stay frequent for a while if the instance is silent. Its broker may be frozen, with all other instances. They come back through
+ * other brokers after a second or two, and most draws still go to their old subscriptions.
+ */
+const AFTER_SILENCE = { roundMsMax: 400, forMs: 3000 };
 /** How long a write waits for a ready instance before it goes to an unready one. */
 const UNREADY_HOLD_MS = 400;
 /** The time after which a client draws again, by the state of its instance. An instance subject lasts longer. */
@@ -335,7 +340,9 @@ export class Route {
     const search = (this.#search = this.#runningSearch ?? { since: now, rounds: 0, nextAt: now });
     if (now < search.nextAt) return;
     search.rounds += 1;
-    search.nextAt = now + backOffMs(ROUNDS, search.rounds);
+    const isHurried = usable?.isSilent(now) === true && now - search.since < AFTER_SILENCE.forMs;
+    search.nextAt =
+      now + Math.min(backOffMs(ROUNDS, search.rounds), isHurried ? AFTER_SILENCE.roundMsMax : Infinity);
     // An instance that still answers after the quick rounds is unready like all others, because the cluster itself fails.
     const isHopeless = search.rounds > QUICK_ROUNDS && usable?.isSilent(now) === false;
     const isUrgent = (isFailing || search.rounds > 1) && !isHopeless;
