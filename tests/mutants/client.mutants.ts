@@ -68,8 +68,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     name: "watches-use-the-queue-group",
     breaks: "a watch is opened at a fan-out that answers",
     file: "services/watch-fanout/src/fanout.ts",
-    find: "return { subjects: [subject], state",
-    replace: "return { subjects: [], state",
+    find: "subjects: [subject],",
+    replace: "subjects: [],",
     ...SEEDS,
   },
   {

@@ -166,7 +166,7 @@ export class SubscriberStreams {
     return this.#streams.size + this.#json.size;
   }
 
-  /** True if it is cut off, and its node names no leader yet. Once the node does, events flow again, so subscribers have no reason to leave. */
+  /** True if it is cut off, and its node names no leader yet. Once the node does, events usually flow again. */
   get isStarved(): boolean {
     return this.#cutOff !== undefined && !this.#knowsLeader;
   }

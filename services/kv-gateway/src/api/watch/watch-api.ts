@@ -187,7 +187,11 @@ export class WatchApi {
         memory: this.dependencies.clientMemory,
         watchable,
         quotas: this.dependencies.quotas,
-        connect: (consumer) => this.#connect(share, consumer, () => this.#unserved.lost(stream)),
+        connect: (consumer) =>
+          this.#connect(share, consumer, () => {
+            stream.fanoutLost();
+            this.#unserved.lost(stream);
+          }),
         startSpan,
         cutOff: () => this.#unserved.lost(stream),
         ended: () => {

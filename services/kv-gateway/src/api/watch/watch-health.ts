@@ -10,7 +10,7 @@ const PROBE = { rounds: 10, roundMs: 250 };
 const FAULT_KEPT_MS = 1000;
 /** A stream ends after this many rounds without a fan-out. A restarted one is back sooner. */
 const UNSERVED = { rounds: 8, roundMs: 1000 };
-/** The rounds at a fan-out that is cut off. After an outage of the whole cluster, the gateway hears within 2 s that this is over. */
+/** The rounds at a fan-out that is cut off. After an outage of the whole cluster, the gateway usually hears within 2 s that this is over. */
 const CUT_OFF_ROUNDS = 4;
 
 /**

@@ -228,6 +228,11 @@ export class WatchStream {
     return this.#isCutOff;
   }
 
+  /** Called when the stream has lost its fan-out. What that one has said no longer counts. */
+  fanoutLost(): void {
+    this.#isCutOff = false;
+  }
+
   get user(): string | undefined {
     return this.dependencies.watchable?.user();
   }
