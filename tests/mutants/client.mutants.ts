@@ -71,6 +71,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     find: "subjects: [subject],",
     replace: "subjects: [],",
     ...SEEDS,
+    suites: ["unit:watch-fanout/fanout.spec", "client-policy"],
   },
   {
     name: "cut-off-gateway-stays-ready",
