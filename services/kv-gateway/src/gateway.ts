@@ -13,7 +13,6 @@ import type { RequestAudit } from "./middleware/audit/request-audit";
 import { AuthView } from "./middleware/auth/auth-view";
 import { guardedMethod } from "./middleware/auth/guards";
 import { Login } from "./middleware/auth/login";
-import { ClusterVersionWait } from "./middleware/auth/cluster-version-wait";
 import { Passwords } from "./middleware/auth/passwords";
 import { HealthService } from "./api/health-api";
 import { ActivityMeter } from "./middleware/metrics/activity-meter";
@@ -199,7 +198,6 @@ export class Gateway {
     this.streamPacer = new StreamPacer(memory, clock, limitReached);
     this.clientMemory = dependencies.clientMemory ?? new ClientMemory();
     const attempts = new LoginAttempts(clock);
-    const members = new ClusterVersionWait(queries, tracker, clock);
     this.auth = new AuthApi({
       calls,
       clock,
@@ -209,7 +207,6 @@ export class Gateway {
       tokens,
       passwords,
       drawTokenKey,
-      members,
       attempts,
       limitReached,
     });
@@ -265,7 +262,7 @@ export class Gateway {
       audit?.method(renewal, guardedKeepAlive) ?? guardedKeepAlive,
     );
     this.keepAliveStreams = new KeepAliveStreams({ keepAlive, tracker });
-    this.quotas = new QuotaApi({ calls, clock, proposer, readers, members, users: view, view: liveQuotas });
+    this.quotas = new QuotaApi({ calls, clock, proposer, readers, view: liveQuotas });
     this.alarm = alarmMethod(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, directory, clock, drawId);
     this.sites = new SiteApi(options, calls, routing, clock);

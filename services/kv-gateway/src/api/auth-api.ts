@@ -2,10 +2,8 @@ import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@
 import type { TokenProvider } from "@quorate/tokens";
 import type { ActorRef, Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/protocol";
-import { SINCE } from "@quorate/state-machine";
 import { encodeAuthCommand, permissionOf, rangeOf, wirePermission } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
-import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait";
 import { healthToken } from "../middleware/auth/health-token";
 import { PASSWORD_BYTES_MAX, type Passwords, hashForUnknown } from "../middleware/auth/passwords";
 import type { LimitListener } from "../middleware/limits/limit-counters";
@@ -25,7 +23,6 @@ export interface AuthApiDependencies {
   readonly passwords: Passwords;
   /** Returns 32 random bytes in hexadecimal. */
   readonly drawTokenKey: () => string;
-  readonly members: ClusterVersionWait;
   readonly attempts: LoginAttempts;
   readonly limitReached: LimitListener;
 }
@@ -264,14 +261,6 @@ export class AuthApi {
 
   /** A change whose caller has left is made all the same. */
   #propose(command: AuthCommand, context: CallContext, done: AnswerCallback): void {
-    const isKey = command.action === "set-token-key";
-    this.dependencies.members.wait(isKey ? SINCE.tokenKey : SINCE.auth, context, (areReady) => {
-      if (areReady) this.#send(command, context, done);
-      else fail(done, isKey ? "members-with-fixed-key" : "members-without-users");
-    });
-  }
-
-  #send(command: AuthCommand, context: CallContext, done: AnswerCallback): void {
     const { calls, proposer, view } = this.dependencies;
     calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);

@@ -1,38 +1,26 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { quorate } from "@quorate/protocol";
+import { refuse } from "../../testing/scripted-node";
 import { testGateway } from "../../testing/test-gateway";
-import type { ApiMethod } from "../call/api-method";
 import { statusOf } from "../call/request-failure";
 
-const { QuotaSetRequest, QuotaListResponse } = quorate.api.v1;
-
-describe("quotas while a member runs an earlier build", () => {
-  it("can't be set, are listed as none, and members see neither request", () => {
+describe("a change of a quota", () => {
+  it("fails with the way on if the leader's cluster version has no quotas", () => {
     const time = new VirtualTime();
     const { gateway, nodes } = testGateway({ clock: time, scheduler: time });
-    for (const node of nodes) node.leader = nodes[0].options.member;
-    nodes[0].announce();
-    const call = (method: ApiMethod, bytes: Uint8Array): unknown => {
-      let answer: unknown;
-      method(bytes, { timeoutMs: 5000, requireLeader: false }, (outcome) => {
-        answer =
-          outcome.kind === "ok" ? QuotaListResponse.decode(outcome.bytes).quotas : statusOf(outcome.failure);
-      });
-      time.advance(5000);
-      return answer;
-    };
+    const [leader] = nodes;
+    for (const node of nodes) node.leader = leader.options.member;
+    leader.announce();
+    leader.propose = () => refuse("malformed", leader.term, leader.leader);
+    let answer: unknown;
 
-    const request = QuotaSetRequest.encode({ prefix: utf8("a"), limits: { keys: 1 } }).finish();
-    expect(call(gateway.quotas.set, request)).toEqual({
-      code: 9,
-      message:
-        "quorate: some members are down or run an earlier build, which has no quotas: start or upgrade them first",
+    const request = quorate.api.v1.QuotaSetRequest.encode({ prefix: utf8("a"), limits: { keys: 1 } }).finish();
+    gateway.quotas.set(request, { timeoutMs: 5000, requireLeader: false }, (outcome) => {
+      answer = outcome.kind === "ok" ? outcome : statusOf(outcome.failure).message;
     });
-    expect(call(gateway.quotas.list, new Uint8Array(0))).toEqual([]);
-    expect(nodes.flatMap(({ proposals }) => proposals)).toEqual([]);
-    expect(nodes.flatMap(({ reads }) => reads.flatMap((seen) => seen.reads.map(({ kind }) => kind)))).toEqual(
-      ["auth"],
-    );
+    time.advance(100);
+
+    expect(answer).toMatch(/could not read the proposal.*start and upgrade all members/);
     gateway.close();
   });
 });

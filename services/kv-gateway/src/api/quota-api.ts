@@ -1,11 +1,9 @@
 import { copyOf, type ActorRef, type Clock } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
-import { appliedLimits, faultOfQuotaCommand, SINCE, type QuotaDefinition } from "@quorate/state-machine";
+import { appliedLimits, faultOfQuotaCommand, type QuotaDefinition } from "@quorate/state-machine";
 import { encodeQuotaCommand, encodeQuotaQuery, quotaDefinitionOf, quotaErrorText } from "@quorate/wire";
 import { fail, type AnswerCallback, type ApiMethod, type CallContext } from "../call/api-method";
 import type { ReadCall, WriteCall } from "../call/routed-call";
-import type { AuthCallback, AuthView } from "../middleware/auth/auth-view";
-import type { ClusterVersionWait } from "../middleware/auth/cluster-version-wait";
 import type { QuotaView } from "../middleware/limits/quota-view";
 import type { ApiCalls } from "./api-calls";
 
@@ -14,8 +12,6 @@ export interface QuotaApiDependencies {
   readonly clock: Clock;
   readonly proposer: ActorRef<WriteCall>;
   readonly readers: Readonly<Record<"linearizable" | "serializable", ActorRef<ReadCall>>>;
-  readonly members: ClusterVersionWait;
-  readonly users: AuthView;
   readonly view: QuotaView;
 }
 
@@ -46,25 +42,14 @@ export class QuotaApi {
 
   readonly list: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
-      const { calls, readers, users, view } = this.dependencies;
+      const { calls, readers } = this.dependencies;
       const request = decodeMessage("QuotaListRequest", quorate.api.v1.QuotaListRequest, bytes);
       if (saturatingNumber(request.limit) < 0)
         return fail(done, "quota-invalid", "quorate: the limit of a list must not be negative");
       if (calls.isTooLarge(bytes)) return "too-large";
       const query = encodeQuotaQuery(request);
       const reader = request.serializable ? readers.serializable : readers.linearizable;
-      if (view.isSupported) return calls.send(reader, "quotas", query, context, done);
-      // A member of an earlier build would refuse the read, with the reads of others in its batch.
-      const ask: AuthCallback = (result) => {
-        if ("code" in result) done({ kind: "failed", failure: result });
-        else if (view.isSupported) calls.send(reader, "quotas", query, context, done);
-        else
-          done({
-            kind: "ok",
-            bytes: quorate.api.v1.QuotaListResponse.encode({ header: result.header }).finish(),
-          });
-      };
-      return request.serializable ? users.atAnyMember(ask, context.mayLag) : users.current(ask);
+      return calls.send(reader, "quotas", query, context, done);
     });
 
   /** A change whose caller has left is made all the same. */
@@ -74,19 +59,16 @@ export class QuotaApi {
     context: CallContext,
     done: AnswerCallback,
   ): void {
-    const { calls, members, proposer, view } = this.dependencies;
+    const { calls, proposer, view } = this.dependencies;
     const quota = { ...given, prefix: copyOf(given.prefix) };
     const why = faultOfQuotaCommand({ action, ...quota });
     if (why !== undefined) return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why }));
     const command = encodeQuotaCommand({ action, ...quota });
     if (calls.isTooLarge(command)) return fail(done, "too-large");
-    members.wait(SINCE.quotas, context, (areReady) => {
-      if (!areReady) return fail(done, "members-without-quotas");
-      calls.send(proposer, "quota", command, context, (outcome) => {
-        // This gateway knows the change before its caller does.
-        if (outcome.kind === "ok") view.changed({ ...quota, limits: appliedLimits(quota.limits) });
-        done(outcome);
-      });
+    calls.send(proposer, "quota", command, context, (outcome) => {
+      // This gateway knows the change before its caller does.
+      if (outcome.kind === "ok") view.changed({ ...quota, limits: appliedLimits(quota.limits) });
+      done(outcome);
     });
   }
 

@@ -93,10 +93,6 @@ const STATUS = {
   "quota-not-found": [GrpcCode.NOT_FOUND, DETAIL],
   "quota-invalid": [GrpcCode.INVALID_ARGUMENT, DETAIL],
   "too-many-quotas": [GrpcCode.FAILED_PRECONDITION, DETAIL],
-  "members-without-quotas": [
-    GrpcCode.FAILED_PRECONDITION,
-    "quorate: some members are down or run an earlier build, which has no quotas: start or upgrade them first",
-  ],
   "too-many-revisions": [GrpcCode.INVALID_ARGUMENT, DETAIL],
   "too-much-history": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
   "too-many-streams": [GrpcCode.RESOURCE_EXHAUSTED, DETAIL],
@@ -133,14 +129,6 @@ const STATUS = {
     "auth: authentication failed, password was given for no password user",
   ],
   "check-only-key": [GrpcCode.UNKNOWN, "auth: token signing attempted with verify-only key"],
-  "members-without-users": [
-    GrpcCode.FAILED_PRECONDITION,
-    "quorate: some members are down or run an earlier build, which has no users: start or upgrade them first",
-  ],
-  "members-with-fixed-key": [
-    GrpcCode.FAILED_PRECONDITION,
-    "quorate: some members are down or run an earlier build, which can't replace the key of tokens: start or upgrade them first",
-  ],
   "auth-not-enabled": [GrpcCode.FAILED_PRECONDITION, "etcdserver: authentication is not enabled"],
   // etcd doesn't have the next two errors, because it doesn't limit the size of an answer.
   "range-too-large": [

@@ -42,6 +42,10 @@ import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 import { markOvertaken } from "./write-order";
 
+/** A leader also answers "malformed" to a command that its cluster version lacks. */
+const UNREADABLE_PROPOSAL =
+  "the leader could not read the proposal. If an upgrade is under way, start and upgrade all members, then try again";
+
 export interface ProposerOptions {
   /** Identifies this gateway. New at each start. */
   readonly gateway: bigint;
@@ -255,7 +259,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     }
     if (refusal.reason === "malformed") {
       for (const call of batch.calls) {
-        this.fail(call, definite("internal", "the leader could not read the proposal"));
+        this.fail(call, definite("internal", UNREADABLE_PROPOSAL));
       }
       return;
     }

@@ -2,7 +2,7 @@ import { hexId } from "@quorate/base";
 import type { EventRecord } from "@quorate/inspection";
 import { hasVote, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { SINCE, type Membership } from "@quorate/state-machine";
+import type { Membership } from "@quorate/state-machine";
 
 /** A member has no name until it has started. */
 export function nameOf({ members }: Membership, id: MemberId): string {
@@ -29,7 +29,7 @@ export function membershipEvents(
   }
   const events: EventRecord[] = [];
   const add = (what: "added" | "promoted" | "removed", id: MemberId, text: string): void => {
-    const turn = what === "promoted" && after.clusterVersion >= SINCE.standbys ? `/${term}` : "";
+    const turn = what === "promoted" ? `/${term}` : "";
     events.push({
       id: `${what}/${hexId(id)}${turn}`,
       time,

@@ -21,8 +21,6 @@ export class QuotaView {
   /** `innermost(key)` finds the quotas of a key. Both tables are replaced when the quotas are read again. */
   prefixes = new PrefixTable<QuotaDefinition>();
   users = new Map<string, QuotaDefinition>();
-  /** True once a member has told that the cluster version has quotas. */
-  isSupported = false;
   #digest = 0;
   #pausedUntil = 0;
   readonly #listeners = new Set<() => void>();
@@ -43,7 +41,6 @@ export class QuotaView {
 
   /** A member has told its digest. */
   heard(digest: number): void {
-    this.isSupported = true;
     if (digest === this.#digest || this.#meanwhile !== undefined || this.clock.now() < this.#pausedUntil)
       return;
     this.#meanwhile = [];
