@@ -50,7 +50,7 @@ begin_run() {
   # Without this, the run would go on if the running step handles Ctrl-C itself.
   trap 'exit 130' INT
   # All processes of the steps inherit this mark, also clusters that detach themselves.
-  export QUORATE_RUN="$records"
+  export CI_RUN_RECORDS="$records"
 }
 
 end_run() {
@@ -197,7 +197,7 @@ identity_of() { awk '{ print $1, $22 }' "/proc/$1/stat" 2>/dev/null || true; }
 end_processes() {
   local signal=TERM pids
   for attempt in {1..50}; do
-    pids="$(QUORATE_RUN='' marked_processes)"
+    pids="$(CI_RUN_RECORDS='' marked_processes)"
     [[ -n $pids ]] || return 0
     ((attempt < 25)) || signal=KILL
     kill "-$signal" $pids 2>/dev/null || true
@@ -206,4 +206,4 @@ end_processes() {
   done
 }
 
-marked_processes() { grep -lsxzF "QUORATE_RUN=$records" /proc/[0-9]*/environ | cut -d / -f 3 || true; }
+marked_processes() { grep -lsxzF "CI_RUN_RECORDS=$records" /proc/[0-9]*/environ | cut -d / -f 3 || true; }

@@ -139,8 +139,11 @@ Every option can be given as a flag or as an environment variable. A flag wins o
 as unset. A list has commas between its items. An option without a value is a switch: \`--name\`, \`--no-name\` or \`--name=false\`, and \`true\` or
 \`false\` in its variable. \`--help\` prints the same texts; for a member, that is \`quorate member run --help\`.
 
-An option has the same name in \`quorate member\` and in each service. A second name in a row is an alias. One that ends in \`-ms\` takes
-milliseconds. If both variables are set, that of the alias wins, but \`QUORATE_CLUSTER\` wins over \`QUORATE_INITIAL_CLUSTER_TOKEN\`.
+An option has the same name in \`quorate member\` and in each service. A service takes the cluster's name as \`--cluster\`, or as
+\`--initial-cluster-token\` like a member. If both flags or both variables are set, \`--cluster\` or \`QUORATE_CLUSTER\` wins.
+
+A program refuses an unknown flag. It warns at its start of each \`QUORATE_*\` variable that sets none of its options, except for those
+that the client commands read, and goes on.
 
 \`quorate member\` also takes etcd's flags, \`ETCD_*\` variables and configuration file: see
 [etcd's flags](etcd-flags.md). It ignores \`QUORATE_NATS_URL\`, which is for client commands such as

@@ -55,7 +55,7 @@ export class ExternalCluster extends ContainerCluster {
         const clientUrl = `http://127.0.0.1:${port}`;
         return cluster.#part({ service: "kv-gateway", name, clientUrl }, { ports: [[CLIENTS, port]] }, [
           ...common(name),
-          ...["--listen-client-url", `http://0.0.0.0:${CLIENTS}`, "--advertise-client-url", clientUrl],
+          ...["--listen-client-urls", `http://0.0.0.0:${CLIENTS}`, "--advertise-client-urls", clientUrl],
           ...["--home-member", founders[at % founders.length]!.memberId],
         ]);
       }),

@@ -65,7 +65,7 @@ describe("a backup agent beside a member", () => {
         ...[nodeExecutable, serviceMain("backup-agent"), "--name", "beside-m1", "--cluster", members.name],
         ...["--nats-url", natsUrl, "--broker-credentials", join(dataDir, "broker/backup.nkey")],
         ...["--target", target(), "--incremental-schedule", "* * * * * *", "--verify-schedule", "off"],
-        ...["--listen-metrics-url", `http://127.0.0.1:${port}`, "--late-after", "2"],
+        ...["--listen-metrics-urls", `http://127.0.0.1:${port}`, "--late-after", "2"],
       ],
       logPath: logPath(),
     });

@@ -206,7 +206,7 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
       service(
         "kv-gateway",
         "gateway",
-        ...["--listen-client-url", `https://${address}`, "--advertise-client-url", `https://${address}`],
+        ...["--listen-client-urls", `https://${address}`, "--advertise-client-urls", `https://${address}`],
         ...["--cert-file", issued.ofMember("gateway", "server.crt")],
         ...["--key-file", issued.ofMember("gateway", "server.key")],
         ...["--trusted-ca-file", issued.ofMember("gateway", "ca.crt")],

@@ -109,7 +109,7 @@ describe("quorate check", () => {
   it("checks the other programs with their own flags", async () => {
     const gateway = await findings(
       "kv-gateway",
-      "--listen-client-url=http://127.0.0.1:0",
+      "--listen-client-urls=http://127.0.0.1:0",
       "--nats-url=nats://127.0.0.1:1",
     );
     expect(of(gateway.found, "broker nats://127.0.0.1:1").state).toBe("error");
@@ -117,7 +117,7 @@ describe("quorate check", () => {
     const node = await check("raft-node", "--name=n1");
     expect(node.exitCode).toBe(2);
     expect(node.stderr).toContain("--data-dir");
-    const { stdout } = await check("watch-fanout", "--listen-metrics-url=http://127.0.0.1:0");
+    const { stdout } = await check("watch-fanout", "--listen-metrics-urls=http://127.0.0.1:0");
     expect(stdout).toMatch(/--listen-metrics-urls\s+│ ok/);
   }, 60_000);
 

@@ -146,7 +146,7 @@ describe("the membership of a running cluster", () => {
       "data-dir": join(folder.path, "n4"),
       "initial-cluster-state": "join",
       "initial-cluster": undefined,
-      "client-urls": undefined,
+      "advertise-client-urls": undefined,
     };
     const [program = "", ...args] = cluster.process("n1").command;
     const kept: string[] = [];

@@ -34,7 +34,7 @@ describe("the probes of real processes", () => {
   async function start(service: string, name: string, more: readonly string[]): Promise<void> {
     const address = `127.0.0.1:${await freePort()}`;
     const common = ["--name", name, "--cluster", "probed", "--nats-url", `nats://127.0.0.1:${natsPort}`];
-    const args = [serviceMain(service), ...common, "--listen-metrics-url", `http://${address}`, ...more];
+    const args = [serviceMain(service), ...common, "--listen-metrics-urls", `http://${address}`, ...more];
     const child = spawn(nodeExecutable, args, { stdio: "ignore" });
     processes.set(name, { child, pages: new HttpCaller(address) });
   }
@@ -73,7 +73,7 @@ describe("the probes of real processes", () => {
     await shows("n2", /^\[-\]serving failed: this process is starting$/m);
     await startNode("n3");
     for (const name of ["n1", "n2", "n3", "f1"]) await shows(name, "ready");
-    await start("kv-gateway", "g1", ["--listen-client-url", `http://127.0.0.1:${await freePort()}`]);
+    await start("kv-gateway", "g1", ["--listen-client-urls", `http://127.0.0.1:${await freePort()}`]);
     await eventually("the gateway to be there", { withinMs: WITHIN_MS }, async () => {
       return (await processes.get("g1")!.pages.get("/livez")).status === 200;
     });

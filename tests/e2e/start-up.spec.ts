@@ -119,7 +119,7 @@ describe("a process that cannot start", () => {
         "nats-url": `nats://127.0.0.1:${port}`,
         "data-dir": join(folder.path, "no-broker"),
         "initial-cluster-state": "new",
-        "listen-client-url": `http://127.0.0.1:${(await freePorts(1))[0]}`,
+        "listen-client-urls": `http://127.0.0.1:${(await freePorts(1))[0]}`,
       });
 
       expectRefusal(
@@ -138,7 +138,7 @@ describe("a process that cannot start", () => {
     const url = `http://127.0.0.1:${port}`;
     const command = changed(cluster.process("gateway1").command, {
       name: "gateway2",
-      "listen-client-url": url,
+      "listen-client-urls": url,
     });
     const result = await start(command);
     taken.close();
@@ -151,7 +151,7 @@ describe("a process that cannot start", () => {
     ["n1", { "member-id": "0" }, /member-id/],
     ["n1", { "initial-cluster": "n1" }, /initial-cluster/],
     ["n1", { "initial-cluster": "n2=1" }, /initial-cluster/],
-    ["gateway1", { "listen-client-url": "2379" }, /listen-client-url/],
+    ["gateway1", { "listen-client-urls": "2379" }, /listen-client-urls/],
     ["gateway1", { cluster: "a.b" }, /cluster/],
   ])("is %s with the options %j", async (name, options, message) => {
     expectRefusal(await start(changed(cluster.process(name).command, options)), exitCode.badOptions, message);

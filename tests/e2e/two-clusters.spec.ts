@@ -62,7 +62,7 @@ describe("services that meet a second cluster of their name", () => {
     await eventually("the empty cluster", SOON, () => logOf("empty").includes('"role":"leader"'));
     await processes.get("empty")!.kill();
     startNode("real", "1");
-    start("kv-gateway", "gateway", ["--listen-client-url", `http://${address}`]);
+    start("kv-gateway", "gateway", ["--listen-client-urls", `http://${address}`]);
     start("watch-fanout", "fanout", []);
     pages = new HttpCaller(address);
     await untilReady();

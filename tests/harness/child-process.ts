@@ -17,12 +17,18 @@ export interface RunOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
+/** Returns the variables of this process without those that steer the tests, of which a member or a service would warn. */
+export function inheritedEnvironment(): NodeJS.ProcessEnv {
+  const ofTests = /^QUORATE_(?:TIER|STEP|PROGRAM|MUTATION|MUTANT_REPORT)$/;
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !ofTests.test(name)));
+}
+
 /** Runs a program until it ends. A failing program is a normal result. Only a program that can't be started throws. */
 export function run(program: string, args: readonly string[], options: RunOptions): Promise<Finished> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, {
       stdio: ["pipe", "pipe", "pipe"],
-      env: { ...process.env, ...options.environment },
+      env: { ...inheritedEnvironment(), ...options.environment },
       timeout: options.timeoutMs,
       killSignal: "SIGKILL",
     });

@@ -82,7 +82,7 @@ export class GuardedCluster implements AsyncDisposable {
     return this.#serve(name, [
       ...[nodeExecutable, serviceMain("raft-node"), "--name", name, "--member-id", memberId],
       ...["--cluster", NAME, "--cluster-id", "c1", "--data-dir", join(this.folder.path, name)],
-      ...["--log-keep-entries", "10", "--ballast-bytes", "0"],
+      ...["--snapshot-catchup-entries", "10", "--ballast-bytes", "0"],
       ...this.#login(user),
       ...flags,
     ]);
@@ -114,9 +114,9 @@ export class GuardedCluster implements AsyncDisposable {
     this.#serve("gateway1", [
       ...[nodeExecutable, serviceMain("kv-gateway"), ...names("gateway1")],
       ...[
-        "--listen-client-url",
+        "--listen-client-urls",
         `http://${this.address}`,
-        "--advertise-client-url",
+        "--advertise-client-urls",
         `http://${this.address}`,
       ],
       ...this.#login("gateway-gateway1"),

@@ -1,4 +1,5 @@
 import { SupervisedProcess } from "@quorate/programs";
+import { inheritedEnvironment } from "./child-process";
 
 export interface ProcessPlan {
   /** The program and its arguments. */
@@ -28,7 +29,7 @@ export class KeptProcess extends SupervisedProcess {
       launch: () => {
         const { command, logPath, environment } = this.plan;
         this.lastingExitCode = undefined;
-        return { command, env: { ...process.env, ...environment }, output: logPath };
+        return { command, env: { ...inheritedEnvironment(), ...environment }, output: logPath };
       },
       exited: ({ code }) => {
         this.ownExits.push(code);

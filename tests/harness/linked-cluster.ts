@@ -292,7 +292,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
         this.options.direct ? `${DIRECT_HOST}:${this.#directPorts.get(name)}` : "off",
       ],
       ...SMALL_BALLAST,
-      ...(namesGateway ? ["--client-urls", this.#clientUrl(at)] : []),
+      ...(namesGateway ? ["--advertise-client-urls", this.#clientUrl(at)] : []),
       ...brokerLogin(this.options),
       ...flags,
       ...(this.options.nodeFlags ?? []),
@@ -311,7 +311,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     const home = this.#founders[at % this.#founders.length]!.memberId;
     const flags = [
       ...["--name", name, "--cluster", NAME, "--nats-url", await this.#allUrls(name)],
-      ...["--listen-client-url", clientUrl, "--advertise-client-url", clientUrl, "--home-member", home],
+      ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--home-member", home],
       ...(tls === undefined ? [] : [...tlsFlags("", tls), "--client-cert-auth"]),
       ...brokerLogin(this.options),
       ...(this.options.gatewayFlags ?? []),

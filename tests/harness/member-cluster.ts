@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { freeze } from "@quorate/testing";
 import { clientTls, memberTlsFlags } from "./certificate-folder";
 import type { AdvertisedHost } from "./advertised-host";
-import { CapturedOutput, killAndWait, run, type Finished } from "./child-process";
+import { CapturedOutput, inheritedEnvironment, killAndWait, run, type Finished } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
 import { freePorts } from "./ports";
@@ -184,7 +184,7 @@ export class MemberCluster implements AsyncDisposable {
   start(name: string, ...more: readonly string[]): void {
     const { flags, environment } = this.planOf(name);
     const args = ["member", ...SMALL_BALLAST, ...flags, ...more];
-    const env = { ...process.env, ...this.options.environment, ...environment };
+    const env = { ...inheritedEnvironment(), ...this.options.environment, ...environment };
     const archive = this.#archives.get(name);
     // The script `bin/quorate` gives Node this flag too. Without it, a member starts twice.
     const [program, ...first] =

@@ -49,7 +49,7 @@ function suite(): void {
     await scene.lead("m1");
     const [web = "", agent = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
     scene.launchAgent(
-      "--listen-metrics-url",
+      "--listen-metrics-urls",
       `http://${agent}`,
       "--incremental-schedule",
       "*/3 * * * * *",

@@ -20,7 +20,7 @@ export class ApartSite implements Site, OperatedCluster, AsyncDisposable {
 
   static async start(): Promise<ApartSite> {
     const certificates = await certificatesFolder();
-    const timeout = ["--election-timeout-ms", "500"];
+    const timeout = ["--election-timeout", "500"];
     const cluster = await LinkedCluster.start({
       ...{ members: 3, brokers: 3, gateways: 3, fanouts: 1, direct: true, certificates: certificates.path },
       nodeFlags: [...timeout, "--auto-heal"],

@@ -1,3 +1,6 @@
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { Environment, InformationRequest } from "@quorate/service";
 import { parseAgentOptions } from "../../services/backup-agent/src/options";
 import { parseGatewayOptions } from "../../services/kv-gateway/src/options";
@@ -31,10 +34,6 @@ function refusedBy(parse: Parser, flags: string[]): string[] {
   return flags.filter((flag) => String(thrownBy(parse, [`--${flag}=1`])).includes("unknown option"));
 }
 
-function variableOf(flag: string): string {
-  return `QUORATE_${flag.toUpperCase().replaceAll("-", "_")}`;
-}
-
 // tests/released checks that each released flag and variable is still there.
 describe.each(SERVICES)("%s", (_, parse, ownFlags) => {
   it("names its options as a member does", () => {
@@ -44,23 +43,6 @@ describe.each(SERVICES)("%s", (_, parse, ownFlags) => {
 });
 
 describe("a gateway", () => {
-  it.each([
-    ["token-ttl-ms", "auth-token-ttl", "tokenTtlMs", 1001],
-    ["token-ttl-ms", "auth-token-ttl", "tokenTtlMs", 2 ** 31 - 1],
-    ["election-timeout-ms", "election-timeout", "electionTimeoutMs", 10],
-    ["grpc-keepalive-min-time-ms", "grpc-keepalive-min-time", "grpcKeepaliveMinTimeMs", 0],
-    ["grpc-keepalive-interval-ms", "grpc-keepalive-interval", "grpcKeepaliveIntervalMs", 1001],
-    ["grpc-keepalive-timeout-ms", "grpc-keepalive-timeout", "grpcKeepaliveTimeoutMs", 1],
-    ["watch-progress-notify-ms", "watch-progress-notify-interval", "watchProgressNotifyMs", 101],
-  ])("keeps the value of %s beside the variable of %s", (released, current, key, value) => {
-    const env = { [variableOf(current)]: "for another program" };
-    expect(parseGatewayOptions([`--${released}=${value}`], env)).toHaveProperty(key, value);
-    expect(parseGatewayOptions([], { ...env, [variableOf(released)]: `${value}` })).toHaveProperty(
-      key,
-      value,
-    );
-  });
-
   it.each([
     ["--auth-token-ttl=2", { tokenTtlMs: 2000 }],
     ["--grpc-keepalive-min-time=0", { grpcKeepaliveMinTimeMs: 300_000 }],
@@ -82,12 +64,24 @@ describe("a gateway", () => {
   });
 });
 
-it("a member ignores the variables that only the services have", () => {
-  const env = {
-    QUORATE_CLUSTER: "a",
-    QUORATE_LISTEN_CLIENT_URL: "http://127.0.0.1:1",
-    QUORATE_TOKEN_TTL_MS: "1",
-    QUORATE_ELECTION_TIMEOUT_MS: "1",
-  };
-  expect(parseMemberOptions([], env)).toEqual(parseMemberOptions([], {}));
+describe("a member", () => {
+  it("ignores the cluster's name for the client commands, without a warning", () => {
+    expect(parseMemberOptions([], { QUORATE_CLUSTER: "a" })).toEqual(parseMemberOptions([], {}));
+  });
+
+  it("warns of the variables that set none of its options", () => {
+    const env = { ETCD_PORT: "1", QUORATE_TOKEN_TTL_MS: "1", QUORATE_EMPTY: "", QUORATE_LOG_LEVEL: "info" };
+    expect(parseMemberOptions([], env)).toEqual({
+      ...parseMemberOptions([], {}),
+      warnings: [expect.stringContaining("belongs to ETCD_PORT, QUORATE_TOKEN_TTL_MS, so")],
+    });
+  });
+
+  it("warns of them beside a configuration file too", () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), "options-"));
+    const file = join(directory.path, "member.yaml");
+    writeFileSync(file, "name: m1\n");
+    const { warnings } = parseMemberOptions([], { QUORATE_CONFIG_FILE: file, QUORATE_TOKEN_TTL_MS: "1" });
+    expect(warnings).toEqual([expect.stringContaining("belongs to QUORATE_TOKEN_TTL_MS, so")]);
+  });
 });

@@ -15,12 +15,13 @@ export {
   flagName,
   optionsOfProcess,
   valuesOf,
-  withoutAliases,
   type Environment,
   type OptionDefinition,
   type OptionsOf,
   type OptionsParser,
+  type Parser,
 } from "./options/define-options";
+export { unknownVariables, variableWarnings } from "./options/unknown-variables";
 export { clusterNameOf } from "./options/cluster-token";
 export { checkLogOutputs, LOG_OPTIONS, loggerOptionsOf, type LogSettings } from "./options/log-options";
 export { parseDurationMs } from "./options/duration";
@@ -54,12 +55,6 @@ export {
   PROBE_OPTIONS,
   SERVICE_OPTIONS,
 } from "./options/service-options";
-export {
-  isSharedMetricsUrl,
-  listenUnlessShared,
-  parseUnlessShared,
-  warnOfSharedMetricsUrls,
-} from "./pages/shared-metrics-urls";
 export {
   answer,
   answerJson,

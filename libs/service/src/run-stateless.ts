@@ -1,9 +1,9 @@
 import { isDiskFull, messageOf, asError } from "@quorate/base";
 import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
-import { optionsOfProcess, type Environment } from "./options/define-options";
+import { optionsOfProcess, type Parser } from "./options/define-options";
 import { loggerOptionsOf, type LogSettings } from "./options/log-options";
-import { parseUnlessShared, warnOfSharedMetricsUrls } from "./pages/shared-metrics-urls";
+import { unknownVariables, variableWarnings } from "./options/unknown-variables";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 import { keepMemoryLimit } from "./memory/process-memory";
 import { tuneV8 } from "./memory/tune-v8";
@@ -57,13 +57,13 @@ export interface ProcessEnvironment {
  */
 export function runStateless<Options extends StatelessOptions>(
   service: string,
-  parse: (argv: readonly string[], env: Environment) => Options,
+  parse: Parser<Options>,
   start: (options: Options, environment: ProcessEnvironment) => Promise<RunningService>,
 ): void {
-  const { options, ignored } = optionsOfProcess(parseUnlessShared(parse));
+  const options = optionsOfProcess(parse);
   const { name, cluster } = options;
   const logger = startLog(loggerOptionsOf(service, options));
-  if (ignored !== undefined) warnOfSharedMetricsUrls(logger, ignored);
+  for (const text of variableWarnings(unknownVariables(process.env, parse.variables))) logger.warn(text);
   keepMemoryLimit(options.memoryLimit, logger);
   tuneV8(options.memoryLimit);
   onUnexpectedError((error) => crash(logger, error));

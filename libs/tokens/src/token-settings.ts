@@ -4,7 +4,6 @@ import { RenewedJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";
 import type { TokenDependencies, TokenProvider } from "./token-provider";
 
-const TTL_MS_MAX = 2 ** 31 - 1;
 const TTL_SECONDS_MAX = 2_000_000;
 
 /** The settings of services that check tokens. All gateways and fan-outs of a cluster need the same. */
@@ -17,7 +16,6 @@ export const TOKEN_SETTINGS = {
   },
   tokenTtlMs: {
     flag: "auth-token-ttl",
-    aliases: [{ flag: "token-ttl-ms", schema: integer(1000, TTL_MS_MAX) }],
     schema: integer(1, TTL_SECONDS_MAX).transform((seconds) => 1000 * seconds),
     description: "How long a simple token stays valid after its last use",
     unit: "s",

@@ -39,19 +39,16 @@ const TXN_OPS_MAX = 128;
 /** The options that `quorate member` has under the same names. */
 export const GATEWAY_SETTINGS = {
   listenClientUrls: {
-    aliases: ["listen-client-url"],
     schema: listOf(listenUrl),
     description: "Addresses for etcd clients; gRPC and HTTP/JSON share them",
     default: [DEFAULT_CLIENT_URL],
   },
   listenClientHttpUrls: {
-    aliases: ["listen-client-http-url"],
     schema: listOf(listenUrl).optional(),
     description:
       "Addresses for HTTP clients alone. With them, --listen-client-urls serves only gRPC, as in etcd",
   },
   listenMetricsUrls: {
-    aliases: ["listen-metrics-url"],
     schema: listOf(listenUrl).optional(),
     description: "Further addresses that serve only the metrics and health endpoints",
   },
@@ -190,7 +187,6 @@ export const parseGatewayOptions = defineOptions({
         "Directory in which the certificate of --auto-tls is kept. Unless given, each start makes a new certificate",
     },
     advertiseClientUrls: {
-      aliases: ["advertise-client-url"],
       schema: listOf(matching(/(?:https?|unixs?):\/\/\S+/, "a URL such as http://10.0.0.1:2379")),
       description: "Client URLs that are reported for the home member if its raft-node reports none",
       default: [DEFAULT_CLIENT_URL],
@@ -203,7 +199,6 @@ export const parseGatewayOptions = defineOptions({
     },
     electionTimeoutMs: {
       flag: "election-timeout",
-      aliases: ["election-timeout-ms"],
       schema: integer(10, 60_000),
       description:
         "The raft-nodes' --election-timeout. The shortest lease TTL is 1.5 times as long. After a change of leader, the old leader has this long to answer",
@@ -220,6 +215,4 @@ export const parseGatewayOptions = defineOptions({
   check: (options) => [...checkGatewaySettings(options), ...checkLogOutputs(options.logOutputs)],
 });
 
-export type GatewayProcessOptions = ReturnType<typeof parseGatewayOptions> & {
-  readonly isInMember?: boolean;
-};
+export type GatewayProcessOptions = ReturnType<typeof parseGatewayOptions>;

@@ -8,7 +8,6 @@ import {
   exportMetrics,
   incompleteRequests,
   instantCheck,
-  isSharedMetricsUrl,
   LargeRequests,
   logRequestBug,
   memoryBudget,
@@ -154,7 +153,7 @@ async function startAudited(
     ...options.listenClientUrls,
     ...(options.listenClientHttpUrls ?? []),
     ...(options.listenPageUrls ?? []),
-    ...(options.listenMetricsUrls ?? []).filter((url) => !isSharedMetricsUrl(url)),
+    ...(options.listenMetricsUrls ?? []),
   ]);
   const {
     clusterIdentity,

@@ -3,18 +3,19 @@ import {
   loggerOptionsOf,
   memberDirectWay,
   optionsOfProcess,
-  parseUnlessShared,
   startLog,
   startTracing,
-  warnOfSharedMetricsUrls,
+  unknownVariables,
+  variableWarnings,
 } from "@quorate/service";
 import { NodeProcess } from "./node-process";
 import { parseNodeOptions } from "./options";
 
-const { options, ignored } = optionsOfProcess(parseUnlessShared(parseNodeOptions));
+const options = optionsOfProcess(parseNodeOptions);
 const { name } = options;
 const logger = startLog(loggerOptionsOf("raft-node", options), options.dataDir);
-if (ignored !== undefined) warnOfSharedMetricsUrls(logger, ignored);
+for (const text of variableWarnings(unknownVariables(process.env, parseNodeOptions.variables)))
+  logger.warn(text);
 const tracing = startTracing({ service: "quorate-raft-node", instance: instanceId(name) }, process.env);
 const shortWay = memberDirectWay(options.directConnections, undefined, { logger });
 

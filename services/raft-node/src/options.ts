@@ -277,7 +277,7 @@ const NODE_OPTIONS = {
     description: "Name of this member",
   },
   cluster: {
-    aliases: SERVICE_OPTIONS.cluster.aliases,
+    alias: SERVICE_OPTIONS.cluster.alias,
     schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, _ and -"),
     description: "Name of the cluster; part of every NATS subject",
   },
@@ -317,20 +317,17 @@ const NODE_OPTIONS = {
   },
   clientUrls: {
     flag: "advertise-client-urls",
-    aliases: ["client-urls"],
     schema: listOf(text()).optional(),
     description: "Client URLs of this member in the list of members: where its gateway listens",
   },
   peerUrls: {
     flag: "initial-advertise-peer-urls",
-    aliases: ["peer-urls"],
     schema: listOf(text()).optional(),
     description:
       "Peer URLs of this member in the list of members, where they are only names; the brokers' addresses unless given",
   },
   electionTimeoutMs: {
     flag: "election-timeout",
-    aliases: ["election-timeout-ms"],
     schema: integer(100, 60_000),
     description:
       "How long a follower waits for its leader before an election: a random time from this value to twice this value",
@@ -338,7 +335,6 @@ const NODE_OPTIONS = {
     default: 1000,
   },
   ...NODE_SETTINGS,
-  snapshotCatchupEntries: { ...NODE_SETTINGS.snapshotCatchupEntries, aliases: ["log-keep-entries"] },
   brokerWaitMs: SERVICE_OPTIONS.brokerWaitMs,
   ...PROBE_OPTIONS,
   ...LOG_OPTIONS,
@@ -420,6 +416,7 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Giv
     peerUrls: peerUrls ?? initialCluster.find((founder) => founder.name === name)?.peerUrls ?? [],
   };
 }
+parseNodeOptions.variables = parse.variables;
 
 /** Returns one sentence for each of {@link NODE_SETTINGS} that can't be used. */
 export function checkNodeSettings(settings: NodeSettings): string[] {

@@ -79,7 +79,7 @@ export const HEALED_LAST: ReadonlySet<Fault> = new Set<Fault>([
 ]);
 
 /** Flags of every raft-node in chaos tests. */
-export const NODE_FLAGS: readonly string[] = ["--log-keep-entries", `${LOG_KEEP_ENTRIES}`];
+export const NODE_FLAGS: readonly string[] = ["--snapshot-catchup-entries", `${LOG_KEEP_ENTRIES}`];
 
 /** Faults that need the library for disk faults: Linux with a C compiler. */
 const ON_FAULTY_DISKS: ReadonlySet<Fault> = new Set<Fault>([

@@ -218,7 +218,7 @@ export abstract class Installation implements OperatedCluster {
         ]
       : [
           ...[...node, serviceMain(service, this.build), `--name=${name}`],
-          ...[`--listen-metrics-url=${health}`, `--cluster=${this.cluster}`],
+          ...[`--listen-metrics-urls=${health}`, `--cluster=${this.cluster}`],
         ];
   }
 }

@@ -46,13 +46,13 @@ export class Services extends Installation {
       return [
         ...[...as("gateway"), MEMORY_LIMIT, ...this.profile.gatewayFlags(machine)],
         ...[
-          `--listen-client-url=${clientUrl}`,
+          `--listen-client-urls=${clientUrl}`,
           `--home-member=${this.#needsIds ? idOf(machine) : machine.name}`,
         ],
       ];
     return [
       ...[...as("node"), MEMORY_LIMIT, ...NODE_FLAGS, ...this.#identityFlags(machine)],
-      `--client-urls=${clientUrl}`,
+      `--advertise-client-urls=${clientUrl}`,
     ];
   }
 

@@ -79,7 +79,7 @@ async function startServices(cleanUp: AsyncDisposableStack, build?: string): Pro
         `--broker-trusted-ca-file=${trustedCaFile}`,
       ],
       ...[`--broker-cert-file=${certFile}`, `--broker-key-file=${keyFile}`],
-      ...[`--listen-metrics-url=http://127.0.0.1:${healthPorts.pop()}`, ...flags],
+      ...[`--listen-metrics-urls=http://127.0.0.1:${healthPorts.pop()}`, ...flags],
     );
   const pids = {
     broker: [start(cleanUp, at("broker.log"), NATS_SERVER, "--config", at("broker", "bench.conf"))],
@@ -87,7 +87,7 @@ async function startServices(cleanUp: AsyncDisposableStack, build?: string): Pro
       service("raft-node", "node", name, `--data-dir=${at(name)}`, `--initial-cluster=${nodes.join()}`),
     ),
     gateway: [
-      service("kv-gateway", "gateway", "gateway", `--listen-client-url=http://127.0.0.1:${clientPort}`),
+      service("kv-gateway", "gateway", "gateway", `--listen-client-urls=http://127.0.0.1:${clientPort}`),
     ],
     "fan-out": [service("watch-fanout", "fanout", "fanout")],
   };

@@ -43,7 +43,7 @@ args:
   {{- with include "quorate.brokerLogin" (dict "root" .root "user" "backup" "format" "- --%s=%s") }}
   {{- trim . | nindent 2 }}
   {{- end }}
-  - --listen-metrics-url=http://0.0.0.0:2382
+  - --listen-metrics-urls=http://0.0.0.0:2382
   {{- if $backups.claimName }}
   - --target=/backups
   {{- else }}

@@ -45,9 +45,9 @@ spec:
             {{- with include "quorate.brokerLogin" (dict "root" . "user" "gateway" "format" "- --%s=%s") }}
             {{- trim . | nindent 12 }}
             {{- end }}
-            - --listen-client-url={{ include "quorate.clientScheme" . }}://0.0.0.0:2379
-            - --listen-metrics-url=http://0.0.0.0:2381
-            - --advertise-client-url={{ include "quorate.clientScheme" . }}://{{ $name }}.{{ .Release.Namespace }}.svc:2379
+            - --listen-client-urls={{ include "quorate.clientScheme" . }}://0.0.0.0:2379
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --advertise-client-urls={{ include "quorate.clientScheme" . }}://{{ $name }}.{{ .Release.Namespace }}.svc:2379
             {{- if $tls.secretName }}
             - --cert-file=/tls/client/tls.crt
             - --key-file=/tls/client/tls.key

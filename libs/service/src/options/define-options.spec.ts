@@ -189,44 +189,40 @@ describe("defineOptions", () => {
 describe("the spellings of an option", () => {
   const parseNames = defineOptions({
     name: "names",
-    description: "Has aliases",
+    description: "Has an alias",
     options: {
-      urls: { schema: text().optional(), description: "Where", aliases: ["url"] },
       ttl: {
         schema: integer(1, 9).optional(),
         description: "How long",
-        aliases: [
-          { flag: "ttl-ms", schema: integer(1, 60_000).transform((ms) => ms / 1000) },
-          { flag: "life", schema: integer(1, 9), isNewer: true },
-        ],
+        alias: { flag: "ttl-ms", schema: integer(1, 60_000).transform((ms) => ms / 1000) },
       },
       join: { schema: text().optional(), description: "Whom", preset: "any" },
-      fast: { schema: onOrOff(), description: "How", default: true, aliases: ["quick"] },
+      fast: { schema: onOrOff(), description: "How", default: true },
     },
   });
 
   it.each<[string[], Record<string, string>, object]>([
-    [["--url", "a"], { QUORATE_URLS: "b" }, { urls: "a" }],
-    [["--urls", "a"], { QUORATE_URL: "b" }, { urls: "a" }],
-    [["--urls", "a", "--url", "b"], {}, { urls: "a" }],
-    [[], { QUORATE_URL: "a", QUORATE_URLS: "b" }, { urls: "a" }],
-    [[], { QUORATE_URL: "", QUORATE_URLS: "b" }, { urls: "b" }],
-    [[], { QUORATE_TTL_MS: "500", QUORATE_TTL: "invalid" }, { ttl: 0.5 }],
-    [[], { QUORATE_TTL: "1", QUORATE_LIFE: "2" }, { ttl: 1 }],
-    [[], { QUORATE_LIFE: "2" }, { ttl: 2 }],
+    [["--ttl-ms", "500"], { QUORATE_TTL: "2" }, { ttl: 0.5 }],
+    [["--ttl", "1", "--ttl-ms", "500"], {}, { ttl: 1 }],
+    [[], { QUORATE_TTL: "1", QUORATE_TTL_MS: "invalid" }, { ttl: 1 }],
+    [[], { QUORATE_TTL: "", QUORATE_TTL_MS: "500" }, { ttl: 0.5 }],
     [["--ttl-ms=60000"], {}, { ttl: 60 }],
     [["--join", "--fast=false"], {}, { join: "any", fast: false }],
-    [["--join", "a", "--no-quick"], {}, { join: "a", fast: false }],
+    [["--join", "a", "--no-fast"], {}, { join: "a", fast: false }],
     [["--fast", "off"], {}, { fast: false }],
-    [["--quick"], { QUORATE_FAST: "false" }, { fast: true }],
+    [["--fast"], { QUORATE_FAST: "false" }, { fast: true }],
   ])("reads %j with %j as %j", (argv, env, expected) => {
     expect(parseNames(argv, env)).toMatchObject(expected);
+  });
+
+  it("lists the variables of all names", () => {
+    expect(parseNames.variables).toEqual(["QUORATE_TTL", "QUORATE_TTL_MS", "QUORATE_JOIN", "QUORATE_FAST"]);
   });
 
   it("an error names what the user typed, and the values of that name", () => {
     const needs = 'given "0", needs a whole number from 1 to 60000';
     expect(() => parseNames(["--ttl-ms=0"], {})).toThrow(`--ttl-ms: ${needs}`);
     expect(() => parseNames([], { QUORATE_TTL_MS: "0" })).toThrow(`QUORATE_TTL_MS: ${needs}`);
-    expect(() => parseNames(["--quick=maybe"], {})).toThrow('--quick: given "maybe", needs true or false');
+    expect(() => parseNames(["--fast=maybe"], {})).toThrow('--fast: given "maybe", needs true or false');
   });
 });

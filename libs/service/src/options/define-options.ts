@@ -23,21 +23,19 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly flag?: string;
   /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
   readonly env?: string;
-  /** Names that the flag has had in a release, without the dashes. Each has its `QUORATE_*` variable too. */
-  readonly aliases?: readonly (string | Alias<z.output<Schema>>)[];
+  /** A second name, with its own `QUORATE_*` variable. Of two flags or two variables, the option's own wins. */
+  readonly alias?: Alias<z.output<Schema>>;
   /** Makes the flag's value optional: the flag alone stands for this text. */
   readonly preset?: string;
   /** The value never appears in errors or in the help text. */
   readonly secret?: boolean;
 }
 
-/** Another name of an option, which takes other values or has another unit. */
+/** Another name of an option, which takes other values. */
 interface Alias<Value = unknown> {
   readonly flag: string;
-  /** Used in place of the option's schema. It converts to the option's unit. */
+  /** Used in place of the option's schema. It converts to the option's values. */
   readonly schema: z.ZodType<Value>;
-  /** The option's own name is the older one, so its variable wins. */
-  readonly isNewer?: boolean;
 }
 
 export type OptionDefinitions = Readonly<Record<string, OptionDefinition>>;
@@ -50,12 +48,6 @@ export type OptionsOf<D extends OptionDefinitions> = {
 /** Returns those of `options` that `definitions` defines. */
 export function valuesOf<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
   return Object.fromEntries(Object.keys(definitions).map((name) => [name, options[name]])) as OptionsOf<D>;
-}
-
-/** Returns the definitions for a program that never had their aliases, and so must go on ignoring those variables. */
-export function withoutAliases<D extends OptionDefinitions>(definitions: D): D {
-  const entries = Object.entries(definitions).map(([name, option]) => [name, { ...option, aliases: [] }]);
-  return Object.fromEntries(entries) as D;
 }
 
 interface ProgramIdentity {
@@ -77,25 +69,25 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /**
  * Reads the options of a program. A flag wins over its variable, which wins over the default.
  *
- * Of two flags, the option's own wins over an alias. Of two variables, the older name wins: programs can share a file of variables, in
- * which the newer name was meant for another program.
- *
  * @param argv Arguments without the program: `process.argv.slice(2)`.
  * @returns Frozen options.
  * @throws {ConfigurationError} Options are invalid.
  * @throws {InformationRequest} `--help` or `--version` was given.
  */
-export type OptionsParser<D extends OptionDefinitions> = (
-  argv: readonly string[],
-  env: Environment,
-) => Readonly<OptionsOf<D>>;
+export interface Parser<Options> {
+  (argv: readonly string[], env: Environment): Options;
+  /** The names of all variables that it reads. */
+  readonly variables: readonly string[];
+}
+
+export type OptionsParser<D extends OptionDefinitions> = Parser<Readonly<OptionsOf<D>>>;
 
 /** Returns the parser for a program's options. The definitions also make the help text. */
 export function defineOptions<const D extends OptionDefinitions>(
   program: ProgramDefinition<D>,
 ): OptionsParser<D> {
   const settings = Object.entries(program.options).map(([name, option]) => settingOf(name, option));
-  return (argv, env) => {
+  const parse = (argv: readonly string[], env: Environment): OptionsOf<D> => {
     const flags = readFlags(program, settings, argv);
     const problems: ConfigurationProblem[] = [];
     const values: Record<string, unknown> = {};
@@ -119,6 +111,8 @@ export function defineOptions<const D extends OptionDefinitions>(
     }
     return options;
   };
+  const variables = settings.flatMap((setting) => [setting, ...setting.aliases].map(({ env }) => env));
+  return Object.assign(parse, { variables });
 }
 
 /**
@@ -172,15 +166,13 @@ function variableOf(flag: string): string {
 }
 
 function settingOf(name: string, option: OptionDefinition): Setting {
-  const { schema, flag = flagName(name), env = variableOf(flag), aliases = [] } = option;
+  const { schema, flag = flagName(name), env = variableOf(flag), alias } = option;
   return {
     name,
     flag,
     env,
     schema,
-    aliases: aliases
-      .map((alias) => (typeof alias === "string" ? { flag: alias, schema } : alias))
-      .map((alias) => ({ ...alias, env: variableOf(alias.flag) })),
+    aliases: alias === undefined ? [] : [{ ...alias, env: variableOf(alias.flag) }],
     isSwitch: option.schema instanceof z.ZodBoolean,
     option,
   };
@@ -265,8 +257,7 @@ function givenFor(setting: Setting, flags: ReadonlyMap<string, unknown>, env: En
   const { aliases, option } = setting;
   for (const { flag, schema } of [setting, ...aliases])
     if (flags.has(flag)) return { source: `--${flag}`, value: flags.get(flag), schema };
-  const older = aliases.filter(({ isNewer }) => isNewer !== true);
-  for (const { env: source, schema } of new Set([...older, setting, ...aliases])) {
+  for (const { env: source, schema } of [setting, ...aliases]) {
     const value = env[source];
     // Compose files and manifests leave an option out by an empty variable.
     if (value !== undefined && value !== "") return { source, value, schema };

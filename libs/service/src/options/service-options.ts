@@ -34,13 +34,8 @@ export const SERVICE_OPTIONS = {
     schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, '_' or '-'"),
     description: "Name of the cluster; part of every NATS subject",
     default: "default",
-    aliases: [
-      {
-        flag: "initial-cluster-token",
-        schema: matching(/.*/s, "any text").transform(clusterNameOf),
-        isNewer: true,
-      },
-    ],
+    // A member's name for this option.
+    alias: { flag: "initial-cluster-token", schema: matching(/.*/s, "any text").transform(clusterNameOf) },
   },
   natsUrl: {
     schema: listOf(
@@ -62,7 +57,6 @@ export const SERVICE_OPTIONS = {
 /** Options of services that serve only health and metrics pages over HTTP. */
 export const PROBE_OPTIONS = {
   listenMetricsUrls: {
-    aliases: ["listen-metrics-url"],
     schema: listOf(listenUrl).optional(),
     description:
       "Addresses that serve /livez, /readyz, /health and /metrics. Unless given, these endpoints are not served",

@@ -38,17 +38,11 @@ describe("PageServer", () => {
     expect(await get("/health")).toEqual([200, '{"health":"true","reason":""}']);
   });
 
-  it("warns and goes on if a taken address comes from the variable that members read too", async () => {
-    const [url, logger] = [
-      `http://127.0.0.1:${server.ports[0]}`,
-      { info: jest.fn(), warn: jest.fn(), debug: jest.fn() },
-    ];
+  it("refuses a taken address, also one from a variable that other processes read too", async () => {
+    const url = `http://127.0.0.1:${server.ports[0]}`;
     const env = jest.replaceProperty(process, "env", { QUORATE_LISTEN_METRICS_URLS: url });
-    await using second = await PageServer.listen({ urls: [url] }, { ready: [], logger }).finally(() =>
-      env.restore(),
-    );
-    expect(second.ports).toEqual([]);
-    expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining("is ignored"), expect.anything());
+    const second = PageServer.listen({ urls: [url] }, { ready: [] }).finally(() => env.restore());
+    await expect(second).rejects.toMatchObject({ name: "ListenError", isInUse: true });
   });
 
   it("is alive but not ready after it was asked to stop", async () => {

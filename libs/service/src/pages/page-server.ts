@@ -6,7 +6,6 @@ import { METRICS_CONTENT_TYPE, MetricRegistry } from "../metrics/metric-registry
 import { registerProcessMetrics } from "../metrics/process-metrics";
 import { exportMetrics } from "../telemetry/metric-export";
 import { isEncryptedUrl } from "../options/listen-url";
-import { listenUnlessShared } from "./shared-metrics-urls";
 import { tlsOptionsOf, type TlsSettings } from "../options/tls-settings";
 import { answer, type HttpHandler } from "./http-exchange";
 import type { HealthCheck } from "./health-check";
@@ -87,18 +86,14 @@ export class PageServer implements AsyncDisposable {
         (_request, response) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
       ],
     ]);
-    const open = async (some: readonly string[]): Promise<PageServer> => {
-      const server = new PageServer(pageHandler(pages), some.some(isEncryptedUrl) ? tls : undefined, logger);
-      try {
-        planListeners(some);
-        for (const url of some) await server.#listen(url);
-        return server;
-      } catch (error) {
-        await server[Symbol.asyncDispose]();
-        throw error;
-      }
-    };
-    const server = await listenUnlessShared(urls, open, logger);
+    const server = new PageServer(pageHandler(pages), urls.some(isEncryptedUrl) ? tls : undefined, logger);
+    try {
+      planListeners(urls);
+      for (const url of urls) await server.#listen(url);
+    } catch (error) {
+      await server[Symbol.asyncDispose]();
+      throw error;
+    }
     server.#metricExport = exportMetrics((done) => done(registry.text()));
     return server;
   }

@@ -1,4 +1,4 @@
-import { duration, integer } from "@quorate/service";
+import { duration } from "@quorate/service";
 
 /** The largest value of the `--grpc-keepalive-*` options: 24 days. */
 const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
@@ -21,7 +21,6 @@ function interval(
 export const INTERVAL_SETTINGS = {
   grpcKeepaliveMinTimeMs: {
     flag: "grpc-keepalive-min-time",
-    aliases: [{ flag: "grpc-keepalive-min-time-ms", schema: integer(0, KEEPALIVE_MS_MAX) }],
     schema: interval("5s", { zeroMs: 300_000 }),
     description:
       "Shortest time between the pings of an HTTP/2 client. A client that sends them faster is disconnected",
@@ -29,23 +28,18 @@ export const INTERVAL_SETTINGS = {
   },
   grpcKeepaliveIntervalMs: {
     flag: "grpc-keepalive-interval",
-    aliases: [
-      { flag: "grpc-keepalive-interval-ms", schema: integer(PING_INTERVAL_MS_MIN, KEEPALIVE_MS_MAX) },
-    ],
     schema: interval("2h", { zeroMs: 7_200_000, minMs: PING_INTERVAL_MS_MIN }),
     description: "How long an HTTP/2 connection may be silent before the gateway sends a ping",
     default: "2h",
   },
   grpcKeepaliveTimeoutMs: {
     flag: "grpc-keepalive-timeout",
-    aliases: [{ flag: "grpc-keepalive-timeout-ms", schema: integer(1, KEEPALIVE_MS_MAX) }],
     schema: interval("20s", { zeroMs: 20_000 }),
     description: "How long the gateway waits for the answer to its ping before it closes the connection",
     default: "20s",
   },
   watchProgressNotifyMs: {
     flag: "watch-progress-notify-interval",
-    aliases: [{ flag: "watch-progress-notify-ms", schema: integer(PROGRESS_MS_MIN, 86_400_000) }],
     schema: interval("10m", { zeroMs: 600_000, minMs: PROGRESS_MS_MIN, maxMs: Infinity }),
     description: "Interval of progress notifications to watchers that asked for them",
     default: "10m",

@@ -1,4 +1,4 @@
-import { ensureFree, isSharedMetricsUrl, ListenError, parseListenUrl, socketPathOf } from "@quorate/service";
+import { ensureFree, ListenError, parseListenUrl, socketPathOf } from "@quorate/service";
 import { type PlannedAddress, type OpenAddress, planOfMember } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 import { listenerOf } from "./listener";
@@ -40,11 +40,6 @@ function taken(flag: string, url: string, own: string | undefined): Finding {
     return warning(flag, {
       text: `${url} is taken by ${owner}: this member runs already`,
       remedy: "If you expect that, ignore this warning.",
-    });
-  if (flag === "--listen-metrics-urls" && isSharedMetricsUrl(url))
-    return warning(flag, {
-      text: `${url} is taken by ${owner}, so this process would run without it`,
-      remedy: "Give each process an address of its own.",
     });
   return failure(flag, {
     text: `${url} is taken by ${owner}`,

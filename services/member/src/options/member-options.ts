@@ -9,7 +9,8 @@ import {
   flagName,
   checkLogOutputs,
   clusterNameOf,
-  withoutAliases,
+  unknownVariables,
+  variableWarnings,
   type OptionDefinition,
 } from "@quorate/service";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
@@ -36,7 +37,7 @@ const parse = defineOptions({
     "Runs one member of a cluster as one process: raft-node, gateway and watch-fanout, and a broker of its own. It takes etcd's flags, " +
     "ETCD_* and QUORATE_* variables, or a file (--config-file), which then is all that counts.",
   version: ETCD_COMPATIBLE_VERSION,
-  options: withoutAliases(MEMBER_OPTIONS),
+  options: MEMBER_OPTIONS,
   check: (options) => {
     const { natsUrl, listenNatsUrl = "off", electionTimeout, heartbeatInterval } = options;
     const problems = checkGatewaySettings(
@@ -152,14 +153,13 @@ export function parseMemberOptions(
     line.given.findLast(({ name }) => name === "config-file")?.value ||
     env["ETCD_CONFIG_FILE"] ||
     env["QUORATE_CONFIG_FILE"];
-  const warnings: string[] = [];
+  const unknownOwn = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
+  const warnings = variableWarnings(file ? unknownOwn : [...variables.unknown, ...unknownOwn]);
   if (!file) {
     const own = ownVariables(env);
     const stronger = new Set([...ofLine, ...own].map(({ name }) => name));
     const weaker = variables.given.filter(({ name }) => !stronger.has(name));
     pushAll(warnings, unused);
-    if (variables.unknown.length > 0)
-      warnings.push(`no flag belongs to ${variables.unknown.join(", ")}, so these variables have no effect`);
     return finish([...weaker, ...ofLine].filter(counts), line.rest, env, warnings);
   }
   const { given, unknown } = flagsOfFile(file, isFlag);

@@ -116,7 +116,6 @@ export function gatewayOptionsOf(
     ...valuesOf(GATEWAY_SETTINGS, options),
     advertiseClientUrls: options.advertiseClientUrls ?? options.listenClientUrls,
     homeMember: hexId(memberId),
-    isInMember: true,
     electionTimeoutMs: options.electionTimeout,
     spoolDirectory: options.spoolDirectory ?? join(settings.dataDir, "spool"),
     autoTlsDirectory: autoTlsDirectoryOf(options),

@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { cronFault } from "@quorate/backup-agent";
+import { cronFault, parseAgentOptions } from "@quorate/backup-agent";
 import { hideCredentials, maxOf, messageOf } from "@quorate/base";
 import { CommandError, usageError } from "../terminal/command-error";
 import { readClusterFile } from "../connection/cluster-file";
@@ -20,7 +20,10 @@ import {
   isPortFree,
   PortReservations,
 } from "@quorate/programs";
-import { loadEngine } from "@quorate/raft-node";
+import { parseGatewayOptions } from "@quorate/kv-gateway";
+import { loadEngine, parseNodeOptions } from "@quorate/raft-node";
+import { unknownVariables, variableWarnings } from "@quorate/service";
+import { parseFanoutOptions } from "@quorate/watch-fanout";
 import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
@@ -37,6 +40,7 @@ const REPEATED_SIGNAL_MS = 1000;
 export async function devCommand(flags: DevFlags): Promise<void> {
   const options = parseDevOptions(flags);
   checkSchedule(options.backups?.schedule);
+  warnOfUnknownVariables();
   if (await isSupervisorRunning(controlPath(options.dataDir))) {
     throw new CommandError(
       `A development cluster already runs in ${options.dataDir}. Stop it with \`${commandFor(options.dataDir, "dev stop")}\`, or use another --data-dir.`,
@@ -51,6 +55,14 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   if (flags.witness === true) mkdirSync(ownWitnessIn(options.dataDir), { recursive: true });
   if (options.detach) console.log(await runDetached(options));
   else await supervise({ ...options, cluster: topology.cluster }, natsServer, flags.supervised ?? false);
+}
+
+/** The services inherit the variables and warn too, but only in their logs. */
+function warnOfUnknownVariables(): void {
+  const parsers = [parseNodeOptions, parseGatewayOptions, parseFanoutOptions, parseAgentOptions];
+  const known = parsers.flatMap(({ variables }) => variables);
+  for (const text of variableWarnings(unknownVariables(process.env, known)))
+    console.error(`Warning: ${text}.`);
 }
 
 /** The engine may have to be compiled, which takes longer than the members may take to start. @throws {CommandError} */

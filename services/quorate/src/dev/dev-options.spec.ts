@@ -37,7 +37,7 @@ describe("parseDevOptions", () => {
       "alarm-clear": "manual",
       "auto-compaction-mode": "revision",
       "auto-compaction-retention": "1000",
-      "log-keep-entries": "7",
+      "snapshot-catchup-entries": "7",
       "ballast-bytes": "0",
       "corrupt-check-time": "0",
       "scrub-interval": "90m",

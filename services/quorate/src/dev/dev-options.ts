@@ -154,7 +154,7 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
     "alarm-clear": alarmClear,
     "auto-compaction-mode": autoCompactionMode ?? (isLikeEtcd ? undefined : "space"),
     "auto-compaction-retention": autoCompactionRetention,
-    "log-keep-entries": flags.logKeepEntries,
+    "snapshot-catchup-entries": flags.logKeepEntries,
     "ballast-bytes": flags.ballastBytes ?? `${BALLAST_BYTES_DEFAULT}`,
     "memory-limit": flags.memoryLimit,
     "corrupt-check-time": flags.corruptCheckTime,
@@ -167,9 +167,14 @@ function nodeFlagsOf(flags: DevFlags): Record<string, string> {
   try {
     parseNodeOptions([...ANY_MEMBER, ...given.map(([flag, value]) => `--${flag}=${value}`)], {});
   } catch (error) {
-    throw error instanceof ConfigurationError ? usageError(error.message.split("\n")) : error;
+    throw error instanceof ConfigurationError ? usageError(devWords(error.message).split("\n")) : error;
   }
   return Object.fromEntries(given);
+}
+
+/** Replaces the one flag of a raft-node that has another name in `quorate dev`. */
+export function devWords(text: string): string {
+  return text.replace("--snapshot-catchup-entries", "--log-keep-entries");
 }
 
 function backupsOf({ backupTarget, backupSchedule }: DevFlags): BackupPlan | undefined {

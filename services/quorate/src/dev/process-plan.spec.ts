@@ -43,8 +43,8 @@ describe("planProcesses", () => {
   it("gives each gateway a home member, and each member its client addresses", () => {
     const [, n1, n2, , ...gateways] = planProcesses(options);
     expect(gateways.map(({ args }) => flag(args, "home-member"))).toEqual(["a1", "a2", "a1"]);
-    expect(flag(n1!.args, "client-urls")).toBe("http://127.0.0.1:2379,http://127.0.0.1:2381");
-    expect(flag(n2!.args, "client-urls")).toBe("http://127.0.0.1:2380");
+    expect(flag(n1!.args, "advertise-client-urls")).toBe("http://127.0.0.1:2379,http://127.0.0.1:2381");
+    expect(flag(n2!.args, "advertise-client-urls")).toBe("http://127.0.0.1:2380");
   });
 
   it("gives a single gateway no home member", () => {

@@ -89,7 +89,7 @@ function planNode(options: PlanOptions, member: TopologyMember, homed: string[])
         }),
     ...options.nodeFlags,
   };
-  if (homed.length > 0) flags["client-urls"] = homed.join(",");
+  if (homed.length > 0) flags["advertise-client-urls"] = homed.join(",");
   const plan = planService(options, "raft-node", member.name, flags);
   const args = options.autoHeal === true ? [...plan.args, "--auto-heal"] : plan.args;
   const presentId = (): string => {
@@ -106,8 +106,8 @@ function planGateway(
   homeMember: string | undefined,
 ): ProcessPlan {
   const flags: Record<string, string> = {
-    "listen-client-url": clientUrl,
-    "advertise-client-url": clientUrl,
+    "listen-client-urls": clientUrl,
+    "advertise-client-urls": clientUrl,
     "shutdown-delay-ms": "0", // there is no load balancer that needs the time
   };
   if (homeMember !== undefined) flags["home-member"] = homeMember;

@@ -2,7 +2,6 @@ import type { Socket } from "node:net";
 import {
   answerText,
   isEncryptedUrl,
-  listenUnlessShared,
   tlsOptionsOf,
   tlsWarnings,
   withPort,
@@ -28,8 +27,6 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Access
   /** If set, HTTP is served here, and the client URLs serve only gRPC. */
   readonly listenClientHttpUrls?: readonly string[] | undefined;
   readonly listenMetricsUrls?: readonly string[] | undefined;
-  /** This gateway is a part of `quorate member`. */
-  readonly isInMember?: boolean;
   /** If set, the page is served only here. */
   readonly listenPageUrls?: readonly string[] | undefined;
   readonly grpcKeepaliveMinTimeMs: number;
@@ -117,7 +114,7 @@ export class ClientPorts {
         client: await ports.#open(listenClientUrls, methods, http),
         http: await ports.#open(listenClientHttpUrls, NO_METHODS, everything),
         page: await ports.#open(listenPageUrls, NO_METHODS, withPage),
-        metrics: await ports.#openMetrics(listenMetricsUrls),
+        metrics: await ports.#open(listenMetricsUrls, NO_METHODS, api.pages, ports.#metricsLimits),
       };
     } catch (error) {
       ports.close();
@@ -146,16 +143,6 @@ export class ClientPorts {
     const stopped = this.#servers.map((server) => server.stop(graceMs));
     this.dependencies.api.stop();
     await Promise.all(stopped);
-  }
-
-  async #openMetrics(urls: readonly string[]): Promise<string[]> {
-    const { api, logger } = this.dependencies;
-    const open = (some: readonly string[]): Promise<string[]> =>
-      this.#open(some, NO_METHODS, api.pages, this.#metricsLimits);
-    const opened: string[][] = [];
-    for (const sameAddress of groupByAddress(urls))
-      opened.push(await listenUnlessShared(sameAddress, open, logger, this.options.isInMember));
-    return opened.flat();
   }
 
   async #open(

@@ -1,7 +1,9 @@
 import { parseAgentOptions, startAgent } from "@quorate/backup-agent";
-import { runStateless } from "@quorate/service";
+import { runStateless, type Environment } from "@quorate/service";
 import { Command } from "commander";
 import { clusterAddressOf } from "../../connection/cluster-resolver";
+
+const OF_MEMBER = "QUORATE_LISTEN_METRICS_URLS";
 
 /** `quorate backup agent`: runs a backup agent in this process, which parses its own options. */
 export function agentCommand(): Command {
@@ -17,12 +19,11 @@ export function agentCommand(): Command {
       const { QUORATE_NATS_URL, QUORATE_CLUSTER } = process.env;
       const isNamed = dataDir === undefined && (isAlone || QUORATE_NATS_URL || QUORATE_CLUSTER);
       const found = isNamed ? {} : await clusterHere(dataDir);
-      runStateless(
-        "quorate-backup-agent",
-        // This command often runs in a member's environment, and must not take the member's metrics port.
-        (_argv, env) => parseAgentOptions(argv, { ...found, ...env, QUORATE_LISTEN_METRICS_URLS: undefined }),
-        startAgent,
-      );
+      // This command often runs in a member's environment, and must not take the member's metrics port.
+      const parse = (_argv: unknown, env: Environment): ReturnType<typeof parseAgentOptions> =>
+        parseAgentOptions(argv, { ...found, ...env, [OF_MEMBER]: undefined });
+      parse.variables = parseAgentOptions.variables.filter((name) => name !== OF_MEMBER);
+      runStateless("quorate-backup-agent", parse, startAgent);
     });
 }
 

@@ -1,8 +1,9 @@
 import {
   ConfigurationError,
   InformationRequest,
-  parseUnlessShared,
-  type Environment,
+  unknownVariables,
+  variableWarnings,
+  type Parser,
 } from "@quorate/service";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { parseNodeOptions } from "@quorate/raft-node";
@@ -36,9 +37,7 @@ interface Planned {
 const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => Planned>> = {
   member: (argv) => {
     const { options, warnings, choosesNatsPort } = parseMemberOptions(argv, process.env);
-    const findings = warnings.map((text) =>
-      warning("options", { text, remedy: "Remove it, unless another program needs it." }),
-    );
+    const findings = warnings.map(optionWarning);
     for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
       findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
     const plan = planOfMember(options);
@@ -92,18 +91,16 @@ function planned(service: CheckPlan["service"], argv: readonly string[]): Planne
 }
 
 function planner<Options>(
-  parse: (argv: readonly string[], env: Environment) => Options,
+  parse: Parser<Options>,
   planOf: (options: Options) => CheckPlan,
 ): (argv: readonly string[]) => Planned {
   return (argv) => {
-    const { options, ignored } = parseUnlessShared(parse)(argv, process.env);
-    const finding =
-      ignored === undefined
-        ? ok("options", "understood")
-        : warning("options", {
-            text: `QUORATE_LISTEN_METRICS_URLS is ignored: ${ignored}`,
-            remedy: "Give each process an address of its own.",
-          });
-    return { plan: planOf(options), findings: [finding] };
+    const plan = planOf(parse(argv, process.env));
+    const warnings = variableWarnings(unknownVariables(process.env, parse.variables));
+    return { plan, findings: [ok("options", "understood"), ...warnings.map(optionWarning)] };
   };
+}
+
+function optionWarning(text: string): Finding {
+  return warning("options", { text, remedy: "Remove it, unless another program needs it." });
 }

@@ -1,0 +1,30 @@
+import type { Environment } from "./define-options";
+
+/** The client commands and the image's health check read these. They often run in the environment of a member or a service. */
+const OF_COMMANDS = [
+  "QUORATE_ADMIN_DIR",
+  "QUORATE_CLUSTER",
+  "QUORATE_FENCING_TOKEN",
+  "QUORATE_HEALTH_URL",
+  "QUORATE_PASSWORD",
+  "QUORATE_USER",
+];
+
+/** Returns the names of the `QUORATE_*` variables that are set, but not among `known`. An empty one counts as unset. */
+export function unknownVariables(env: Environment, known: readonly string[]): string[] {
+  return Object.keys(env).filter(
+    (name) =>
+      name.startsWith("QUORATE_") && env[name] && !known.includes(name) && !OF_COMMANDS.includes(name),
+  );
+}
+
+/**
+ * Returns the warning about variables that set no option, or none. They are not refused, because programs can share an environment, and
+ * Kubernetes makes such variables for a Service with the name quorate or etcd.
+ */
+export function variableWarnings(unknown: readonly string[]): string[] {
+  if (unknown.length === 0) return [];
+  return [
+    `no flag of this program belongs to ${unknown.join(", ")}, so these variables have no effect on it`,
+  ];
+}
