@@ -28,14 +28,9 @@ function copyOf(directory, work) {
   const files = manifest.files.filter((pattern) => !pattern.endsWith("prepare.cjs"));
   for (const path of globSync([...files, "LICENSE", "README.md"], { cwd: directory }))
     cpSync(join(directory, path), join(copy, path), { recursive: true });
-  const { postinstall } = manifest.scripts;
   for (const field of CHECKOUT_FIELDS) delete manifest[field];
-  const published = {
-    ...manifest,
-    type: "commonjs",
-    files,
-    ...(postinstall && { scripts: { postinstall } }),
-  };
+  delete manifest.exports["./internal"]; // only the projects of the workspace use it, and its files are not packed
+  const published = { ...manifest, type: "commonjs", files };
   writeFileSync(join(copy, "package.json"), `${JSON.stringify(published, null, 2)}\n`);
   return copy;
 }

@@ -1,7 +1,7 @@
 // Bundles each program, each thread and each published library into one file. The bundle of a program replaces what tsc has written
 // for its `main.ts`. No name is shortened, so stack traces are readable without source maps.
 import { spawnSync } from "node:child_process";
-import { readFile, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -42,9 +42,6 @@ const SOURCES = Object.fromEntries([
   ...projects().map(({ name, folder }) => [`@quorate/${name}`, `./${folder}/src/index.ts`]),
   ["@quorate/client/internal", "./libs/client/src/internal.ts"],
 ]);
-
-/** The published libraries run in other people's programs, and earlier releases have promised them Node 20. */
-const APPLICATION_NODE = "node20";
 
 /** This package looks for its native library beside itself. */
 const NATIVE = ["koffi"];
@@ -128,7 +125,7 @@ const partsBeside = {
     onResolve({ filter: /\.part\.js$/ }, ({ path }) => ({ path: `./${basename(path)}`, external: true })),
 };
 
-/** Like {@link bundle}, for code that our own Node runs. Without spaces and comments, a command starts a sixth faster. */
+/** Like {@link bundle}, for the programs. Without spaces and comments, a command starts a sixth faster. */
 export function bundleProgram(entryPoints, outdir, { plugins = [], ...options }) {
   return bundle(entryPoints, outdir, {
     ...options,
@@ -138,36 +135,17 @@ export function bundleProgram(entryPoints, outdir, { plugins = [], ...options })
   });
 }
 
-/** Makes an entry point of the client library take all its names from `library.js`. */
-const fromLibrary = {
-  name: "from-library",
-  setup: ({ onResolve }) =>
-    onResolve({ filter: /./ }, ({ kind }) =>
-      kind === "entry-point" ? undefined : { path: "./library.js", external: true },
-    ),
-};
-
-/** The client library as other projects install it: one file without the packages of this workspace, and two entry points into it. */
+/** The client library as other projects install it: one file, without the packages of this workspace. */
 async function bundleClient() {
   const folder = join(root, "libs/client/dist/package");
   const packages = await Promise.all([
-    bundle({ library: "libs/client/src/library.ts" }, folder, {
-      target: APPLICATION_NODE,
+    bundle({ index: "libs/client/src/index.ts" }, folder, {
       // An application may hand its own connection to the client, so they share this package if they can.
       plugins: [withoutRequire({ nats: "./nats.js" })],
     }),
-    bundle({ nats: "nats" }, folder, {
-      target: APPLICATION_NODE,
-      plugins: [withoutRequire(), keepErrorListeners],
-    }),
+    bundle({ nats: "nats" }, folder, { plugins: [withoutRequire(), keepErrorListeners] }),
   ]);
-  for (const name of ["index", "internal"]) {
-    await bundle({ [name]: `libs/client/src/${name}.ts` }, folder, {
-      target: APPLICATION_NODE,
-      plugins: [fromLibrary],
-    });
-    await writeModuleEntry(folder, name);
-  }
+  await writeModuleEntry(folder, "index");
   await writeFile(join(folder, LICENCES_FILE), packageLicences(packages.flat()));
 }
 
@@ -190,21 +168,10 @@ async function bundleTestcontainers() {
       },
     };
     await bundle({ [name]: `libs/testcontainers/src/${name}.ts` }, folder, {
-      target: APPLICATION_NODE,
       plugins: [external, withoutRequire()],
     });
     await writeModuleEntry(folder, name, "..");
   }
-}
-
-/** Tells an installed package which Node to fetch on each platform. */
-async function writeNodePackages(file) {
-  const { packages } = JSON.parse(await readFile(join(root, "package-lock.json"), "utf8"));
-  const entries = Object.keys(packages["services/quorate"].optionalDependencies).map((name) => {
-    const { os, cpu, version, integrity } = packages[`node_modules/${name}`];
-    return [`${os}-${cpu}`, { name, version, integrity }];
-  });
-  await writeFile(file, JSON.stringify(Object.fromEntries(entries), null, 2));
 }
 
 async function bundlePrograms() {
@@ -226,9 +193,7 @@ async function bundlePrograms() {
   const packages = await bundleProgram(entryPoints, root, {
     external: NATIVE,
   });
-  const folder = join(root, "services/quorate/dist");
-  await writeFile(join(folder, LICENCES_FILE), packageLicences(packages));
-  await writeNodePackages(join(folder, "node-packages.json"));
+  await writeFile(join(root, "services/quorate/dist", LICENCES_FILE), packageLicences(packages));
 }
 
 /** For `engine.mjs`, which also runs where tsc has not run. */

@@ -3,21 +3,15 @@ import { readFile, writeFile } from "node:fs/promises";
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 
-const EARLY_NODE = `// Node has this function from 20.16 on. The library needs it in a bundle without \`require\`.
-import { createRequire } from "node:module";
-process.getBuiltinModule ??= createRequire(process.execPath);
-`;
-
 /**
  * Writes the ES module for the file `name.js` in `folder`, and its types.
  *
  * @param types Where the types of that file are, seen from `folder`.
  */
 export async function writeModuleEntry(folder, name, types = ".") {
-  const code = `import "./early-node.mjs";\nexport * from "./${name}.js";\nexport { default } from "./${name}.js";\n`;
+  const code = `export * from "./${name}.js";\nexport { default } from "./${name}.js";\n`;
   const typed = `"${types}/${name}.js"`;
   await Promise.all([
-    writeFile(join(folder, "early-node.mjs"), EARLY_NODE),
     writeFile(join(folder, `${name}.mjs`), code),
     writeFile(
       join(folder, `${name}.d.mts`),

@@ -36,7 +36,6 @@ describe("the process of a member", () => {
     const [a, b, c, d] = await freePorts(4);
     // Commands look for the name on this machine, where other tests may run.
     first = start(`first-${process.pid}`, [a!, b!], [COMMAND]);
-    // The Node on the path may be too old. Then the process becomes the right one.
     second = start(`second-${process.pid}`, [c!, d!], ["node", `${COMMAND}.js`]);
     await Promise.all([first, second].map(ready));
   }, WITHIN_MS);

@@ -6,8 +6,7 @@ import { freePorts } from "../harness/ports";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
-import { runToEnd as runCommand } from "./installed-member";
-import { CLEAN_ENVIRONMENT, install } from "./local-member";
+import { install } from "./local-member";
 import { NOT_RUN, runExamples } from "./page-examples";
 import { BUILD_MS, releaseFile } from "./release-files";
 
@@ -31,7 +30,6 @@ describe("the examples for users", () => {
   ];
   let folder: TemporaryFolder;
   let cluster: QuorateCluster;
-  let firstCommands: string[];
   /** For a member that a page checks. Other tests may use the ports that the page names. */
   let sparePorts: number[];
 
@@ -44,9 +42,6 @@ describe("the examples for users", () => {
     // packages.spec.ts installs with scripts.
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts"];
     await install(["npm", "install", ...flags, ...packages], folder.path);
-    const version = [join(folder.path, "node_modules/.bin/quorate"), "version"] as const;
-    const first = await Promise.all([1, 2, 3].map(() => runCommand(version, CLEAN_ENVIRONMENT)));
-    firstCommands = first.map(({ exitCode, stderr }) => `${exitCode} ${stderr}`).sort();
     for (const tool of TOOLS)
       symlinkSync(join(repositoryRoot, "node_modules", tool), join(folder.path, "node_modules", tool));
     sparePorts = await freePorts(3);
@@ -79,14 +74,6 @@ describe("the examples for users", () => {
     // The others are those of the tests, and the dependencies of RocksDB's package.
     const others = /^(?:jest|node-gyp-build.*|prebuildify|semver)$/;
     expect(commands.filter((name) => !others.test(name))).toEqual(["quorate"]);
-  });
-
-  it("fetch Quorate's Node once, if the system's is too old and scripts were off", async () => {
-    const isOld = Number(await install(["node", "-p", "parseInt(process.versions.node)"])) < 26;
-    const last = isOld
-      ? (expect.stringMatching(/^0 Fetching Node 26\S+ for Quorate, once.\n$/) as string)
-      : "0 ";
-    expect(firstCommands).toEqual(["0 ", "0 ", last]);
   });
 
   it("are left out only if they exist", () => {

@@ -69,7 +69,6 @@ const FILES = {
   "both-ways.test.js": `import { useBoth } from "./both-ways.js";
     test("both ways", async () => expect(await useBoth(process.env.SERVERS)).toBe("${BOTH_WAYS_RESULT}"));`,
   "cluster.js": CLUSTER_PROGRAM,
-  "before-20.16.cjs": "delete process.getBuiltinModule;",
 };
 
 // Goal: the packages work on machines that have no checkout. Method: each is installed in an empty folder, without the programs of this
@@ -166,8 +165,6 @@ describe("a release", () => {
           install([...npm, ...libraries], project),
         ]),
       );
-      // Before any command could fetch it.
-      expect(existsSync(join(prefix, "lib/node_modules/quorate/services/quorate/runtime/node"))).toBe(true);
       member = await LocalMember.start(join(prefix, "bin/quorate"), join(folder.path, "m2"));
       await useMember(member, stopwatch);
     }, BUILD_MS + INSTALL_AND_USE_MS);
@@ -183,11 +180,8 @@ describe("a release", () => {
       expect(existsSync(join(project, "node_modules/@nxtedition"))).toBe(false);
     });
 
-    it.each([
-      ["the system's Node", "node"],
-      ["Quorate's Node", nodeExecutable],
-    ])("has one library for `import` and `require` on %s", async (_name, node) => {
-      expect(await install([node, "main.js", member.natsUrl], project)).toBe(`${BOTH_WAYS_RESULT}\n`);
+    it("has one library for `import` and `require`", async () => {
+      expect(await install(["node", "main.js", member.natsUrl], project)).toBe(`${BOTH_WAYS_RESULT}\n`);
     });
 
     it("has a library for Jest's ES modules", async () => {
@@ -197,14 +191,12 @@ describe("a release", () => {
     });
 
     it.each([
-      ["main.mjs", ["--format=esm"], []],
-      ["early.mjs", ["--format=esm", "--minify"], ["--require", "./before-20.16.cjs"]],
-      ["main.cjs", ["--format=cjs", "--minify"], []],
-    ])("has a library that runs in the bundle %s, made with %j", async (name, flags, nodeFlags) => {
+      ["main.mjs", ["--format=esm"]],
+      ["minified.mjs", ["--format=esm", "--minify"]],
+      ["main.cjs", ["--format=cjs", "--minify"]],
+    ])("has a library that runs in the bundle %s, made with %j", async (name, flags) => {
       const file = await bundle("main.js", name, flags);
-      expect(await install(["node", ...nodeFlags, file, member.natsUrl], project)).toBe(
-        `${BOTH_WAYS_RESULT}\n`,
-      );
+      expect(await install(["node", file, member.natsUrl], project)).toBe(`${BOTH_WAYS_RESULT}\n`);
     });
 
     it("has test clusters that start from a bundle", async () => {

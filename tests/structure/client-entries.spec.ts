@@ -1,11 +1,10 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as mainSource from "@quorate/client";
-import * as internalSource from "@quorate/client/internal";
 import { build } from "esbuild";
 import ts from "typescript";
 
-import { succeed } from "../harness/child-process";
+import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 
@@ -17,41 +16,27 @@ const PAGES = [
 ];
 const BUILT = "libs/client/dist/package";
 const mainNames = Object.keys(mainSource).filter((name) => name !== "default");
-const internalNames = Object.keys(internalSource).filter((name) => name !== "default");
-const movedNames = internalNames.filter((name) => mainNames.includes(name));
 
-/** Loads both entry points in both ways. Prints their names, and those that stand for more than one object. */
+/** Loads the package in both ways. Prints its names, and those that stand for more than one object. */
 const programFor = (name: string): string => `
-import * as main from "${name}";
-import * as internal from "${name}/internal";
+import * as imported from "${name}";
 import required from "./required.cjs";
 
-const entries = [main, internal, ...required];
-const names = entries.map((entry) => Object.keys(entry).filter((key) => !["default", "module.exports", "__esModule"].includes(key)).sort());
-const objectsOf = (key) => new Set(entries.filter((entry) => key in entry).map((entry) => entry[key]));
-const twice = names.flat().filter((key) => objectsOf(key).size > 1 || objectsOf(key).has(undefined));
+const names = [imported, required].map((entry) => Object.keys(entry).filter((key) => !["default", "module.exports", "__esModule"].includes(key)).sort());
+const twice = names.flat().filter((key) => imported[key] !== required[key] || imported[key] === undefined);
 console.log(JSON.stringify({ names, twice }));
 `;
 
-// Goal: applications see only documented names, and programs that use the others keep working. Method: each package that has the built
-// library is copied into an empty project, where Node, a bundler and the compiler resolve it by its `package.json`.
+// Goal: applications see only documented names. Method: each package that has the built library is copied into an empty
+// project, where Node, a bundler and the compiler resolve it by its `package.json`.
 describe.each([
   ["@quorate/client", "libs/client/package.json", "dist/package"],
   ["quorate", "package.json", BUILT],
-])("the entry points of the package %s", (name, manifest, built) => {
+])("the entry point of the package %s", (name, manifest, built) => {
   let folder: TemporaryFolder;
-  let service: ts.LanguageService;
   const inProject = (...path: string[]): string => join(folder.path, ...path);
 
-  const TYPED = {
-    "main.mts": `import { ${mainNames.join()} } from "${name}";`,
-    "main.cts": `import { ${mainNames.join()} } from "${name}";`,
-    "internal.mts": `import { ${internalNames.join()}, type WatchStream } from "${name}/internal";`,
-    // A class with private fields fits only its own declaration.
-    "both.cts": `import type { WatchConnection, WatchStream } from "${name}";
-      import type * as internal from "${name}/internal";
-      export const same = (one: WatchConnection): internal.WatchConnection => one;`,
-  };
+  const TYPED = ["main.mts", "main.cts"];
 
   beforeAll(async () => {
     folder = await temporaryFolder("entries");
@@ -61,28 +46,17 @@ describe.each([
     for (const needed of ["long", "nats", "protobufjs"])
       symlinkSync(join(repositoryRoot, "node_modules", needed), inProject("node_modules", needed));
     const files = {
-      ...TYPED,
+      ...Object.fromEntries(TYPED.map((file) => [file, `import { ${mainNames.join()} } from "${name}";`])),
       "program.mjs": programFor(name),
-      "required.cjs": `module.exports = [require("${name}"), require("${name}/internal")];`,
+      "required.cjs": `module.exports = require("${name}");`,
     };
     for (const [file, text] of Object.entries(files)) writeFileSync(inProject(file), text);
-    service = languageServiceOf(Object.keys(TYPED).map((file) => inProject(file)));
   });
 
   afterAll(() => folder[Symbol.asyncDispose]());
 
-  /** Returns the names that an editor strikes through in a file. */
-  function deprecatedIn(file: keyof typeof TYPED): string[] {
-    expect(service.getSemanticDiagnostics(inProject(file)).map(({ messageText }) => messageText)).toEqual([]);
-    const names = service
-      .getSuggestionDiagnostics(inProject(file))
-      .filter(({ reportsDeprecated }) => reportsDeprecated)
-      .map(({ start, length }) => TYPED[file].slice(start, start + length));
-    return [...new Set(names)].sort();
-  }
-
   it.each([undefined, "esm", "cjs"] as const)(
-    "give the same objects to `import` and `require`, with the bundle format %s",
+    "gives the same objects to `import` and `require`, with the bundle format %s",
     async (format) => {
       let file = inProject("program.mjs");
       if (format !== undefined) {
@@ -90,26 +64,27 @@ describe.each([
         await build({ entryPoints: [file], outfile, format, bundle: true, platform: "node" });
         file = outfile;
       }
-      const names = [mainNames.toSorted(), internalNames.toSorted()];
       expect(JSON.parse(await succeed(nodeExecutable, [file]))).toEqual({
-        names: [...names, ...names],
+        names: [mainNames.toSorted(), mainNames.toSorted()],
         twice: [],
       });
     },
   );
 
-  it("deprecate the internal names in the main entry only", () => {
-    expect(movedNames).toContain("WatchConnection");
-    expect(deprecatedIn("main.mts")).toEqual(movedNames.toSorted());
-    expect(deprecatedIn("main.cts")).toEqual(movedNames.toSorted());
-    expect(deprecatedIn("internal.mts")).toEqual([]);
+  it("has the types of its names for `import` and `require`", () => {
+    const files = TYPED.map((file) => inProject(file));
+    const program = ts.createProgram(files, { strict: true, module: ts.ModuleKind.NodeNext, types: [] });
+    const mistakes = files.flatMap((file) => program.getSemanticDiagnostics(program.getSourceFile(file)));
+    expect(mistakes.map(({ messageText }) => messageText)).toEqual([]);
   });
 
-  it("have the same types, which are deprecated in the main entry", () => {
-    expect(deprecatedIn("both.cts")).toEqual(["WatchConnection", "WatchStream"]);
+  it.each(["internal", `${built}/index.js`])("is the only way into the library: %s fails", async (path) => {
+    writeFileSync(inProject("inside.cjs"), `require("${name}/${path}");`);
+    const { stderr } = await run(nodeExecutable, [inProject("inside.cjs")], { timeoutMs: 30_000 });
+    expect(stderr).toMatch(/ERR_PACKAGE_PATH_NOT_EXPORTED|MODULE_NOT_FOUND/);
   });
 
-  it("have a page for each name of the main entry that isn't deprecated", () => {
+  it("has a page for each of its names", () => {
     const text = PAGES.map((page) => readFileSync(join(repositoryRoot, page), "utf8")).join("\n");
     // Only code and headings count, because names such as `between` are also words.
     const named = new Set(
@@ -118,20 +93,6 @@ describe.each([
         .join(" ")
         .match(/\w+/g),
     );
-    const deprecated = deprecatedIn("main.mts");
-    expect(mainNames.filter((one) => !named.has(one) && !deprecated.includes(one))).toEqual([]);
+    expect(mainNames.filter((one) => !named.has(one))).toEqual([]);
   });
 });
-
-function languageServiceOf(files: string[]): ts.LanguageService {
-  return ts.createLanguageService({
-    getScriptFileNames: () => files,
-    getScriptVersion: () => "1",
-    getScriptSnapshot: (path) => ts.ScriptSnapshot.fromString(readFileSync(path, "utf8")),
-    getCompilationSettings: () => ({ strict: true, module: ts.ModuleKind.NodeNext, types: [] }),
-    getDefaultLibFileName: ts.getDefaultLibFilePath,
-    getCurrentDirectory: () => repositoryRoot,
-    fileExists: (path) => ts.sys.fileExists(path),
-    readFile: (path) => ts.sys.readFile(path),
-  });
-}

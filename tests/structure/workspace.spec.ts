@@ -23,7 +23,7 @@ describe("the folder proto", () => {
 
 describe("the client library", () => {
   it("has nothing of the internal protocol, of Raft or of the state machine", () => {
-    const bundle = readFileSync(join(repositoryRoot, "libs/client/dist/package/library.js"), "utf8");
+    const bundle = readFileSync(join(repositoryRoot, "libs/client/dist/package/index.js"), "utf8");
     // The bundler names the file of each part.
     const libraries = new Set(Array.from(bundle.matchAll(/^\/\/ libs\/([\w-]+)\//gm), ([, name]) => name));
     expect(libraries).toContain("protocol");

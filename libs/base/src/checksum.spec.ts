@@ -1,5 +1,5 @@
 import { utf8 } from "./bytes";
-import { crc32, crc32c, joinCrc32c, portableCrc32 } from "./checksum";
+import { crc32c, joinCrc32c } from "./checksum";
 
 describe("crc32c", () => {
   // From RFC 3720, appendix B.4, and the CRC catalogue.
@@ -32,13 +32,5 @@ describe("joinCrc32c", () => {
   it("takes lengths beyond 32 bits", () => {
     const afterZeros = (crc: number, length: number): number => joinCrc32c(crc, 0, length);
     expect(afterZeros(7, 2 ** 33 + 5)).toBe([2 ** 31, 2 ** 31, 2 ** 31, 2 ** 31, 5].reduce(afterZeros, 7));
-  });
-});
-
-describe("crc32 without Node's own", () => {
-  it("has the same results, also for data in parts", () => {
-    const bytes = Uint8Array.from({ length: 1000 }, (_none, at) => (at * 167) % 251);
-    expect(portableCrc32(bytes)).toBe(crc32(bytes));
-    expect(portableCrc32(bytes.subarray(300), portableCrc32(bytes.subarray(0, 300)))).toBe(crc32(bytes));
   });
 });

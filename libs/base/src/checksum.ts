@@ -1,29 +1,11 @@
-import { crc32 as nativeCrc32 } from "node:zlib";
+export { crc32 } from "node:zlib";
 
 /**
- * CRC-32 (IEEE 802.3) of `bytes`. With the checksum of earlier data as `seed`, the result covers both. Applications run the client
- * library on Node 20 before 20.15, too, which doesn't have it.
- */
-export function crc32(bytes: Uint8Array, seed?: number): number {
-  return (chosenCrc32 ??= (nativeCrc32 as typeof nativeCrc32 | undefined) ?? portableCrc32)(bytes, seed);
-}
-
-let chosenCrc32: typeof crc32 | undefined;
-
-/** The same in JavaScript. */
-export function portableCrc32(bytes: Uint8Array, seed = 0): number {
-  crc32Tables ??= tablesFor(0xedb88320);
-  return slicedCrc(crc32Tables, bytes, seed);
-}
-
-let crc32Tables: Int32Array | undefined;
-
-/**
- * CRC-32C (Castagnoli), which etcd uses for hashes of its store. `seed` works as in {@link crc32}. Written in
- * JavaScript, because Node has only CRC-32.
+ * CRC-32C (Castagnoli), which etcd uses for hashes of its store. With the checksum of earlier data as `seed`, the result covers
+ * both. Written in JavaScript, because Node has only CRC-32.
  */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
-  crc32cTables ??= tablesFor(CASTAGNOLI);
+  crc32cTables ??= makeTables();
   return slicedCrc(crc32cTables, bytes, seed);
 }
 
@@ -88,11 +70,11 @@ function effectOf(tables: Int32Array, table: number, word: number): number {
 }
 
 /** Makes sixteen tables in one array. Table n gives the effect of a byte that is followed by n more bytes of the round. */
-function tablesFor(polynomial: number): Int32Array {
+function makeTables(): Int32Array {
   const tables = new Int32Array(16 * 256);
   for (let byte = 0; byte < 256; byte += 1) {
     let crc = byte;
-    for (let bit = 0; bit < 8; bit += 1) crc = (crc & 1) === 0 ? crc >>> 1 : (crc >>> 1) ^ polynomial;
+    for (let bit = 0; bit < 8; bit += 1) crc = (crc & 1) === 0 ? crc >>> 1 : (crc >>> 1) ^ CASTAGNOLI;
     tables[byte] = crc;
   }
   for (let at = 256; at < tables.length; at += 1) {

@@ -1,4 +1,3 @@
-import "./missing-features";
 export { ClusterAuth, type AuthStatus, type KeyAccess, type KeyPermission } from "./admin/cluster-auth";
 export {
   Bucket,
@@ -160,67 +159,3 @@ export type {
   UsageEntry,
 } from "@quorate/inspection";
 export { inTraceOf, type Traced } from "./calls/traces";
-
-// Earlier releases exported these names here, so they stay. Each needs a tag of its own, because TypeScript ignores one on the statement.
-export {
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  accessReasonOf,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  clustersHeard,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  contenderKeys,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  ContenderQueue,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  eventOf,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  FIRST_CONTENDER,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  isQueued,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  keyValueOf,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  leaderEvents,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  quotaErrorOf,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  rangeRequest,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  rangeResult,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  responseHeader,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  transactionRequest,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  transactionResult,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  valueChange,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  WatchConnection,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type Contender,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type ContenderStore,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type EndpointConnection,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type JoinResult,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type LeaderEvent,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type LeaderEventSource,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type ListenOptions,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type LoginSession,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type RequestLogin,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type WatchConnectionDependencies,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type WatchConnectionOptions,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type WatchListener,
-  /** @deprecated Import it from `@quorate/client/internal`. */
-  type WatchStream,
-} from "./internal";

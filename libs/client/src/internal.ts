@@ -1,5 +1,4 @@
-// `@quorate/client/internal`: the parts of the library that Quorate's own services and tools use. Applications don't need them.
-import "./missing-features";
+// `@quorate/client/internal`: the parts of the library that Quorate's own services and tools use. The published packages don't have it.
 export { accessReasonOf } from "./calls/access-error";
 export type { EndpointConnection, WatchListener, WatchStream } from "./calls/client-transport";
 export type { LoginSession, RequestLogin } from "./calls/login-session";

@@ -18,8 +18,7 @@ export function jsonOf(source: object): unknown {
 
 function fieldJson(field: unknown): unknown {
   if (typeof field === "bigint") return field.toString();
-  if (types.isUint8Array(field))
-    return isUtf8(field) ? textOf(field) : { base64: Buffer.from(field).toString("base64") };
+  if (types.isUint8Array(field)) return isUtf8(field) ? textOf(field) : { base64: field.toBase64() };
   return Array.isArray(field) || field instanceof Error ? jsonOf(field) : field;
 }
 

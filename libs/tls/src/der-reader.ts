@@ -43,7 +43,7 @@ export class DerReader {
   }
 
   readHex(tag: number): string {
-    return Buffer.from(this.read(tag)).toString("hex");
+    return this.read(tag).toHex();
   }
 
   enter(tag: number): DerReader {

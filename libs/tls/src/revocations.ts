@@ -53,8 +53,7 @@ function readList(der: Uint8Array, serialsByIssuer: Map<string, Set<string>>): D
   if (list.next === INTEGER) list.read(INTEGER); // version
   list.read(SEQUENCE); // signature algorithm
   const issuer = list.readHex(SEQUENCE);
-  const serials = serialsByIssuer.get(issuer) ?? new Set();
-  serialsByIssuer.set(issuer, serials);
+  const serials = serialsByIssuer.getOrInsert(issuer, new Set());
   list.read(list.next === UTC_TIME ? UTC_TIME : GENERALIZED_TIME); // thisUpdate
   const nextUpdate =
     list.next === UTC_TIME || list.next === GENERALIZED_TIME
@@ -71,9 +70,7 @@ function notAList(): RevocationListError {
 }
 
 function serialOf(integer: Uint8Array): string {
-  const hex = Buffer.from(integer.buffer, integer.byteOffset, integer.byteLength)
-    .toString("hex")
-    .toUpperCase();
+  const hex = integer.toHex().toUpperCase();
   if (integer.length === 0) throw notAList();
   // Some CAs sign certificates with negative numbers, although RFC 5280 forbids it.
   if (integer[0]! >= 0x80) {

@@ -34,8 +34,7 @@ export class PartJoiner {
   }
 
   #add(watcher: WatcherNumber, more: readonly Uint8Array[]): { events: Uint8Array[]; bytes: number } {
-    const part = this.#parts.get(watcher) ?? { events: [], bytes: 0 };
-    this.#parts.set(watcher, part);
+    const part = this.#parts.getOrInsert(watcher, { events: [], bytes: 0 });
     for (const event of more) {
       part.events.push(event);
       part.bytes += event.length;

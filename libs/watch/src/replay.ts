@@ -129,8 +129,7 @@ function grouped(watchers: Iterable<Watcher>): Set<ReplayGroup> {
   const byStream = new Map<Watcher["stream"], StreamGroups>();
   const groups = new Set<ReplayGroup>();
   for (const watcher of watchers) {
-    const ofStream = byStream.get(watcher.stream) ?? { groups: new Map<string, ReplayGroup>(), bytes: 0 };
-    byStream.set(watcher.stream, ofStream);
+    const ofStream = byStream.getOrInsertComputed(watcher.stream, () => ({ groups: new Map(), bytes: 0 }));
     const groupKey = `${watcher.next} ${watcher.specText}`;
     const group = ofStream.groups.get(groupKey);
     if (group !== undefined) {

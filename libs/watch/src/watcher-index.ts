@@ -15,10 +15,9 @@ export class WatcherIndex<T> {
   add(range: KeyRange, value: T): void {
     if (!isSingleKey(range)) return this.#ranges.add(intervalOf(range), value);
     const key = binaryString(range.key);
-    const values = this.#singles.get(key);
-    if (values === undefined) this.#singles.set(key, new Set([value]));
-    else if (values.has(value)) return;
-    else values.add(value);
+    const values = this.#singles.getOrInsertComputed(key, () => new Set());
+    if (values.has(value)) return;
+    values.add(value);
     this.#singleCount += 1;
   }
 

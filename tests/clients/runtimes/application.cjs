@@ -1,7 +1,4 @@
-const assert = require("node:assert");
-const { QuorateClient, QuorateError, WatchConnection } = require("@quorate/client");
-const internal = require("@quorate/client/internal");
+const { QuorateClient, QuorateError } = require("@quorate/client");
 const useStore = require("./use-store.cjs");
 
-assert.strictEqual(internal.WatchConnection, WatchConnection);
 void useStore(QuorateClient, QuorateError);

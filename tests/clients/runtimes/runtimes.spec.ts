@@ -12,15 +12,15 @@ import { WITHIN_MS, type CommandLine } from "../../release/installed-member";
 import { install } from "../../release/local-member";
 import { startBrokers, type Brokers } from "./brokers";
 
-const [webpack, bun, deno, node20] = ["webpack", "bun", "deno", "node20"].map(findProgram);
+const [webpack, bun, deno] = ["webpack", "bun", "deno"].map(findProgram);
 const esbuild = join(repositoryRoot, "node_modules/.bin/esbuild");
-const isInstalled = [webpack, bun, deno, node20].every((program) => program !== undefined);
-if (!isInstalled) console.warn("Skipped: webpack, Bun, Deno or Node 20 is not installed.");
+const isInstalled = [webpack, bun, deno].every((program) => program !== undefined);
+if (!isInstalled) console.warn("Skipped: webpack, Bun or Deno is not installed.");
 
-const WEBPACK: CommandLine = [webpack!, "--mode=production", "--target=node20", "--fail-on-warnings"];
+const WEBPACK: CommandLine = [webpack!, "--mode=production", "--target=node26", "--fail-on-warnings"];
 const ESBUILD: CommandLine = [esbuild, "--bundle", "--platform=node", "--minify"];
 const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
-  ["Node 20", [node20!]],
+  ["Node", ["node"]],
   ["Bun", [bun!, "--no-install"]],
   ["Deno", [deno!, "run", "--no-prompt", "--allow-net", "--allow-read"]],
 ];
@@ -112,7 +112,7 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
     );
   });
 
-  describe.each([["Node", ["node"]] as const, ...RUNTIMES])("a connection under %s", (_name, runtime) => {
+  describe.each(RUNTIMES)("a connection under %s", (_name, runtime) => {
     it.each(["accepted", "refused"] as const)(
       "is %s where TLS and credentials say so",
       async (kind) => {

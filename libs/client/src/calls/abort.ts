@@ -2,8 +2,8 @@ import type { Clock } from "@quorate/base";
 import { cancelled, QuorateError } from "../errors";
 
 /**
- * A signal that is aborted with the first of several, and for the same reason. Unlike `AbortSignal.any`, it exists in every
- * Node 20, and never ends early by garbage collection. Disposing of it removes its listeners.
+ * A signal that is aborted with the first of several, and for the same reason. Unlike `AbortSignal.any`, it never ends
+ * early by garbage collection. Disposing of it removes its listeners.
  */
 export class FirstAbort implements Disposable {
   readonly #controller = new AbortController();

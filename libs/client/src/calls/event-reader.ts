@@ -1,8 +1,6 @@
-import { deferred, type Deferred } from "./deferred";
-
 /** Answers the `next` calls of a loop over events. The owner keeps the events, and tells when more have come. */
 export class EventReader<T> {
-  #waiting: Deferred<IteratorResult<T, undefined>> | undefined;
+  #waiting: PromiseWithResolvers<IteratorResult<T, undefined>> | undefined;
   #isEnded = false;
   /** The error of the end, until it has been thrown. Later calls report a normal end. */
   #error: Error | undefined;
@@ -17,7 +15,7 @@ export class EventReader<T> {
   next(): Promise<IteratorResult<T, undefined>> {
     const event = this.take();
     if (event !== undefined) return Promise.resolve({ done: false, value: event });
-    const { promise } = (this.#waiting ??= deferred());
+    const { promise } = (this.#waiting ??= Promise.withResolvers());
     if (this.#isEnded) this.#reportEnd();
     return promise;
   }

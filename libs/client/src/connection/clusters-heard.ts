@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, textOf, type Clock } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
-import { deferred } from "../calls/deferred";
 
 export interface ListenOptions {
   /** The prefix of the subjects on which the broker lets the transport receive. */
@@ -28,7 +27,7 @@ export async function clustersHeard(
 ): Promise<string[]> {
   const inbox = `${inboxPrefix}.${randomBytes(8).toString("hex")}`;
   const found = new Set<string>();
-  const done = deferred<void>();
+  const done = Promise.withResolvers<void>();
   const subscription = transport.subscribe(inbox, ({ payload }) => {
     for (const name of clustersOf(textOf(payload))) found.add(name);
     if (expected !== undefined && found.has(expected)) done.resolve();

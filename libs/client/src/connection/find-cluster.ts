@@ -1,7 +1,6 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
 import { parseClusterName, PublicSubjects, SERVICE_NAME } from "@quorate/protocol";
 import { IGNORED_HEADERS } from "@quorate/transport";
-import { deferred } from "../calls/deferred";
 import { invalidArgument, QuorateError } from "../errors";
 import { clustersHeard, infoSubject } from "./clusters-heard";
 import { openConnection, type AnyConnectOptions, type Connected } from "./connect";
@@ -171,7 +170,7 @@ class ClusterSearch {
    */
   async #mayBeHeardAt(subject: string): Promise<boolean> {
     const { transport } = this.connected;
-    const result = deferred<string>();
+    const result = Promise.withResolvers<string>();
     const options = { timeoutMs: PROBE_MS, headers: IGNORED_HEADERS };
     transport.request(subject, EMPTY_BYTES, options, ({ kind }) => result.resolve(kind));
     // The broker's refusal comes before the end of the first flush, but the connection reports it some turns later.

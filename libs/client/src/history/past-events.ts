@@ -2,7 +2,6 @@ import type { Timer } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
-import { deferred } from "../calls/deferred";
 import { clientClosed, QuorateError } from "../errors";
 import type { KeyRange } from "../values/key-range";
 import type { CallOptions } from "../calls/pending-call";
@@ -47,7 +46,7 @@ const PROGRESS_MS = 100;
 export class PastEvents implements AsyncDisposable {
   /** Resolves after the last event, with the store's revision when the read began, or a later one up to which history was compacted. */
   readonly revision: Promise<number>;
-  readonly #done = deferred<number>();
+  readonly #done = Promise.withResolvers<number>();
   readonly #connection: WatchStream;
   readonly #over = new AbortController();
   readonly #timeout: Timer;

@@ -3,7 +3,6 @@ import type { Revision } from "@quorate/mvcc";
 import type { RevisionTraces } from "@quorate/protocol";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
-import { deferred } from "../calls/deferred";
 import { invalidArgument, QuorateError } from "../errors";
 import { bytesOf, type Bytes } from "../values/bytes";
 import { everyKey, rangeOf, type KeyRange } from "../values/key-range";
@@ -73,7 +72,7 @@ const PROGRESS_MS = 100;
 export class Informer<T> implements AsyncDisposable {
   /** Resolves when the range was read for the first time. Rejects if the informer ends before. */
   readonly synced: Promise<void>;
-  readonly #synced = deferred<void>();
+  readonly #synced = Promise.withResolvers<void>();
   readonly #watched: KeyRange;
   readonly #cache: InformerCache<T>;
   #connection: WatchStream;

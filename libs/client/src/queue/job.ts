@@ -1,5 +1,4 @@
 import { utf8 } from "@quorate/base";
-import { deferred } from "../calls/deferred";
 import { untilAborted } from "../calls/abort";
 import { checkOptions } from "../calls/options";
 import { isBusy, isExhaustedForNow } from "../calls/refusals";
@@ -100,7 +99,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #use: Disposable;
   readonly #context: QueueContext;
   readonly #lost = new AbortController();
-  readonly #timedOut = deferred<void>();
+  readonly #timedOut = Promise.withResolvers<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
   /** A handler may catch the failure of its `finish`. The job must not be finished without its result then. */
   #hasTriedToFinish = false;

@@ -1,6 +1,5 @@
 import { setMaxListeners } from "node:events";
 import type { Clock } from "@quorate/base";
-import { deferred } from "../calls/deferred";
 
 interface LooseEndsDependencies {
   readonly clock: Clock;
@@ -42,7 +41,7 @@ export class LooseEnds implements AsyncDisposable {
   /** Waits for the present steps, but at most `withinMs`. */
   async settled(withinMs: number): Promise<void> {
     if (this.#pending.size === 0 || this.closed.aborted) return;
-    const late = deferred<void>();
+    const late = Promise.withResolvers<void>();
     const timer = this.dependencies.clock.setTimer(withinMs, late.resolve);
     // A take whose job nobody wants is followed by an ending.
     const twice = Promise.all(this.#pending).then(() => Promise.all(this.#pending));

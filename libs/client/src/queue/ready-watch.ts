@@ -9,7 +9,6 @@
  * it sees another take the job. The time begins at 0, grows when the worker comes too late, and shrinks when it gets a job.
  */
 import { systemScheduler, type Timer } from "@quorate/base";
-import { deferred, type Deferred } from "../calls/deferred";
 import { WatchCompactedError, type WatchEvent } from "../watch/watch";
 import type { QueueContext } from "./queue-context";
 import type { ReadyJob } from "./queue-keys";
@@ -124,7 +123,7 @@ export class ReadyWatch {
     const old = new Map(seen.ready.map(({ id, revision }) => [id, revision]));
     const fresh = [...this.#ready.values()].filter(({ id, revision }) => old.get(id) !== revision);
     const waiter: Waiter = {
-      ...deferred<void>(),
+      ...Promise.withResolvers<void>(),
       fresh: new Set(),
       readyAt: 0,
       delayMs: 0,
@@ -237,7 +236,7 @@ export class ReadyWatch {
   }
 }
 
-interface Waiter extends Deferred<void> {
+interface Waiter extends PromiseWithResolvers<void> {
   /** The ids of the ready jobs that are new to the worker. */
   readonly fresh: Set<string>;
   /** When the first of them was seen, and for how long the worker leaves it to others. */

@@ -2,7 +2,6 @@ import { setMaxListeners } from "node:events";
 import { maxOf } from "@quorate/base";
 import { cancelled } from "../errors";
 import { untilAborted } from "../calls/abort";
-import { deferred, type Deferred } from "../calls/deferred";
 import { OutageWarning } from "../calls/outage-warning";
 import { isExhausted } from "../calls/refusals";
 import { delay, isTemporary } from "../calls/repeat";
@@ -36,7 +35,7 @@ const EXCUSES_MS = 5000;
 /** The call that wants a job. "work" waits like "take", and tells when its handler is done. */
 export type TakerKind = "take" | "tryTake" | "work";
 
-interface Taker extends Deferred<Job | undefined> {
+interface Taker extends PromiseWithResolvers<Job | undefined> {
   readonly kind: TakerKind;
   readonly mayWait: boolean;
 }
@@ -81,7 +80,7 @@ export class Takers {
     // Events are a little late. A caller must see the jobs that were ready before its call, but the loops of `work` have no such moment.
     if (kind !== "work" && !(this.#isIdle && kind === "take")) this.#watch.doubt();
     const mayWait = kind !== "tryTake";
-    const taker = { ...deferred<Job | undefined>(), kind, mayWait };
+    const taker = { ...Promise.withResolvers<Job | undefined>(), kind, mayWait };
     const abort = (): void => {
       this.#takers.delete(taker);
       taker.reject(cancelled(signal!));

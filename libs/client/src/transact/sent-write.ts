@@ -10,7 +10,6 @@
  */
 import { copyOf } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
-import { deferred } from "../calls/deferred";
 import { QuorateError } from "../errors";
 import { compare, type Condition } from "../kv/transaction";
 import { KeyValue, type KeyValueFields } from "../values/key-value";
@@ -22,7 +21,7 @@ export class SentWrite {
   /** Set once the write has taken effect. */
   header: ResponseHeader | undefined;
   hasEnded = false;
-  readonly #ended = deferred<void>();
+  readonly #ended = Promise.withResolvers<void>();
 
   constructor(
     { before, after }: { readonly before: KeyValue; readonly after: KeyValue },

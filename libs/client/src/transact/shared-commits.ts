@@ -8,7 +8,6 @@
  */
 import { systemScheduler, type Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
-import { deferred, type Deferred } from "../calls/deferred";
 import { hasHadNoEffect, isOversized } from "../calls/refusals";
 import { isTemporary } from "../calls/repeat";
 import { isSampled } from "../calls/traces";
@@ -38,7 +37,7 @@ interface Part {
   readonly signal: AbortSignal | undefined;
 }
 
-type WaitingPart = Part & Deferred<Decision | undefined>;
+type WaitingPart = Part & PromiseWithResolvers<Decision | undefined>;
 
 const BYTES_MAX = 256 * 1024;
 
@@ -59,7 +58,7 @@ export class SharedCommits {
     const { scheduler = systemScheduler, spans } = this.dependencies;
     // A call has only one trace, so a sampled job needs a call of its own.
     if (isSampled(spans.context())) return undefined;
-    const waiting = { ...part, ...deferred<Decision | undefined>() };
+    const waiting = { ...part, ...Promise.withResolvers<Decision | undefined>() };
     if (this.#waiting.push(waiting) === 1) scheduler.post(this.#flush);
     return waiting.promise;
   }

@@ -3,7 +3,6 @@ import type { Revision } from "@quorate/mvcc";
 import { decodeMessage, mvccpb, type RevisionTraces } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
-import { deferred } from "../calls/deferred";
 import { handleEach, type Traced } from "../calls/traces";
 import type { Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
@@ -95,9 +94,9 @@ export class Watch
   #connection: WatchStream;
   /** Set for a watch of new events until its first revision is known. */
   #starting: WatchRequest | undefined;
-  readonly #settled = deferred<void>();
+  readonly #settled = Promise.withResolvers<void>();
   readonly #deliveries = new Deque<Delivery>();
-  readonly #started = deferred<number>();
+  readonly #started = Promise.withResolvers<number>();
   readonly #reader = new EventReader<WatchEvent>(() => this.#take());
 
   constructor(
