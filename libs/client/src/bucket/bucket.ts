@@ -10,7 +10,7 @@ import type { ReadOptions } from "../kv/requests";
 import type { DeleteResult, PutResult } from "../values/results";
 import {
   during,
-  warnOfOtherNamespace,
+  checkNamespace,
   type Transaction,
   type TransactionPutOptions,
 } from "../transact/transaction-scope";
@@ -150,7 +150,7 @@ export class Bucket<S extends Schema> {
    * `client.transact(async (tx) => { const job = await jobs.in(tx).get("7"); … })`.
    */
   in(tx: Transaction): BucketTransaction<S> {
-    warnOfOtherNamespace(tx, this.#outer, `the bucket ${this.prefix}`);
+    checkNamespace(tx, this.#outer, `the bucket ${this.prefix}`);
     return {
       get: async (key) => {
         const keyValue = await tx.get(this.prefix + key);

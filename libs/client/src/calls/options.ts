@@ -143,12 +143,6 @@ const OPTIONS = {
 
 export type CallName = keyof typeof OPTIONS;
 
-/** 0.3.0 has ignored these options. */
-const ONCE_IGNORED: Partial<Record<CallName, readonly OptionName[]>> = {
-  "tx.put": ["ttlSeconds"],
-  "bucket.put": ["lease", "ttlSeconds"],
-};
-
 /** Programs give these calls to `map`, which adds an index in the place of the options. */
 const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
   "this call",
@@ -230,12 +224,7 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
     if ((call === "queue.add" || call === "queue.in.add") && name === "id") checkJobId(value);
     else if (names.includes(name)) checkValue(name as OptionName, value);
     else {
-      if (name !== "modRevision" && (OPTIONS[call] as readonly string[]).includes(name))
-        warnOnce(
-          "QUORATE_UNKNOWN_OPTION",
-          `The option ${name} of ${call} is ignored: it must be ${CHECKS[name as OptionName][0]}`,
-        );
-      else warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
+      warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
       hasUnknown = true;
     }
   }
@@ -244,25 +233,12 @@ export function checkOptions<Options extends object>(call: CallName, options: Op
   return Object.fromEntries(known.map((name) => [name, options[name as keyof Options]])) as Options;
 }
 
-/** Leaves out the names that are data here, or whose values earlier releases have ignored and this one can't use. */
+/** A key-value that is passed as options gives a delete no condition. */
 function namesOf(call: CallName, options: object): readonly string[] {
-  const values = options as Readonly<Record<string, unknown>>;
-  const isIgnored = (name: OptionName): boolean => {
-    if (values[name] === undefined) return false;
-    if (name === "guard") return !isMeantAsGuard(values[name]);
-    if (name === "modRevision") return call === "delete" && "createRevision" in options;
-    return ONCE_IGNORED[call]?.includes(name) === true && !CHECKS[name][1](values[name]);
-  };
   const names: readonly OptionName[] = OPTIONS[call];
-  const mayIgnore = "guard" in options || call === "delete" || call in ONCE_IGNORED;
-  return mayIgnore ? names.filter((name) => !isIgnored(name)) : names;
-}
-
-/** Also true for a lock in place of its guard, and for a list of guards. They must be refused, and not ignored. */
-function isMeantAsGuard(value: unknown): boolean {
-  return [value]
-    .flat()
-    .some((one) => isCondition(one) || isCondition((one as { guard?: unknown } | null)?.guard));
+  return call === "delete" && "createRevision" in options
+    ? names.filter((name) => name !== "modRevision")
+    : names;
 }
 
 /** Checks the values of the options that every call has. */
@@ -304,7 +280,7 @@ export function checkNoOptions(call: string, extra: unknown): void {
 
 /** For a call that is only a part of a write, or has conditions of its own. @throws {QuorateError} INVALID_ARGUMENT: it was given a guard. */
 export function refuseGuard(call: string, options: object): void {
-  if ("guard" in options && isMeantAsGuard(options.guard))
+  if ("guard" in options && options.guard !== undefined)
     throw invalidArgument(`${call} can't check a guard. Give it to transact, or to txn().if`);
 }
 

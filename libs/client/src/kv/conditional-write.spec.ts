@@ -75,7 +75,7 @@ describe("a conditional write", () => {
     const old = (await bench.settled(client.get("o")))!;
     await bench.settled(client.update("o", "2", old.modRevision, old));
     expect(await bench.settled(client.get("o"))).toMatchObject({ text: "2", lease });
-    const settings = { version: 3, ifEmpty: "skip", expectedLoad: 7, guard: true };
+    const settings = { version: 3, ifEmpty: "skip", expectedLoad: 7 };
     for (const options of [old, { ...(old as object) }, settings] as never[]) {
       await bench.settled(client.put("o", "3", options));
       expect((await bench.settled(client.delete("o", options))).deleted).toBe(1);

@@ -16,6 +16,13 @@ export interface TimeToLiveOptions {
 
 type WriteOptions = { readonly ttlSeconds: number; readonly lease?: bigint | undefined } & CallOptions;
 
+/** @throws {QuorateError} INVALID_ARGUMENT: no key can have this TTL, or the key is to have a lease too. */
+export function checkTtl(ttlSeconds: number, lease: bigint | undefined): void {
+  if (lease !== undefined) throw invalidArgument("Give either lease or ttlSeconds, not both");
+  if (!(ttlSeconds > 0 && ttlSeconds < Infinity))
+    throw invalidArgument(`ttlSeconds must be above 0, not ${ttlSeconds}. Leave it out for a key that stays`);
+}
+
 interface SharedLease {
   readonly id: Promise<bigint>;
   /** The last time at which a key may join, so that it lives for its whole TTL. */
@@ -52,11 +59,7 @@ export class ExpiringLeases {
     { ttlSeconds, lease, ...options }: WriteOptions,
     write: (options: { readonly lease: bigint } & CallOptions) => Promise<T>,
   ): Promise<T> {
-    if (lease !== undefined) throw invalidArgument("Give either lease or ttlSeconds, not both");
-    if (!(ttlSeconds > 0 && ttlSeconds < Infinity))
-      throw invalidArgument(
-        `ttlSeconds must be above 0, not ${ttlSeconds}. Leave it out for a key that stays`,
-      );
+    checkTtl(ttlSeconds, lease);
     const { timeoutMs = this.timeoutMs, signal } = options;
     return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (ended) => {
       const attempt = async (): Promise<T> => {

@@ -58,6 +58,23 @@ describe("a guard", () => {
     },
   );
 
+  it.each(Object.entries(WRITES))("is refused by %s if it is no condition", async (_, write) => {
+    const client = root.namespace("app/");
+    await done(client.queue("q").add("", { id: "job" }));
+    const { revision } = await done(client.put("b/k", "1"));
+    const before = await stored();
+    for (const guard of [null, false, "lock", {}] as never[]) {
+      const writing = (async () => write(client, { guard }, revision))();
+      await expect(done(writing)).rejects.toThrow("The option guard must be a condition");
+    }
+    expect(await stored()).toEqual(before);
+  });
+
+  it("is refused within a transaction, also if it is no condition", async () => {
+    const writing = root.transact((tx) => tx.put("k", "", { guard: null } as never));
+    await expect(done(writing)).rejects.toThrow("tx.put can't check a guard");
+  });
+
   it("of a job, of a session's lock or of the application names a key of its own client", async () => {
     const client = root.namespace("app/");
     await done(client.queue("q").add(""));

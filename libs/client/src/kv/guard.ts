@@ -31,7 +31,7 @@ export function guardIn(keys: KeySpace | undefined, guard: Condition): Condition
 
 /** Returns a guard with the cluster's name for its key. @param keys The namespace of a condition that the application has made. */
 export function absoluteGuard(guard: Condition | undefined, keys: KeySpace): Condition | undefined {
-  if (guard?.message?.key === undefined) return undefined; // `checkOptions` warns of it
+  if (guard?.message?.key === undefined) return undefined; // `checkOptions` refuses a value that is no guard
   if (guard.isOutsideNamespace === true) return guard;
   return { message: (HOMES.get(guard) ?? keys).request(guard.message), isOutsideNamespace: true };
 }

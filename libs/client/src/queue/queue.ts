@@ -8,7 +8,7 @@ import type { GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
 import { SharedCommits } from "../transact/shared-commits";
-import { during, warnOfOtherNamespace, type Transaction } from "../transact/transaction-scope";
+import { during, checkNamespace, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
 import type { Bytes } from "../values/bytes";
 import { JobAdder, type AddResult, type JobOptions } from "./add-jobs";
@@ -125,7 +125,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
 
   /** Adds jobs in a transaction of the client that made this queue: `job.finish((tx) => mails.in(tx).add(mail))`. */
   in(tx: Transaction): QueueTransaction<Added> {
-    warnOfOtherNamespace(tx, this.#context.keySpace, `the queue ${this.#context.keys.name}`);
+    checkNamespace(tx, this.#context.keySpace, `the queue ${this.#context.keys.name}`);
     const add = async (
       payload: Added,
       options: AddOptions,

@@ -27,17 +27,19 @@ describe("a queue with a schema", () => {
     expect([copies, ...seen]).toEqual([1, "bob 2", "eve 1"]);
   });
 
-  it("warns, as a bucket does, that a transaction of another namespace has other keys", async () => {
+  it("refuses, as a bucket does, a transaction of another namespace", async () => {
     const { bench, client, mails } = setUp();
-    const add = (tx: Transaction) =>
-      Promise.all([mails.in(tx).add({ to: "" }), client.bucket("b/", MAIL).in(tx).get("k")]);
-    await bench.settled(client.transact(add));
-    expect(warnings()).toEqual([]);
-    await bench.settled(client.namespace("app/").transact(add));
-    expect(warnings()).toEqual([
-      expect.stringContaining("the queue mails"),
-      expect.stringContaining("the bucket b/"),
-    ]);
+    const uses: Record<string, (tx: Transaction) => Promise<unknown>> = {
+      "the queue mails": (tx) => mails.in(tx).add({ to: "" }),
+      "the bucket b/": (tx) => client.bucket("b/", MAIL).in(tx).put("k", { to: "" }),
+    };
+    for (const [what, use] of Object.entries(uses)) {
+      await bench.settled(client.transact(use));
+      await expect(bench.settled(client.namespace("app/").transact(use))).rejects.toThrow(
+        `Cannot use ${what} in a transaction of another namespace`,
+      );
+    }
+    expect(bench.cluster.keys.filter((key) => key.startsWith("app/"))).toEqual([]);
   });
 
   it("stores a text as JSON", async () => {

@@ -1,10 +1,8 @@
 import { RecipeBench } from "../../testing/recipe-bench";
-import { collectWarnings } from "../../testing/warnings";
 import type { QuorateClient } from "../quorate-client";
 import type { TransactionPutOptions } from "./transaction-scope";
 
 describe("the TTL of a key", () => {
-  collectWarnings(); // of ignored options
   let bench: RecipeBench;
   let client: QuorateClient;
 
@@ -86,15 +84,24 @@ describe("the TTL of a key", () => {
     expect(await secondsLeft()).toBe(expected);
   });
 
-  it.each(["60", null, -1, 0])("is ignored in tx.put if it is %j, as in 0.3.0", async (ttlSeconds) => {
-    await done(PUTS["tx.put"]!({ ttlSeconds } as never));
-    await done(PUTS["bucket.in(tx).put"]!({ ttlSeconds, lease: 5 } as never));
-    expect(await secondsLeft()).toBe(Infinity);
+  it("is set by tx.put beside the fields of a key-value that has no lease", async () => {
+    await done(client.put("n/k", "1"));
+    await done(PUTS["tx.put"]!({ lease: (await done(client.get("n/k")))!.lease, ttlSeconds: 2 }));
+    expect(await secondsLeft()).toBeLessThan(Infinity);
   });
 
-  it("is ignored beside a lease in tx.put, as in 0.3.0", async () => {
-    const { id: lease } = await done(client.grantLease(60));
-    await done(client.transact((tx) => tx.put("k", "", { lease, ttlSeconds: 1 })));
-    expect((await done(client.get("k")))!.lease).toBe(lease);
+  describe.each(["tx.put", "bucket.in(tx).put"])("is refused by %s", (name) => {
+    it.each([
+      [{ ttlSeconds: "60" }, "ttlSeconds must be a number of seconds"],
+      [{ ttlSeconds: null }, "ttlSeconds must be a number of seconds"],
+      [{ ttlSeconds: -1 }, "ttlSeconds must be a number of seconds"],
+      [{ ttlSeconds: 0 }, "must be above 0"],
+      [{ ttlSeconds: Infinity }, "must be above 0"],
+      [{ ttlSeconds: 1, lease: 5n }, "either lease or ttlSeconds"],
+      [{ lease: 5 }, "lease must be a bigint"],
+    ])("with %p", async (options, message) => {
+      await expect(done(PUTS[name]!(options as never))).rejects.toThrow(message);
+      expect(bench.cluster.keys).not.toContain("n/k");
+    });
   });
 });

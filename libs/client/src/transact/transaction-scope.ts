@@ -1,14 +1,13 @@
 import { binaryString, bytesOfBinaryString, compareBytes, concatBytes, textOf } from "@quorate/base";
-import { QuorateError } from "../errors";
+import { invalidArgument, QuorateError } from "../errors";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { between, exactly, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
 import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import { wholeNumber } from "../values/whole-number";
 import { checkNoOptions, checkOptions } from "../calls/options";
-import type { TimeToLiveOptions } from "../kv/expiring-leases";
+import { checkTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
 import type { KeySpace } from "../kv/key-space";
-import { warnOnce } from "../warnings";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 
 export interface TransactionPutOptions extends TimeToLiveOptions {
@@ -133,13 +132,15 @@ export class TransactionScope implements Transaction {
 
   put(key: Bytes, value: Bytes, given: TransactionPutOptions = {}): void {
     const { ttlSeconds, keepTtl, ...options } = checkOptions("tx.put", given, "operation.put");
+    // The copy of a key-value without a lease has the lease 0.
+    if (ttlSeconds !== undefined) checkTtl(ttlSeconds, options.lease || undefined);
     const [ownKey, ownValue] = [bytesOf(copyIfBytes(key), "key"), bytesOf(copyIfBytes(value))];
     const own = keepTtl === true ? this.#writes.get(binaryString(ownKey)) : undefined;
     const ownLease = own?.after?.lease ?? 0n;
     if (ownLease !== 0n || own?.expiry?.ttlSeconds !== undefined)
       return this.#write(ownKey, { ...putOf(ownKey, ownValue, { lease: ownLease }), expiry: own!.expiry });
     const expiry = {
-      ttlSeconds: usableTtl(ttlSeconds, options.lease),
+      ttlSeconds,
       // An earlier write of this function may have dropped the stored lease.
       keepTtl: keepTtl === true && (own === undefined || own.expiry !== undefined),
     };
@@ -307,16 +308,6 @@ function putOf(key: Uint8Array, value: Uint8Array, options: { readonly lease?: b
   return { operation: operation.put(key, value, options), after: new KeyValue(after) };
 }
 
-/** 0.3.0 has ignored this option, so a value that `put` would refuse is still ignored. */
-function usableTtl(ttlSeconds: number | undefined, lease: bigint | undefined): number | undefined {
-  if (ttlSeconds === undefined || (ttlSeconds > 0 && ttlSeconds < Infinity && !lease)) return ttlSeconds;
-  warnOnce(
-    "QUORATE_UNKNOWN_OPTION",
-    "ttlSeconds of tx.put is ignored: it must be above 0, and can't go with a lease",
-  );
-  return undefined;
-}
-
 function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
   if (end === undefined) return compareBytes(key, start) === 0;
   return compareBytes(key, start) >= 0 && (isUnbounded(end) || compareBytes(key, end) < 0);
@@ -350,12 +341,11 @@ export function isReading(tx: Transaction): boolean {
   return tx instanceof TransactionScope && tx.hasPendingSteps;
 }
 
-/** A bucket or a queue uses the namespace of the transaction. That is seldom meant if it isn't their own, but released programs may rely on it. */
-export function warnOfOtherNamespace(tx: Transaction, own: KeySpace | undefined, what: string): void {
+/** @throws {QuorateError} INVALID_ARGUMENT: a bucket or a queue would use the keys of another namespace than its own. */
+export function checkNamespace(tx: Transaction, own: KeySpace | undefined, what: string): void {
   const keys = tx instanceof TransactionScope ? tx.keys : undefined;
   if (keys === undefined || own === undefined || compareBytes(keys.prefix, own.prefix) === 0) return;
-  warnOnce(
-    "QUORATE_OTHER_NAMESPACE",
-    `In a transaction of another namespace, ${what} means the keys of that namespace. Make both with the same client`,
+  throw invalidArgument(
+    `Cannot use ${what} in a transaction of another namespace. Make both with the same client`,
   );
 }
