@@ -28,7 +28,7 @@ export class ScriptedFanout {
   deliversLate = false;
   /** Returns etcd's text if the sender of a request with this token is refused. */
   refusalOf: (token: string | undefined) => string | undefined = () => undefined;
-  /** The version of the users and roles in deliveries. 0: none, as in earlier builds. */
+  /** The version of the users and roles in deliveries. */
   authVersion = 0;
   /** Which store the deliveries name. */
   lineage: Pick<WatchOrigin, "clusterId" | "lineageMark"> = { clusterId: 1n };

@@ -100,15 +100,10 @@ type Script = typeof script extends fc.Arbitrary<infer Value> ? Value : never;
 
 const WINDOW_BYTES = 100;
 
-/**
- * Runs one watch of several ranges against fan-outs that have gaps, lose deliveries and are replaced.
- *
- * @param isOld Whether the fan-out of this stream is of a release that doesn't merge watchers.
- */
+/** Runs one watch of several ranges against fan-outs that have gaps, lose deliveries and are replaced. */
 function run(
   ranges: readonly KeyRange[],
   { steps, keys, start, takesParts }: Script,
-  isOld: (streams: number) => boolean,
 ): { got: string[]; expected: string[] } {
   const log: WatchEvent[] = [];
   let last = 0;
@@ -135,7 +130,7 @@ function run(
     streams += 1;
     const commands = subscriber.begin(stream(streams));
     bench.open(streams, WINDOW_BYTES, takesParts);
-    bench.command(streams, ...(isOld(streams) ? commands.map(withoutMerge) : commands));
+    bench.command(streams, ...commands);
   };
   const take = (delivery: WatchDelivery): void => {
     const received = subscriber.receive(BigInt(streams) as SourceId, delivery);
@@ -173,10 +168,6 @@ function run(
   return { got, expected: wanted.map((each) => `${each.key}@${each.main}`) };
 }
 
-function withoutMerge(command: WatchCommand): WatchCommand {
-  return command.kind === "create" ? { ...command, spec: spec(command.spec.range) } : command;
-}
-
 describe("a watch of several ranges", () => {
   it("gets each event once and in the order of the store, also if its ranges overlap", async () => {
     const range = fc.oneof(
@@ -185,19 +176,8 @@ describe("a watch of several ranges", () => {
     );
     await fc.assert(
       fc.property(fc.array(range, { minLength: 2, maxLength: 4 }), script, (ranges, steps) => {
-        const { got, expected } = run(ranges, steps, () => false);
+        const { got, expected } = run(ranges, steps);
         expect(got).toEqual(expected);
-      }),
-      { numRuns: 300 },
-    );
-  });
-
-  it("gets each event once, in order for each key, if it moves between old and new fan-outs", async () => {
-    const byKey = (events: string[]): string[] => [...events].sort((a, b) => a[0]!.localeCompare(b[0]!));
-    await fc.assert(
-      fc.property(script, fc.func(fc.boolean()), (steps, isOld) => {
-        const { got, expected } = run([one("e"), between("b", "d"), one("a")], steps, isOld);
-        expect(byKey(got)).toEqual(byKey(expected));
       }),
       { numRuns: 300 },
     );

@@ -4,9 +4,7 @@
  * Watchers catch up independently, so the events of two ranges would come in any order. The subscriber can't sort them: it would have to
  * keep any number of events of one range while it waits for the other. So the hub merges the watchers into one, with one position.
  *
- * The subscriber still sends a create command for each range, and marks all but the last with `mergeWithNext`. A single command with a list
- * of ranges would be simpler, but a fan-out of an earlier release would silently watch only the first range. It ignores the mark, and
- * creates separate watchers.
+ * The subscriber sends a create command for each range, and marks all but the last with `mergeWithNext`.
  */
 import { compareBytes } from "@quorate/base";
 import { isSingleKey, rangeContains, upperEndOf, type KeyRange } from "@quorate/mvcc";
@@ -14,7 +12,7 @@ import type { WatchCommand } from "./types";
 
 export type CreateCommand = Extract<WatchCommand, { kind: "create" }>;
 
-/** Positions differ if a fan-out of an earlier release has served the watchers, and they were catching up when the stream broke. */
+/** One watcher has one position and one filter. So commands that differ in them stay apart, whatever their mark says. */
 export function mergesWith(command: CreateCommand, following: WatchCommand | undefined): boolean {
   const { spec, next, nextSub = 0, seen } = command;
   if (spec.mergeWithNext !== true || following?.kind !== "create") return false;

@@ -242,7 +242,7 @@ export class WatchSubscriber {
   }
 
   /**
-   * Gives merged watchers the position of the first of them, because the next fan-out may serve them separately. The fan-out has created
+   * Gives merged watchers the position of the first of them, because the next fan-out merges only equal positions. The fan-out has created
    * them all in one delivery, so a watcher without a "created" item of its own was merged.
    */
   #moveMerged(): void {

@@ -12,7 +12,7 @@ import { ANONYMOUS, headersOf, type RequestLogin } from "./login-session";
 import type { AttemptResult, PendingCall } from "./pending-call";
 import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
-import { isSampled, traceIdOf } from "./traces";
+import { traceIdOf } from "./traces";
 import { attempt, failed } from "./transport-failure";
 
 /** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
@@ -26,7 +26,7 @@ export interface QueuedCall {
   readonly waitsFor: WaitsFor;
   /** The same for all calls that wait for the same thing. */
   readonly headers: Headers | undefined;
-  readonly trace?: Pick<ClientSpan, "traceparent" | "parent"> | undefined;
+  readonly trace?: Pick<ClientSpan, "traceparent"> | undefined;
 }
 
 /** The most bytes that a batch adds to a request. */
@@ -59,16 +59,7 @@ export class CallBatcher {
   readonly #flush = (): void => {
     const queue = this.#queue;
     this.#queue = [];
-    const groups = new Map<string, QueuedCall[]>();
-    for (const queued of queue) {
-      const { waitsFor, trace } = queued;
-      // Gateways of 0.2 read only the header of a message, so each sampled trace of the application has its own messages.
-      const name = isSampled(trace?.parent) ? `${waitsFor} ${traceIdOf(trace!.traceparent)}` : waitsFor;
-      const same = groups.get(name);
-      if (same === undefined) groups.set(name, [queued]);
-      else same.push(queued);
-    }
-    for (const same of groups.values()) this.#sendAll(same);
+    for (const same of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendAll(same);
   };
 
   #sendAll(queue: readonly QueuedCall[]): void {

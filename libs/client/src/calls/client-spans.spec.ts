@@ -11,9 +11,9 @@ const bug = (): never => {
 afterEach(() => Reflect.deleteProperty(globalThis, API));
 
 describe("the client's tracing", () => {
-  it("sends unsampled calls in one message with those outside a trace, each with its own context", async () => {
+  it("sends the calls of several traces in one message with those outside a trace, each with its own context", async () => {
     const bench = new RecipeBench();
-    const contexts = [contextOf("1", "00"), undefined, contextOf("2", "00")];
+    const contexts = [contextOf("1", "00"), undefined, contextOf("2", "01"), contextOf("3", "01")];
     const next = contexts.values();
     const client = bench.client("a", { traceparent: () => next.next().value });
     const batches: unknown[] = [];

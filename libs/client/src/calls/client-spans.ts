@@ -115,7 +115,6 @@ export class ClientSpan {
   constructor(
     /** The context for what this step causes. */
     readonly traceparent: string,
-    readonly parent: string | undefined,
     private readonly span?: Span,
   ) {}
 
@@ -175,14 +174,14 @@ export class ClientSpan {
 }
 
 function passing(parent: string | undefined): ClientSpan | undefined {
-  return parent === undefined ? undefined : new ClientSpan(parent, parent);
+  return parent === undefined ? undefined : new ClientSpan(parent);
 }
 
 function started(start: SpanStart, parent: string | undefined): ClientSpan | undefined {
   const span = quietly(() => startSpan(start));
   const traceparent = quietly(() => traceparentOf(span));
   if (traceparent === undefined) return passing(parent);
-  return new ClientSpan(traceparent, parent, quietly(() => span!.isRecording()) === true ? span : undefined);
+  return new ClientSpan(traceparent, quietly(() => span!.isRecording()) === true ? span : undefined);
 }
 
 function messaging(queue: string, name: string, type: string): Attributes {

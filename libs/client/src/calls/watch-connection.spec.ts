@@ -94,6 +94,21 @@ class Bench {
 }
 
 describe("WatchConnection", () => {
+  it("says that it takes parts each time that it opens a stream", () => {
+    const bench = new Bench();
+    const said = new Set<string | undefined>();
+    let opens = 0;
+    bench.network.connect("listener").subscribe(bench.subjects.watchOpen, ({ headers }) => {
+      opens += 1;
+      said.add(headers?.["Quorate-Takes-Parts"]);
+    });
+    bench.watch(0);
+    bench.time.advance(1);
+    bench.replaceFanout();
+    expect(opens).toBeGreaterThan(1);
+    expect([...said]).toEqual(["true"]);
+  });
+
   it("gets two windows of events at most while its consumer doesn't read, even if the fan-out changes", () => {
     const bench = new Bench();
     bench.watch(0);

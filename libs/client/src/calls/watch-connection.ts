@@ -14,6 +14,7 @@ import {
 import {
   publishPayload,
   requestPayload,
+  TAKES_PARTS,
   type Headers,
   type InboundMessage,
   type Inbox,
@@ -319,7 +320,7 @@ export class WatchConnection {
     this.#hasDelivery = false;
     this.#timer?.cancel();
     const session = this.#session;
-    if (named !== undefined) this.#nextHeaders = { ...this.#nextHeaders, ...named };
+    this.#nextHeaders = { ...this.#nextHeaders, ...named, ...TAKES_PARTS };
     const answered = pace?.open.take();
     requests.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
       answered?.();

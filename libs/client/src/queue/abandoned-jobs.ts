@@ -2,7 +2,7 @@
 //
 // But members count the keys of a range without reading them all. So a range has abandoned jobs if it has more keys in `jobs` than in
 // `ready` and `taken`, and halving such ranges finds them. An index of the jobs in progress would cost two more writes for each job, and
-// workers of earlier releases wouldn't keep it.
+// every worker in another language would have to keep it.
 import { concatBytes, EMPTY_BYTES, utf8 } from "@quorate/base";
 import { operation, type TransactionPlan } from "../kv/transaction";
 import { commit } from "../recipes/repeating-store";

@@ -172,7 +172,7 @@ function isRemembered({ id, reuseId }: JobOptions): boolean {
   return id !== undefined && reuseId !== true;
 }
 
-/** Producers of earlier releases know only the key in `ids`, so that key outlasts the delay. Whole hours let many ids share a lease. */
+/** An id is remembered for an hour beyond the delay, so a repeated `add` finds it also after a delayed job has run. Whole hours let many ids share a lease. */
 function idSecondsOf({ delayMs = 0 }: JobOptions): number {
   return ID_SECONDS + Math.ceil(Math.max(0, delayMs) / 1000 / ID_SECONDS) * ID_SECONDS;
 }

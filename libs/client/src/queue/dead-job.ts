@@ -3,7 +3,7 @@ import { shownIdOf } from "./chosen-ids";
 import { StoredJob } from "./job";
 import { causeOf } from "./queue-keys";
 
-/** A job that was given up. The fields below are missing if a worker of an earlier release, or one at its quota, has given it up. */
+/** A job that was given up. The fields below are missing if no cause was stored, as by a worker at its quota. */
 export class DeadJob extends StoredJob {
   /** Why its last attempt failed. */
   declare readonly reason?: string;

@@ -5,7 +5,7 @@
  * A lone `add` saves that read. It guesses with an earlier revision, on the condition that no job of the queue has a higher id.
  *
  * The last digit tells the size of the payload, so that workers know what a take will cost. Unlike a value or a key of its own, the id
- * survives whatever workers of earlier releases do with the job.
+ * survives whatever workers in other languages do with the job.
  */
 import { repeat } from "../calls/repeat";
 import { compare, type Condition } from "../kv/transaction";
@@ -15,7 +15,7 @@ import type { RangeResult } from "../values/results";
 import type { QueueContext } from "./queue-context";
 
 const REVISION_DIGITS = 16;
-/** The ids of earlier releases have at most 13, and tell no size. */
+/** Ids with another number of digits here tell no size. */
 const PRODUCER_DIGITS = 14;
 const COUNT_DIGITS = 8;
 const SIZED_ID = /^\d{16}-[0-9a-z]{14}-[0-9a-z]{8}([0-9a-z])(?:~|$)/;

@@ -1,4 +1,4 @@
-// The trace context of an `add` stays with its job, without a key of its own: workers of earlier releases would leave such a key behind, and
+// The trace context of an `add` stays with its job, without a key of its own: workers in other languages would leave such a key behind, and
 // it would count against quotas and the size of transactions. So the context is the value of the job's key in `ready` or `delayed`, and a
 // worker that ends a take writes it back. Where that value is needed for a suspect, or the job is dead, it goes into `excused` or `causes`.
 import { TRACEPARENT } from "../calls/traces";

@@ -12,8 +12,8 @@ import type { OperationResult } from "../values/results";
  * - `ready` exists while it waits. It holds the trace context of the `add`, if that had one, and after a crash {@link CRASH_SUSPECT}.
  * - `taken` exists while a worker has it, and is attached to that worker's lease.
  * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
- * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that workers of earlier releases
- *   leave the job alone. It holds TIME, by which the other key is found.
+ * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that the job
+ *   doesn't count as abandoned. It holds TIME, by which the other key is found.
  * - `excused` exists if some takes don't count as attempts: see {@link Excused}.
  * - `names` leads from an id that the caller of `add` has chosen to the newest job with that id, as long as that exists. Its ID is the
  *   chosen one. Older jobs with the id are dead, or were dead when the newest was added.
@@ -31,7 +31,7 @@ export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | 
 const NESTED_PART = /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
 /** Sorts behind all ids that begin with a digit. */
 export const AFTER_DIGITS = ":";
-/** The end of such a queue's key. A namespace or an earlier release may have written it. */
+/** The end of such a queue's key. The store may have one all the same, for example through a namespace. */
 const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
 
 /** A job's key in `ready`. */
@@ -225,7 +225,7 @@ export function timeText(ms: number): string {
   return `${Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER)}`.padStart(TIME_DIGITS, "0");
 }
 
-/** Reads a job's key in `excused`. Earlier releases leave that key behind when they write a dead job anew, so an older key doesn't count. */
+/** Reads a job's key in `excused`. That key may be left from before the job was written anew, so an older key doesn't count. */
 export function excusedOf(job: KeyValue, excused: KeyValue | undefined): Excused {
   const { takes, revisions, since, wasClosed, traceparent } =
     excused && excused.modRevision >= job.createRevision ? fieldsOf<Excused>(excused) : {};
@@ -243,7 +243,7 @@ export function attemptsOf(job: KeyValue, excused: KeyValue | undefined): number
   return Math.max(0, job.version - 1 - excusedOf(job, excused).takes);
 }
 
-/** Reads a job's key in `causes`. Earlier releases leave that key behind when they let a dead job wait again. */
+/** Reads a job's key in `causes`. That key may be left from a former death of the job, so it must have the revision of `dead`. */
 export function causeOf(dead: KeyValue, cause: KeyValue | undefined): Cause | undefined {
   const fields = cause?.modRevision === dead.modRevision ? fieldsOf<Cause>(cause) : {};
   return fields.reason === undefined ? undefined : (fields as Cause);

@@ -30,7 +30,7 @@ describe("the name of a queue", () => {
     },
   );
 
-  // A namespace leads to the same keys as the name did in earlier releases.
+  // A namespace leads to the same keys as the refused name would.
   it.each(PARTS)("keeps its workers from the jobs of a queue under its %s keys", async (part) => {
     const bench = new RecipeBench();
     const client = bench.client("client");

@@ -120,7 +120,7 @@ describe("a job with an id", () => {
     expect([(await done(queue.get("7")))?.text, await isAdded("7")]).toEqual(["monday", false]);
   });
 
-  it("is found although a worker of an earlier release has deleted its name", async () => {
+  it("is found although a worker has deleted its name", async () => {
     await isAdded("7");
     await done(client.delete("q/names/7"));
     expect(await done(queue.cancel("7"))).toBe(true);
@@ -172,7 +172,7 @@ describe("a job with an id", () => {
     expect([writes, keys()]).toEqual([125, ["q/ids/7"]]);
   });
 
-  it("is cancelled although an earlier release has added it, and added again although one has finished it", async () => {
+  it("is cancelled although its keys have no values, and added again although its name was left behind", async () => {
     const id = "0000000000000001-a-000000001~7";
     const written = [`jobs/${id}`, `taken/${id}`, `delayed/9000000000000000/${id}`, "ids/7"];
     await done(

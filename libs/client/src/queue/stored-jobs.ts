@@ -4,6 +4,7 @@ import { invalidArgument } from "../errors";
 import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
 import { operation } from "../kv/transaction";
+import { delaysWrittenWith, isOfUnnamedJob, isWithoutValue, jobsAddedWith } from "../migrations/queue-keys";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
 import { commit } from "../recipes/repeating-store";
 import type { Transaction } from "../transact/transaction-scope";
@@ -132,7 +133,7 @@ export class StoredJobs {
     return true;
   }
 
-  /** A name stays when its job dies, and when a worker of an earlier release finishes it. */
+  /** A name stays when its job dies, and a worker in another language may leave it behind. */
   async #leadsToLiveJob(tx: Transaction, name: KeyValue | undefined): Promise<boolean> {
     return name !== undefined && (await tx.get(this.context.keys.of("jobs", name.text))) !== undefined;
   }
@@ -157,8 +158,8 @@ export class StoredJobs {
     ]);
     if (named !== undefined && named.text !== stored.id) return true;
     tx.delete(name);
-    // Earlier releases write no job's id into that key.
-    if (remembered !== undefined && ["", stored.id].includes(remembered.text)) tx.delete(remembered.key);
+    if (remembered !== undefined && (remembered.text === stored.id || isWithoutValue(remembered)))
+      tx.delete(remembered.key);
     return true;
   }
 
@@ -191,23 +192,16 @@ export class StoredJobs {
     );
   }
 
-  /** Earlier releases don't write the time into `taken`, so their key is searched by the revision that it shares with `taken`. */
-  async #delayedKey(
-    id: string,
-    { text, modRevision }: KeyValue,
-    options: WaitOptions,
-  ): Promise<string | undefined> {
+  async #delayedKey(id: string, taken: KeyValue, options: WaitOptions): Promise<string | undefined> {
     const { client, keys } = this.context;
-    if (text !== "") return keys.delayedUntil(text, id);
-    const bounds = { minModRevision: modRevision, maxModRevision: modRevision };
-    const { keyValues } = await client.range(keys.delays, { ...options, ...bounds, keysOnly: true });
-    return keyValues.find((key) => keys.delayOf(key).id === id)?.keyText;
+    if (!isWithoutValue(taken)) return keys.delayedUntil(taken.text, id);
+    const delays = await delaysWrittenWith(taken, (more) =>
+      client.range(keys.delays, { ...options, ...more }),
+    );
+    return delays.find((key) => keys.delayOf(key).id === id)?.keyText;
   }
 
-  /**
-   * Finds the newest job with an id, or the oldest dead one, which `dead` lists first. A name leads to only one job, and earlier releases
-   * write none, so the other jobs are searched.
-   */
+  /** Finds the newest job with an id, or the oldest dead one, which `dead` lists first. A name leads to only one job, so the others are searched. */
   async #storedIdOf(id: string, wantsDead: boolean, options: WaitOptions): Promise<string | undefined> {
     const { client, keys } = this.context;
     const { results } = await client
@@ -221,15 +215,14 @@ export class StoredJobs {
       .commit(options);
     const [job, dead, name, remembered] = results.map((result) => keysRead(result)[0]);
     if ((job ?? dead) !== undefined) return id;
-    const isEarlier = remembered?.text === "" && remembered.createRevision > (name?.modRevision ?? 0);
-    // A worker of an earlier release deletes the name also when it finishes an older job with the same id.
-    if (!isEarlier && !wantsDead) return (name ?? remembered)?.text || undefined;
     const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
-    if (isEarlier && !wantsDead) {
-      const { createRevision } = remembered;
-      const bounds = { minCreateRevision: createRevision, maxCreateRevision: createRevision };
-      const { keyValues } = await client.range(keys.all("jobs"), { ...options, ...bounds, keysOnly: true });
-      const found = keyValues.map((key) => keys.idOf("jobs", key)!).find(hasId);
+    if (!wantsDead) {
+      // A worker may have deleted the name when it finished an older job with the same id.
+      if (!isOfUnnamedJob(remembered, name)) return (name ?? remembered)?.text || undefined;
+      const jobs = await jobsAddedWith(remembered!, (more) =>
+        client.range(keys.all("jobs"), { ...options, ...more }),
+      );
+      const found = jobs.map((key) => keys.idOf("jobs", key)!).find(hasId);
       if (found !== undefined) return found;
     }
     const pages = rangePages(keys.all("dead"), { ...options, keysOnly: true }, (part, more) =>

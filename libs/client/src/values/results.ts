@@ -81,7 +81,7 @@ export interface MemberStatus {
   /** 0: no limit. */
   readonly quotaBytes?: number;
   readonly version: string;
-  /** The version and commit of the member, such as "0.2.0+1a2b3c4d". `undefined`: the gateway is of 0.1. */
+  /** The version and commit of the member, such as "0.4.0+1a2b3c4d". `undefined`: the server is etcd. */
   readonly build?: string;
   /** The version of etcd's API, followed by "+quorate." and the cluster's version. */
   readonly storageVersion: string;

@@ -4,7 +4,7 @@
  * A watch continues at a revision. In a restored store that revision means something else, or lies in the future: the watch would stay
  * silent for a while, and then deliver changes to a state that its reader has never seen.
  *
- * Another cluster id or lineage mark shows the restore at once. If both are the same, or a fan-out of an earlier build sends no mark, only
+ * Another cluster id or lineage mark shows the restore at once. If both are the same, or the store has no mark, only
  * a lower revision shows it. A fan-out that lags has a lower revision too, so the leader is asked if that lasts.
  */
 import type { Clock } from "@quorate/base";
