@@ -4,7 +4,7 @@ import ts from "typescript";
 
 import { chartFolder } from "../deployment/chart/render-chart";
 import { run } from "../harness/child-process";
-import { read } from "./releases";
+import { read } from "./release";
 
 const CHART = "infra/helm/quorate";
 

@@ -1,20 +1,25 @@
 import { globSync } from "node:fs";
-import { symlink, writeFile } from "node:fs/promises";
+import { symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { build, type OnResolveArgs, type OnResolveResult } from "esbuild";
 
 import { succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
-import { read } from "./releases";
+import { read } from "./release";
 
 const codeIn = (text = ""): string[] => [...text.matchAll(/`([^`]+)`/g)].map(([, code]) => code!);
 
 /** The names in a row of each generated page. A test keeps today's pages equal to the code. */
 const PAGES: Readonly<Record<string, (cells: string[], heading: string) => string[]>> = {
   "api.md": (cells) => codeIn(cells.join(" ")),
-  "options.md": ([flag, variable], program) =>
-    codeIn(`${flag}${variable}`).map((name) => `${program} ${name}`),
+  // The page says that a second name in a cell is an alias.
+  "options.md": (cells, program) =>
+    cells.slice(0, 2).flatMap((cell) =>
+      codeIn(cell)
+        .slice(0, 1)
+        .map((name) => `${program} ${name}`),
+    ),
   "etcd-flags.md": ([flag, here]) => (here === "refused" ? [] : codeIn(flag)),
   "metrics.md": ([name, type, , labels]) =>
     codeIn(name).flatMap((metric) => [type, ...codeIn(labels)].map((part) => `${metric} ${part}`)),
@@ -48,9 +53,6 @@ export async function commandsOf(root: string): Promise<string[]> {
   await using folder = await temporaryFolder("commands");
   const outfile = join(folder.path, "commands.cjs");
   await symlink(join(repositoryRoot, "node_modules"), join(folder.path, "node_modules"));
-  // Early releases import this S3 client, which is no longer installed.
-  const minio = join(folder.path, "minio.js");
-  await writeFile(minio, "export class Client {}\nexport class S3Error {}");
   const sourceOf = (path: string) => {
     const [name, entry = "index"] = path.split("/");
     return globSync(join(root, "*", name!, `src/${entry}.ts`))[0];
@@ -58,7 +60,7 @@ export async function commandsOf(root: string): Promise<string[]> {
   const resolve = ({ path }: OnResolveArgs): OnResolveResult => {
     if (path.startsWith("@quorate/"))
       return { path: sourceOf(path.slice("@quorate/".length))!, sideEffects: false };
-    return path === "minio" ? { path: minio } : { external: true };
+    return { external: true };
   };
   await build({
     stdin: { contents: PRINT_COMMANDS, resolveDir: root },

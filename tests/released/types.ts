@@ -5,8 +5,8 @@ import { repositoryRoot } from "../harness/repository";
 
 const OPTIONS: ts.CompilerOptions = {
   strict: true,
-  target: ts.ScriptTarget.ES2024,
-  lib: ["lib.es2024.d.ts", "lib.esnext.disposable.d.ts"],
+  target: ts.ScriptTarget.ES2025,
+  lib: ["lib.esnext.d.ts"],
   module: ts.ModuleKind.NodeNext,
   types: ["node", "jest"],
   typeRoots: [join(repositoryRoot, "node_modules/@types")],
@@ -14,7 +14,6 @@ const OPTIONS: ts.CompilerOptions = {
 /** Each entry of the published packages: its source in a release, and the declarations of today's build. */
 const ENTRIES = [
   ["libs/client/src/index.ts", "libs/client/dist/package/index.d.ts"],
-  ["libs/client/src/internal.ts", "libs/client/dist/package/internal.d.ts"],
   ["libs/testcontainers/src/index.ts", "libs/testcontainers/dist/package/index.d.mts"],
   ["libs/testcontainers/src/local.ts", "libs/testcontainers/dist/package/local.d.mts"],
 ] as const;
@@ -38,11 +37,9 @@ export function mistakesIn(files: readonly string[]): string[] {
   });
 }
 
-/** Compares what the packages of the release in `root` export with today's. */
+/** Compares what the packages of the release in `root` export with today's. Names that it has tagged as outdated don't count. */
 export function compareExports(root: string): { readonly compared: number; readonly findings: string[] } {
-  const entries = ENTRIES.map(([old, now]) => [join(root, old), join(repositoryRoot, now)] as const).filter(
-    ([old]) => host.fileExists(old),
-  );
+  const entries = ENTRIES.map(([old, now]) => [join(root, old), join(repositoryRoot, now)] as const);
   const paths = { "@quorate/*": [join(root, "libs/*/src/index.ts")] };
   const program = ts.createProgram(entries.flat(), { ...OPTIONS, paths }, host);
   const checker = program.getTypeChecker();
@@ -51,7 +48,8 @@ export function compareExports(root: string): { readonly compared: number; reado
     const all = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(path)!)!);
     const target = (one: ts.Symbol) =>
       one.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(one) : one;
-    return new Map(all.map((one) => [one.name, target(one)]));
+    const isCurrent = (one: ts.Symbol): boolean => !one.declarations?.some(ts.getJSDocDeprecatedTag);
+    return new Map(all.filter(isCurrent).map((one) => [one.name, target(one)]));
   };
   for (const [oldEntry, newEntry] of entries) {
     const today = exportsOf(newEntry);

@@ -26,31 +26,28 @@ describe("a read", () => {
     [{ sortBy: "value", order: "ascending" }, "c=1 a=2 b=4"],
     [{ minModRevision: 4, maxModRevision: 4 }, "a=2"],
     [{ minCreateRevision: 2, maxCreateRevision: 3 }, "b=4 c=1"],
-  ])("of a range with %j finds %s (4edbb2b1)", async (options, expected) => {
+  ])("of a range with %j finds %s", async (options, expected) => {
     const { keyValues } = await done(client.range(prefix("k/"), options));
     expect(keyValues.map(({ keyText, text }) => `${keyText.slice(2)}=${text}`).join(" ")).toBe(expected);
   });
 
-  it("counts the keys above its limit too (4edbb2b1)", async () => {
+  it("counts the keys above its limit too", async () => {
     const limited = await done(client.range(prefix("k/"), { limit: 1 }));
     expect(limited).toMatchObject({ keyValues: [{ keyText: "k/a" }], count: 3, more: true });
     const counted = await done(client.range(prefix("k/"), { countOnly: true }));
     expect(counted).toMatchObject({ keyValues: [], count: 3 });
   });
 
-  it.each(["k/b", "k/a"])(
-    "finds no key between k/b and %j, which doesn't come after it (4edbb2b1)",
-    async (end) => {
-      expect((await done(client.range(between("k/b", end)))).keyValues).toEqual([]);
-    },
-  );
+  it.each(["k/b", "k/a"])("finds no key between k/b and %j, which doesn't come after it", async (end) => {
+    expect((await done(client.range(between("k/b", end)))).keyValues).toEqual([]);
+  });
 
-  it("takes an empty end for no end, as every release has, and warns of it", async () => {
+  it("takes an empty end for no end, and warns of it", async () => {
     expect((await done(client.range(between("k/b", "")))).count).toBe(2);
     expect(warnings()).toEqual([expect.stringContaining("write startingAt(start)")]);
   });
 
-  it("lists the keys of a past revision, without values if asked (4edbb2b1)", async () => {
+  it("lists the keys of a past revision, without values if asked", async () => {
     expect(
       await itemsOf(client.list(prefix("k/"), { revision: 3, keysOnly: true, pageKeys: 1 })),
     ).toMatchObject([
@@ -59,7 +56,7 @@ describe("a read", () => {
     ]);
   });
 
-  it("names the key of a value that is not JSON (10c51d1d)", async () => {
+  it("names the key of a value that is not JSON", async () => {
     await done(client.put("broken", "{"));
     const found = (await done(client.get("broken")))!;
     expect(() => found.json()).toThrow(SyntaxError);
@@ -68,7 +65,7 @@ describe("a read", () => {
 });
 
 describe("a write", () => {
-  it("keeps the lease or the value only with ignoreLease or ignoreValue (4edbb2b1)", async () => {
+  it("keeps the lease or the value only with ignoreLease or ignoreValue", async () => {
     const { id: lease } = await done(client.grantLease(60));
     await done(client.put("k/a", "", { lease, ignoreValue: true }));
     expect(await done(client.get("k/a"))).toMatchObject({ text: "2", lease });
@@ -78,7 +75,7 @@ describe("a write", () => {
     expect(await done(client.get("k/a"))).toMatchObject({ text: "plain", lease: 0n });
   });
 
-  it("deletes a range at one revision, and takes none if there are no keys (4edbb2b1)", async () => {
+  it("deletes a range at one revision, and takes none if there are no keys", async () => {
     const previous = ["k/a", "k/b", "k/c"].map((keyText) => ({ keyText }));
     const remove = () => done(client.deleteRange(prefix("k/"), { previous: true }));
     expect(await remove()).toMatchObject({ revision: 6, deleted: 3, previous });
@@ -91,7 +88,7 @@ it.each<[string, Condition, boolean]>([
   ["no comparison holds for the value of a missing key", compare.value("none", "!=", "x"), false],
   ["a range meets it if every key does", compare.version(prefix("k/"), "<", 3), true],
   ["a range fails it if one key does", compare.version(prefix("k/"), "=", 1), false],
-])("in a condition, %s (4edbb2b1)", async (_promise, condition, succeeded) => {
+])("in a condition, %s", async (_promise, condition, succeeded) => {
   const txn = client.txn().if(condition).then(operation.put("branch", "true"));
   const result = await done(txn.else(operation.put("branch", "false")).commit());
   expect([result.succeeded, (await done(client.get("branch")))?.json()]).toEqual([succeeded, succeeded]);
@@ -100,7 +97,7 @@ it.each<[string, Condition, boolean]>([
 describe("a bucket", () => {
   const numbers = () => client.bucket("k/", { parse: Number });
 
-  it("deletes a key after its ttlSeconds, or with its lease (4edbb2b1)", async () => {
+  it("deletes a key after its ttlSeconds, or with its lease", async () => {
     const [bucket, { id: lease }] = [numbers(), await done(client.grantLease(2))];
     await done(bucket.put("a", 0, { ttlSeconds: 2 }));
     await done(bucket.update("b", 0, 5, { ttlSeconds: 2 }));
@@ -112,18 +109,18 @@ describe("a bucket", () => {
     expect(bench.cluster.keys).toEqual(["k/c"]);
   });
 
-  it("deletes a key only at the given revision (4edbb2b1)", async () => {
+  it("deletes a key only at the given revision", async () => {
     await expect(done(numbers().delete("b", { revision: 2 }))).rejects.toMatchObject({ code: "ABORTED" });
     await done(numbers().delete("b", { revision: 5 }));
     expect(bench.cluster.keys).toEqual(["k/a", "k/c"]);
   });
 
-  it("lists one key or a range, named without the prefix (4edbb2b1)", async () => {
+  it("lists one key or a range, named without the prefix", async () => {
     expect(await itemsOf(numbers().list("b"))).toMatchObject([{ key: "b", value: 4 }]);
     expect(await itemsOf(numbers().list(between("a", "c")))).toMatchObject([{ key: "a" }, { key: "b" }]);
   });
 
-  it("awaits a Standard Schema that validates asynchronously (4edbb2b1)", async () => {
+  it("awaits a Standard Schema that validates asynchronously", async () => {
     const validate = (value: unknown) =>
       Promise.resolve(value === 2 ? { value: "two" } : { issues: [{ message: "not two" }] });
     const twos = client.bucket("k/", { "~standard": { validate } });

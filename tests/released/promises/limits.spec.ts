@@ -3,7 +3,7 @@ import { prefix, QuorateClient } from "@quorate/client";
 import { QuorateCluster } from "../../harness/quorate-cluster";
 
 // The cluster in memory doesn't limit the operations of a transaction, so this test needs a member.
-it("finish may read 126 keys and write 125 (10c51d1d)", async () => {
+it("finish may read 126 keys and write 125", async () => {
   await using cluster = await QuorateCluster.start({ members: 1 });
   await using client = await QuorateClient.connect({ servers: cluster.brokerUrl });
   const queue = client.queue("q");

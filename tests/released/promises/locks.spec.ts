@@ -2,14 +2,14 @@ import { everyKey, QuorateError } from "../../../libs/client/src/index";
 import { bench, client, done, itemsOf } from "./bench";
 
 describe("a lock", () => {
-  it("is free again 10 s after its holder has died, by default (4edbb2b1)", async () => {
+  it("is free again 10 s after its holder has died, by default", async () => {
     await done(bench.client("dying").mutex("l").lock());
     bench.network.crash("dying");
     await done(client.mutex("l").lock());
     expect(Math.round(bench.time.now() / 1000)).toBe(10);
   });
 
-  it("is still waited for after an outage that is shorter than the TTL (4edbb2b1)", async () => {
+  it("is still waited for after an outage that is shorter than the TTL", async () => {
     const first = await done(bench.client("first").mutex("l").lock());
     const waiting = client.mutex("l").lock();
     await bench.pass(100);
@@ -20,7 +20,7 @@ describe("a lock", () => {
     expect((await done(waiting)).isHeld).toBe(true);
   });
 
-  it("has a revision after all changes of earlier holders (4edbb2b1)", async () => {
+  it("has a revision after all changes of earlier holders", async () => {
     const first = await done(client.mutex("l").lock());
     const waiting = client.mutex("l").lock();
     await bench.pass(100);
@@ -29,7 +29,7 @@ describe("a lock", () => {
     expect((await done(waiting)).revision).toBeGreaterThanOrEqual(revision);
   });
 
-  it("is not held after its process was frozen for a TTL, even before `lost` is aborted (4edbb2b1)", async () => {
+  it("is not held after its process was frozen for a TTL, even before `lost` is aborted", async () => {
     let frozenMs = 0;
     const clock = { now: () => bench.time.now() + frozenMs, setTimer: bench.time.setTimer.bind(bench.time) };
     const lock = await done(bench.client("frozen", { clock }).mutex("l").lock());
@@ -37,7 +37,7 @@ describe("a lock", () => {
     expect([lock.lost.aborted, lock.isHeld]).toEqual([false, false]);
   });
 
-  it("ends with its TTL if unlock has failed (4edbb2b1)", async () => {
+  it("ends with its TTL if unlock has failed", async () => {
     const lock = await done(client.mutex("l").lock());
     bench.network.disconnect("client");
     await expect(done(lock.unlock())).rejects.toBeInstanceOf(QuorateError);
@@ -47,7 +47,7 @@ describe("a lock", () => {
   });
 });
 
-it("closing a session deletes its locks and the keys of its lease at one revision (4edbb2b1)", async () => {
+it("closing a session deletes its locks and the keys of its lease at one revision", async () => {
   const session = await done(client.session());
   await done(session.mutex("k/lock").lock());
   const { revision } = await done(client.put("k/own", "", { lease: session.leaseId }));

@@ -24,7 +24,7 @@ const worker = (name: string, options?: QueueOptions): Queue => bench.client(nam
 const add = (count = 1): Promise<string[]> => done(Promise.all(times(count, (at) => queue.add(`${at}`))));
 
 describe("a take", () => {
-  it("of each job has a fencing token of its own: the revision of the take, which rises for the job (10c51d1d)", async () => {
+  it("of each job has a fencing token of its own: the revision of the take, which rises for the job", async () => {
     await add(40);
     const takes: Job[] = [];
     const handler = (job: Job): unknown => (takes.push(job), job.attempt === 1 && job.giveBack());
@@ -39,7 +39,7 @@ describe("a take", () => {
     }
   });
 
-  it("gets jobs in the order in which they were added, also among three busy workers (10c51d1d)", async () => {
+  it("gets jobs in the order in which they were added, also among three busy workers", async () => {
     const [workers, concurrency] = [3, 10];
     await add(600);
     bench.network.faults.setEverywhere({ delayMs: { min: 1, max: 3 } });
@@ -55,7 +55,7 @@ describe("a take", () => {
     expect(Math.max(...begun.map((added, place) => added - place))).toBeLessThan(workers * concurrency);
   });
 
-  it("gets a released job, and one that is rescheduled to now, at its old place (c79b34b0)", async () => {
+  it("gets a released job, and one that is rescheduled to now, at its old place", async () => {
     const delayed = await done(queue.add("delayed", { delayMs: 60_000 }));
     await add(2);
     await done((await done(queue.take())).release());
@@ -63,7 +63,7 @@ describe("a take", () => {
     for (const text of ["delayed", "0", "1"]) expect((await done(queue.take())).text).toBe(text);
   });
 
-  it("waits through an outage, in which tryTake fails (10c51d1d)", async () => {
+  it("waits through an outage, in which tryTake fails", async () => {
     await add();
     bench.network.disconnect("client");
     const taking = queue.take();
@@ -73,7 +73,7 @@ describe("a take", () => {
     expect(await done(taking)).toMatchObject({ text: "0", attempt: 1 });
   });
 
-  it("gets the job of a dead worker at most a second after the default TTL of 10 s (10c51d1d)", async () => {
+  it("gets the job of a dead worker at most a second after the default TTL of 10 s", async () => {
     await add();
     await done(worker("dying").take());
     bench.network.crash("dying");
@@ -97,7 +97,7 @@ describe("the first close with a held job", () => {
     ["take", "released"],
     ["work", "new"],
     ["work", "released"],
-  ])("releases it and uses no attempt: from %s, a %s job (c79b34b0)", async (way, past) => {
+  ])("releases it and uses no attempt: from %s, a %s job", async (way, past) => {
     const [id] = await add();
     if (past === "released") await done((await done(queue.take())).release());
     const closing = bench.client("closing");
@@ -109,7 +109,7 @@ describe("the first close with a held job", () => {
 });
 
 describe("a job", () => {
-  it("has a guard that holds only during its own take (10c51d1d)", async () => {
+  it("has a guard that holds only during its own take", async () => {
     await add();
     const passes = async ({ guard }: Job): Promise<boolean> =>
       (await done(client.txn().if(guard).then(operation.put("step", "")).commit())).succeeded;
@@ -123,7 +123,7 @@ describe("a job", () => {
     expect(await passes(second)).toBe(false);
   });
 
-  it("is given back in an outage by the end of its lease, and giveBack returns then (10c51d1d)", async () => {
+  it("is given back in an outage by the end of its lease, and giveBack returns then", async () => {
     const [id] = await add();
     const job = await done(worker("cut", { ttlSeconds: 2 }).take());
     bench.network.disconnect("cut");
@@ -132,7 +132,7 @@ describe("a job", () => {
     expect(await done(queue.take())).toMatchObject({ id, attempt: 2 });
   });
 
-  it("counts as waiting once its worker has died (10c51d1d; `get` since c79b34b0)", async () => {
+  it("counts as waiting once its worker has died", async () => {
     const [id] = await add();
     await done(worker("dying", { ttlSeconds: 2 }).take());
     bench.network.crash("dying");
@@ -142,7 +142,7 @@ describe("a job", () => {
   });
 
   it.each(["giveBack", "release", "giveUp"] as const)(
-    "that is finished doesn't come back by %s (c79b34b0)",
+    "that is finished doesn't come back by %s",
     async (end) => {
       await add();
       const job = await done(queue.take());
@@ -152,7 +152,7 @@ describe("a job", () => {
     },
   );
 
-  it("is finished in one attempt of its function, although a job that is finished with it was lost (10c51d1d)", async () => {
+  it("is finished in one attempt of its function, although a job that is finished with it was lost", async () => {
     await add(2);
     const [lost, held] = await done(Promise.all([queue.take(), queue.take()]));
     const finishing = [lost, held].map((job) =>
@@ -171,7 +171,7 @@ describe("a job", () => {
     expect(bench.cluster.keys.filter((key) => key.startsWith("done/"))).toEqual([`done/${held.text}`]);
   });
 
-  it("that was lost is finished by nobody when its handler returns, and onError is told (10c51d1d)", async () => {
+  it("that was lost is finished by nobody when its handler returns, and onError is told", async () => {
     const [id] = await add();
     const [stop, onError] = [new AbortController(), jest.fn()];
     const handler = (): Promise<unknown> => (stop.abort(), client.delete(`q/taken/${id}`));
@@ -182,7 +182,7 @@ describe("a job", () => {
 });
 
 describe("adding", () => {
-  it("in a transaction adds the job only if that commits, and once (10c51d1d)", async () => {
+  it("in a transaction adds the job only if that commits, and once", async () => {
     const refused = client.transact((tx) => queue.in(tx).add("never").then(fail));
     await expect(done(refused)).rejects.toThrow("no");
     const id = await done(
@@ -196,7 +196,7 @@ describe("adding", () => {
   });
 
   it.each([0, 5])(
-    "remembers the id of a finished job for an hour, and for its delay of %d hours (71829f28)",
+    "remembers the id of a finished job for an hour, and for its delay of %d hours",
     async (hours) => {
       const delayMs = hours * 3_600_000;
       await done(queue.add("first", { id: "7", delayMs }));
@@ -209,7 +209,7 @@ describe("adding", () => {
     },
   );
 
-  it("takes an id of up to 256 characters (71829f28)", async () => {
+  it("takes an id of up to 256 characters", async () => {
     const id = "/".repeat(256);
     await expect(queue.add("x", { id: `${id}x` })).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
     await done(queue.add("x", { id }));
@@ -218,7 +218,7 @@ describe("adding", () => {
 });
 
 describe("work", () => {
-  it("gives a job five attempts, and warns of each failure and of its death, by default (10c51d1d)", async () => {
+  it("gives a job five attempts, and warns of each failure and of its death, by default", async () => {
     const [id] = await add();
     void queue.work(fail, { retryDelayMs: 1 });
     await bench.pass(1000);
@@ -227,9 +227,9 @@ describe("work", () => {
   });
 
   it.each([
-    ["retryDelayMs, doubling up to a minute (10c51d1d)", 20_000, [20, 40, 60, 60]],
-    ["a retryDelayMs above a minute, which doesn't grow (71829f28)", 90_000, [90, 90]],
-    ["1 s, growing fourfold up to 15 minutes, by default (71829f28)", undefined, [1, 4, 16, 64, 256, 900]],
+    ["retryDelayMs, doubling up to a minute", 20_000, [20, 40, 60, 60]],
+    ["a retryDelayMs above a minute, which doesn't grow", 90_000, [90, 90]],
+    ["1 s, growing fourfold up to 15 minutes, by default", undefined, [1, 4, 16, 64, 256, 900]],
   ])("retries after %s", async (_promise, retryDelayMs, seconds) => {
     await add();
     const begunAt: number[] = [];
@@ -240,7 +240,7 @@ describe("work", () => {
     expect(begunAt.slice(1).map((at, before) => Math.floor((at - begunAt[before]!) / 1000))).toEqual(seconds);
   });
 
-  it("runs one job at a time by default, and finishes it after a stop before it resolves (10c51d1d)", async () => {
+  it("runs one job at a time by default, and finishes it after a stop before it resolves", async () => {
     await add(3);
     const stop = new AbortController();
     const handler = jest.fn(() => after(500));
@@ -251,7 +251,7 @@ describe("work", () => {
     expect(await done(queue.counts())).toEqual({ waiting: 2, taken: 0, dead: 0 });
   });
 
-  it("ends with the error of onError (c79b34b0)", async () => {
+  it("ends with the error of onError", async () => {
     await add();
     const onError = (): never => {
       throw new RangeError("of onError");
@@ -269,7 +269,7 @@ describe("dead jobs", () => {
     return ids;
   }
 
-  it("are listed oldest first, and each stays until its key NAME/dead/ID is deleted (10c51d1d)", async () => {
+  it("are listed oldest first, and each stays until its key NAME/dead/ID is deleted", async () => {
     const [first, second, third] = await addDead(3);
     await done(client.delete(`q/dead/${second}`));
     expect((await itemsOf(queue.dead())).map(({ id }) => id)).toEqual([first, third]);
@@ -277,13 +277,13 @@ describe("dead jobs", () => {
     expect(await done(queue.counts())).toEqual({ waiting: 0, taken: 0, dead: 2 });
   });
 
-  it("can be cancelled, but not rescheduled (c79b34b0)", async () => {
+  it("can be cancelled, but not rescheduled", async () => {
     const [id] = await addDead(1);
     expect(await done(queue.reschedule(id!, { delayMs: 0 }))).toBe(false);
     expect([await done(queue.cancel(id!)), await itemsOf(queue.dead())]).toEqual([true, []]);
   });
 
-  it("keep 1000 characters of their reason (71829f28)", async () => {
+  it("keep 1000 characters of their reason", async () => {
     await add();
     const error = new Error("r".repeat(5000));
     void worker("w", { attemptsMax: 1, onDead: ignore }).work(() => Promise.reject(error), {

@@ -8,7 +8,7 @@ async function increment(tx: Transaction): Promise<KeyValue | undefined> {
 }
 
 describe("transact", () => {
-  it("writes at one revision, with the leases that it names (4edbb2b1)", async () => {
+  it("writes at one revision, with the leases that it names", async () => {
     const { id: lease } = await done(client.grantLease(60));
     let revision = 0;
     const write = (tx: Transaction): void => (tx.put("k/1", "", { lease }), tx.put("k/2", ""));
@@ -19,13 +19,13 @@ describe("transact", () => {
     ]);
   });
 
-  it("shows the function its own write, with the revisions and the version 0 (4edbb2b1)", async () => {
+  it("shows the function its own write, with the revisions and the version 0", async () => {
     await done(client.put("k", "old"));
     const seen = await done(client.transact((tx) => (tx.put("k", "mine"), tx.get("k"))));
     expect(seen).toMatchObject({ text: "mine", createRevision: 0, modRevision: 0, version: 0 });
   });
 
-  it("shows the function one revision, although others write between its reads (4edbb2b1)", async () => {
+  it("shows the function one revision, although others write between its reads", async () => {
     await done(client.put("b", "old"));
     const read = client.transact(async (tx) => {
       await tx.get("a");
@@ -35,7 +35,7 @@ describe("transact", () => {
     expect(await done(read)).toEqual(["old", "old"]);
   });
 
-  it("gives up with ABORTED after 30 s by default (4edbb2b1), and no plain write waits for it (10c51d1d)", async () => {
+  it("gives up with ABORTED after 30 s by default, and no plain write waits for it", async () => {
     const other = bench.client("other");
     let longestPutMs = 0;
     const losing = client.transact(async (tx) => {
@@ -50,7 +50,7 @@ describe("transact", () => {
     expect(longestPutMs).toBeLessThan(50);
   });
 
-  it("of a client that has died holds up others for at most 5 s, and leaves no key after two minutes (10c51d1d)", async () => {
+  it("of a client that has died holds up others for at most 5 s, and leaves no key after two minutes", async () => {
     const dying = bench.client("dying");
     let losses = 0;
     const died = new Promise<void>((resolve) => {
@@ -71,20 +71,20 @@ describe("transact", () => {
   });
 });
 
-// Since 909b5673 a function may also run on a forecast, but no call ends with such a run.
+// A function may also run on a forecast, but no call ends with such a run.
 describe("a call on a busy key", () => {
   beforeEach(async () => {
     bench.network.faults.setEverywhere({ delayMs: { min: 20, max: 20 } });
     await done(client.put("n", "0"));
   });
 
-  it("ends with the modRevision of the put that wrote the key (4edbb2b1)", async () => {
+  it("ends with the modRevision of the put that wrote the key", async () => {
     const run = async (tx: Transaction): Promise<number> => (await increment(tx))!.modRevision;
     const revisions = await done(Promise.all(times(20, () => client.transact(run))));
     expect(revisions).not.toContain(0);
   });
 
-  it("ends only with values that the store has had at some revision (4edbb2b1)", async () => {
+  it("ends only with values that the store has had at some revision", async () => {
     const append = (name: number) => async (tx: Transaction) => {
       const { text } = (await tx.get("n"))!;
       tx.put("n", `${text} ${name}`);

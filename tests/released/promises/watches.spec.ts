@@ -7,7 +7,7 @@ const shown = (events: WatchEvent[]): string[] =>
   events.map(({ type, keyValue }) => `${type} ${keyValue.keyText}`);
 
 describe("a watch", () => {
-  it("tells new keys from changed ones, and shows the value of a deleted key as previous (c5cd3175)", async () => {
+  it("tells new keys from changed ones, and shows the value of a deleted key as previous", async () => {
     const watch = client.watch("k", { previous: true });
     for (const value of ["1", "2"]) await done(client.put("k", value));
     const { revision } = await done(client.delete("k"));
@@ -26,14 +26,14 @@ describe("a watch", () => {
   it.each([
     ["puts", ["delete a", "delete b"]],
     ["deletes", ["put a", "put b"]],
-  ] as const)("leaves out the %s if asked (4edbb2b1)", async (without, expected) => {
+  ] as const)("leaves out the %s if asked", async (without, expected) => {
     const watch = client.watch(prefix(""), { without });
     for (const key of ["a", "b"]) await done(client.put(key, "").then(() => client.delete(key)));
     expect(shown(await itemsOf(watch, 2))).toEqual(expected);
   });
 
   it.each(["live", "from a past revision", "after a lost connection"])(
-    "of several ranges gives their changes in order: %s (4edbb2b1)",
+    "of several ranges gives their changes in order: %s",
     async (when) => {
       const [ranges, writer] = [["a", prefix("c/")], bench.client("writer")];
       let watch = client.watch(ranges);
@@ -46,7 +46,7 @@ describe("a watch", () => {
     },
   );
 
-  it("whose loop is slow holds up no other watch of its client, and misses nothing (c5cd3175)", async () => {
+  it("whose loop is slow holds up no other watch of its client, and misses nothing", async () => {
     const [slow, fast] = [client.watch(prefix("k/")), client.watch(prefix("k/"))];
     const keys = times(30, (at) => `k/${at}`);
     for (const key of keys) {
@@ -56,7 +56,7 @@ describe("a watch", () => {
     expect(shown(await itemsOf(slow, keys.length))).toEqual(keys.map((key) => `put ${key}`));
   });
 
-  it("ends when the handler of forEach throws (10c51d1d)", async () => {
+  it("ends when the handler of forEach throws", async () => {
     const watch = client.watch(prefix("k/"));
     await done(client.txn().then(operation.put("k/1", ""), operation.put("k/2", "")).commit());
     const handler = jest.fn(() => Promise.reject(new Error("no")));
@@ -65,7 +65,7 @@ describe("a watch", () => {
   });
 });
 
-it("the cache of an informer stays readable after close (4edbb2b1)", async () => {
+it("the cache of an informer stays readable after close", async () => {
   await done(client.put("k", "1"));
   const informer = client.informer("k", { decode: ({ text }) => text });
   await done(informer.synced);
@@ -77,7 +77,7 @@ it("the cache of an informer stays readable after close (4edbb2b1)", async () =>
 it.each<[string, () => Promise<unknown>]>([
   ["an informer", () => client.informer("k", { decode: String }).synced],
   ["a worker", () => new Promise((handler) => void client.queue("q").work(handler))],
-])("%s that begins in an outage goes on trying, and warns after 10 s (71829f28)", async (_what, begin) => {
+])("%s that begins in an outage goes on trying, and warns after 10 s", async (_what, begin) => {
   await done(bench.client("producer").queue("q").add("job"));
   bench.network.disconnect("client");
   const outcome = Promise.allSettled([begin()]);
