@@ -138,6 +138,7 @@ describe("a cluster on a broker with permissions", () => {
       term: 1_000_000 as Term,
       leader,
       member: undefined,
+      leaderLostAfterMs: 3000,
     });
     const forged: Attempt[] = [
       { operation: "publish", subject: subjects.leader, payload: notice },
@@ -186,7 +187,7 @@ describe("a cluster on a broker with permissions", () => {
     await eventually("it to end", { withinMs: WITHIN_MS }, () => imposter.ownExits.includes(BROKER_DENIED));
     await imposter.kill();
     expect(cluster.logOf("imposter")).toContain(
-      "The broker does not let this process publish to q.c.raft.a9.0",
+      "The broker does not let this process publish to q.c.ext.peer.a9.0.0, q.c.raft.a9.0",
     );
   }, 90_000);
 

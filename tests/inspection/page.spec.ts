@@ -227,7 +227,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       const { json } = (await (await route.fetch()).json()) as { json: string };
       const overview = JSON.parse(json) as Overview;
       const backups: BackupFacts = {
-        ...{ target: "/backups", late: false, lagMs: 0, unconfirmed: "no member answers" },
+        ...{ target: "/backups", late: false, continuous: false, lagMs: 0, unconfirmed: "no member answers" },
         last: { revision: 7, createdAt: overview.time - 300_000, bytes: 1 },
         lastVerification: { at: overview.time - 600_000, hasPassed: false },
       };

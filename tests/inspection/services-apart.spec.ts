@@ -52,7 +52,6 @@ describe("a cluster whose services run apart", () => {
       expect(JSON.parse(stdout)).toMatchObject({
         details: {
           gateways: [{ queueGroupClients: ["old"] }, { queueGroupClients: ["old"] }],
-          earlierFanouts: [],
         },
       });
       return true;

@@ -1,7 +1,7 @@
 import { randomPick } from "@quorate/base";
 import type { MemoryNetworkOptions } from "../../libs/transport/testing/memory-network";
 import type { NetworkFaults } from "../../libs/transport/testing/network-faults";
-import { hasOneReceiver, isReplySubject, mayAnswerNode } from "@quorate/wire";
+import { hasOneReceiver, isReplySubject } from "@quorate/wire";
 import { streamOf } from "./streams";
 
 /** Whether the processes of a run have direct connections, and whether these break all the time. */
@@ -16,9 +16,7 @@ export function directModeOf(seed: number): DirectMode {
 }
 
 export function directOptions(mode: DirectMode): Pick<MemoryNetworkOptions, "direct"> {
-  return mode === "off"
-    ? {}
-    : { direct: { hasOneReceiver, acceptsReply: isReplySubject, mayAnswer: mayAnswerNode } };
+  return mode === "off" ? {} : { direct: { hasOneReceiver, acceptsReply: isReplySubject } };
 }
 
 /** A fault like others: it ends when the network heals. */

@@ -3,6 +3,7 @@ import { RAFT_DEFAULTS } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
+import { sampleMachine } from "../../libs/inspection/testing/sample-machine";
 import { BackgroundPace } from "../../services/raft-node/src/disk/background-pace";
 import { ApplierActor } from "../../services/raft-node/src/apply/applier-actor";
 import { LogWriterActor } from "../../services/raft-node/src/log/log-writer-actor";
@@ -317,7 +318,7 @@ export class SimulatedProcess {
         logger: observer.logger,
         tracer: NO_TRACER,
         metrics: () => "",
-        machine: () => ({ memoryBytes: 0, settings: {} }),
+        machine: sampleMachine,
         waits: waitHistograms(),
         witness: options.witness?.access ?? NO_WITNESS,
         logWriter: [observer, this.#leases, this.#commitIndex, durability, this.#proposals].reduce<

@@ -123,6 +123,7 @@ function watchedMember() {
     {
       ...shared,
       transport: connect(),
+      leaderLostAfterMs: () => 3000,
       applier: { tell: (message) => void (message.kind === "feed" && (feed.mode = message.mode)) },
       raft: reports,
       view: () =>
@@ -149,7 +150,7 @@ function watchedMember() {
   time.advance(10);
   connect().publish(
     shared.subjects.leader,
-    encodeLeaderNotice({ sender: memberId, term, leader: memberId, member: undefined }),
+    encodeLeaderNotice({ sender: memberId, term, leader: memberId, member: undefined, leaderLostAfterMs: 0 }),
   );
   time.advance(10);
 

@@ -172,7 +172,7 @@ export class MemoryCluster {
     batch.write({ sync: false });
     const { revision, compactRevision } = this.#machine.position;
     for (const { kind, kv } of events) if (kind === "delete") this.view.deleted.add(binaryString(kv.key));
-    const head = { prevRevision, revision, compactRevision, term: TERM, bare: false };
+    const head = { prevRevision, revision, compactRevision, term: TERM, authVersion: 2, bare: false };
     const fed = events.map((event) => ({ event, prevKv: this.#before(event) }));
     this.fanout.hub.feed(
       decodeFeedBatch(encodeFeedBatch(head as Parameters<typeof encodeFeedBatch>[0], fed)),

@@ -18,7 +18,7 @@ const TITLES: Readonly<Record<Ranking, string>> = {
 };
 
 export function loadText({ total }: Activity): string {
-  const [requests, writes] = [total.requests, total.writes - (total.failedWrites ?? 0)].map((count) =>
+  const [requests, writes] = [total.requests, total.writes - total.failedWrites].map((count) =>
     numberText(count / RANKED_SECONDS),
   );
   return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKED_SECONDS} seconds.`;
@@ -28,9 +28,9 @@ export function rankingTable({ rankings, total }: Activity, ranking: Ranking, ro
   const hasKeys = ranking === "connections";
   return {
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
-    rows: (rankings[ranking] ?? [])
+    rows: rankings[ranking]
       .slice(0, rowsMax)
-      .map(({ name, requests, writes, failedWrites = 0, bytes, key = "" }) => [
+      .map(({ name, requests, writes, failedWrites, bytes, key = "" }) => [
         shortened(name),
         shareText(requests, total.requests),
         numberText(requests / RANKED_SECONDS),
@@ -43,10 +43,10 @@ export function rankingTable({ rankings, total }: Activity, ranking: Ranking, ro
 
 /** NATS clients watch at fan-outs, and are listed by name. All other clients are listed by their gateway. */
 export function watcherTable({
-  natsWatchers = [],
+  natsWatchers,
   gateways,
 }: {
-  readonly natsWatchers?: readonly NamedWatchers[] | undefined;
+  readonly natsWatchers: readonly NamedWatchers[];
   readonly gateways: readonly (NamedWatchers & { readonly watchLag: number })[];
 }): TextTable {
   return {
@@ -77,7 +77,7 @@ export function slowTable({ slow }: Activity, rowsMax: number): TextTable {
   };
 }
 
-export function slowedTable({ slowed = [] }: Activity, rowsMax: number): TextTable {
+export function slowedTable({ slowed }: Activity, rowsMax: number): TextTable {
   const rate = (count: number): string => numberText(count / RANKED_SECONDS);
   return {
     head: ["Slowed down", "Over quota/s", "Overload/s", "Delayed/s", "Mean delay"],

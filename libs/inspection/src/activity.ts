@@ -15,8 +15,8 @@ export interface Load {
   readonly requests: number;
   /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
-  /** The part of `writes` that failed. Missing from earlier builds. */
-  readonly failedWrites?: number | undefined;
+  /** The part of `writes` that failed. */
+  readonly failedWrites: number;
   /** Bytes of requests and answers. */
   readonly bytes: number;
 }
@@ -35,12 +35,11 @@ export interface Second {
   /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
   readonly failed: number;
-  /** The part of `writes` that failed. Missing from earlier builds. */
-  readonly failedWrites?: number | undefined;
+  /** The part of `writes` that failed. */
+  readonly failedWrites: number;
   /** The sum of their latencies. */
   readonly totalMs: number;
   readonly longestMs: number;
-  /** Lacks the requests of gateways of earlier builds. */
   readonly latencies?: Latencies | undefined;
 }
 
@@ -92,16 +91,14 @@ export interface Slowed extends Setbacks {
 /** The recent requests for keys and leases. */
 export interface Activity {
   readonly total: Load;
-  /** The busiest come first. `services` are the NATS clients with a name, and missing from earlier builds. */
-  readonly rankings: Readonly<Record<Exclude<Ranking, "services">, readonly NamedLoad[]>> & {
-    readonly services?: readonly NamedLoad[] | undefined;
-  };
+  /** The busiest come first. `services` are the NATS clients with a name. */
+  readonly rankings: Readonly<Record<Ranking, readonly NamedLoad[]>>;
   /** Newest first. Seconds without requests are left out. */
   readonly seconds: readonly Second[];
   /** The slowest request of a second, newest first. */
   readonly slow: readonly SlowRequest[];
-  /** The most refused come first, then the longest delayed. Missing from earlier builds. */
-  readonly slowed?: readonly Slowed[] | undefined;
+  /** The most refused come first, then the longest delayed. */
+  readonly slowed: readonly Slowed[];
 }
 
 /** A busy gateway reports every second, so older rankings are those of a gateway that has ended. */
@@ -121,12 +118,10 @@ export function mergeActivity(
       .sort((a, b) => a.secondsAgo - b.secondsAgo);
   return {
     total: totalOf(current.map(({ activity }) => activity.total)),
-    rankings: byRanking((ranking) =>
-      busiest(current.flatMap(({ activity }) => activity.rankings[ranking] ?? [])),
-    ),
+    rankings: byRanking((ranking) => busiest(current.flatMap(({ activity }) => activity.rankings[ranking]))),
     seconds: mergeSeconds(aged(({ seconds }) => seconds)),
     slow: aged(({ slow }) => slow).slice(0, ROWS_MAX),
-    slowed: mostSlowed(current.flatMap(({ activity }) => activity.slowed ?? [])),
+    slowed: mostSlowed(current.flatMap(({ activity }) => activity.slowed)),
   };
 }
 
@@ -177,7 +172,7 @@ export function outcomesOf({
   requests,
   writes,
   failed,
-  failedWrites = 0,
+  failedWrites,
 }: Second): Record<"reads" | "writes" | "failed", number> {
   const written = writes - failedWrites;
   return { reads: requests - written - failed, writes: written, failed };
@@ -189,20 +184,13 @@ function mergeSeconds(seconds: readonly Second[]): Second[] {
     requests: sum(same, "requests"),
     writes: sum(same, "writes"),
     failed: sum(same, "failed"),
-    // An earlier build doesn't tell which requests failed. Its failures count as writes first, so no failed write looks successful.
-    failedWrites: same.reduce(
-      (total, each) => total + (each.failedWrites ?? Math.min(each.failed, each.writes)),
-      0,
-    ),
+    failedWrites: sum(same, "failedWrites"),
     totalMs: sum(same, "totalMs"),
     longestMs: same.reduce((longest, { longestMs }) => Math.max(longest, longestMs), 0),
     latencies: totalLatencies(same.map(({ latencies }) => latencies)),
   }));
 }
 
-function sum<Field extends string>(
-  items: readonly { readonly [key in Field]?: number | undefined }[],
-  field: Field,
-): number {
-  return items.reduce((total, item) => total + (item[field] ?? 0), 0);
+function sum<Field extends string>(items: readonly Readonly<Record<Field, number>>[], field: Field): number {
+  return items.reduce((total, item) => total + item[field], 0);
 }

@@ -24,6 +24,7 @@ describe("backups", () => {
   const sound: BackupFacts = {
     target: "/backups",
     late: false,
+    continuous: false,
     lagMs: 0,
     last: { revision: 7, createdAt: 0, bytes: 1 },
     lastVerification: { at: 1, hasPassed: true },

@@ -42,8 +42,6 @@ const SCHEDULED_REMEDY =
   "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
 
 /** Only the leader compacts. */
-export const OLD_LEADER_REMEDY =
-  "The leader runs an earlier build, which doesn't compact by space. Complete the upgrade, use `quorate move-leader`, or compact now.";
 
 /** By mode of compaction: a store that will be full within a day gets a warning once `part` of its quota is used. */
 const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; remedy: string }>> = {
@@ -70,7 +68,7 @@ const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; re
 export interface Situation {
   /** Only a leader can change the members. */
   readonly hasLeader: boolean;
-  /** `undefined`: no member tells, as in etcd and earlier builds. */
+  /** `undefined`: no member tells, as in etcd. */
   readonly heals: boolean | undefined;
 }
 
@@ -141,7 +139,7 @@ export function silenceProblem(
 }
 
 /** For a member that answers, while the leader gets no acknowledgements from it. */
-export function absenceProblem({ name, id, peerUrls = [], absence }: MemberOverview): Problem | undefined {
+export function absenceProblem({ name, id, peerUrls, absence }: MemberOverview): Problem | undefined {
   if (absence === undefined) return undefined;
   const problem = { subject: name, state: "warning" } as const;
   if (absence === "snapshot")
@@ -257,7 +255,7 @@ export function twoClustersProblem({ name, state: seen }: MemberOverview): Probl
  * copy lost, so this advice must come before that for a lost majority.
  */
 export function leaderlessCopyProblem(members: readonly MemberOverview[]): Problem | undefined {
-  const moved = members.find(({ peerUrls: listed = [], state }) => {
+  const moved = members.find(({ peerUrls: listed, state }) => {
     const { peerUrls = [], vacated = [] } = state?.machine ?? {};
     return vacated.some((url) => listed.includes(url)) && !peerUrls.some((url) => listed.includes(url));
   });
@@ -265,7 +263,7 @@ export function leaderlessCopyProblem(members: readonly MemberOverview[]): Probl
   return {
     subject: "copy",
     state: "error",
-    text: `the data of ${moved.name} have run at ${moved.peerUrls?.join()} before, so they may be a copy of a live cluster`,
+    text: `the data of ${moved.name} have run at ${moved.peerUrls.join()} before, so they may be a copy of a live cluster`,
     remedy: `Never run \`quorate recover\` on a copy: it would stop the original from being ready. ${remedyText({ kind: "separate-copy" })}`,
   };
 }
@@ -275,12 +273,12 @@ export function addressProblem(
   member: MemberOverview,
   members: readonly MemberOverview[],
 ): Problem | undefined {
-  const { id, name, peerUrls: listed = [], state } = member;
+  const { id, name, peerUrls: listed, state } = member;
   const { peerUrls = [], vacated = [] } = state?.machine ?? {};
   if (peerUrls.some((url) => listed.includes(url))) return undefined;
   const text = `it runs at ${peerUrls.join()}, but its data are those of the member at ${listed.join()}`;
   const problem = { subject: name, state: "warning", text } as const;
-  if (members.some((other) => other.peerUrls?.some((url) => peerUrls.includes(url))))
+  if (members.some((other) => other.peerUrls.some((url) => peerUrls.includes(url))))
     return {
       ...problem,
       remedy: "Members have got each other's data directories. Stop them, and give each its own.",
@@ -341,7 +339,7 @@ export function spaceProblem(
   growingPrefix: string | undefined,
 ): Problem | undefined {
   const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = facts;
-  // etcd and earlier builds tell no mode, and a newer build may tell an unknown mode.
+  // etcd tells no mode, and a newer build may tell an unknown mode.
   const { part, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? { part: 0.5, remedy: GENERAL_REMEDY };
   const isSoon = keptBytes > part * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
   if (quotaBytes === 0 || (!isSoon && usedBytes <= QUOTA_PART_MAX * quotaBytes)) return undefined;

@@ -3,17 +3,18 @@ import type { MemberOverview, MemberState, Overview } from "./overview";
 import { problemsOf, verdictOf } from "./problems";
 import type { ServiceCounts } from "./processes";
 
-function cluster(voters: number, counts: Partial<ServiceCounts> | undefined): Overview {
+function cluster(voters: number, counts: Partial<ServiceCounts>): Overview {
   const state = { version: "1", lagEntries: 0, usedBytes: 0, quotaBytes: 0 } as MemberState;
   const members = Array.from({ length: voters }, (_, at): MemberOverview => ({
     id: `${at}`,
     name: `m${at}`,
     clientUrls: [],
+    peerUrls: [],
     role: at === 0 ? "leader" : "follower",
     state,
   }));
-  const serviceCounts = counts && { gateways: voters, fanouts: voters, brokers: voters, ...counts };
-  return { time: 0, members, alarms: [], serviceCounts };
+  const serviceCounts = { gateways: voters, fanouts: voters, brokers: voters, ...counts };
+  return { time: 0, cluster: "c", members, alarms: [], serviceCounts };
 }
 
 describe("the fault tolerance of a cluster", () => {
@@ -67,9 +68,5 @@ describe("the fault tolerance of a cluster", () => {
     const overview = cluster(3, { gateways: 1, brokers: 1, isDevelopment: true });
     expect(faultToleranceOf(overview)).toMatchObject({ failures: 0, state: "ok" });
     expect(problemsOf(overview)).toEqual([]);
-  });
-
-  it("is unknown if the gateway doesn't count the services", () => {
-    expect(faultToleranceOf(cluster(3, undefined))).toMatchObject({ failures: undefined, state: "warning" });
   });
 });

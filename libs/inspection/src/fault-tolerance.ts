@@ -1,7 +1,7 @@
 // Clients need a quorum of voters, and also a gateway, a fan-out and a broker. So the cluster survives as many failures as the weakest of
 // these four parts does. The web UI, `quorate top` and `quorate doctor` all take their answer from here.
 import type { Problem } from "./advice";
-import type { Overview } from "./overview";
+import type { BasicOverview, Overview } from "./overview";
 import type { ServiceCounts } from "./processes";
 import { reserveOf } from "./reserve";
 
@@ -9,8 +9,8 @@ import { reserveOf } from "./reserve";
 export const FAULT_TOLERANCE = "fault tolerance";
 
 export interface FaultTolerance {
-  /** How many more processes may fail, whichever they are. `undefined`: the overview doesn't count the services. */
-  readonly failures: number | undefined;
+  /** How many more processes may fail, whichever they are. */
+  readonly failures: number;
   readonly state: "ok" | Problem["state"];
   /** Names the weakest parts. */
   readonly text: string;
@@ -22,15 +22,12 @@ interface ServicePart {
 }
 
 /** Judges a cluster that has a quorum. */
-export function faultToleranceOf({ members, serviceCounts }: Overview): FaultTolerance {
+export function faultToleranceOf({
+  members,
+  serviceCounts,
+}: Pick<Overview, "members" | "serviceCounts">): FaultTolerance {
   const { spare, state } = reserveOf(members);
   if (spare <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
-  if (serviceCounts === undefined)
-    return {
-      failures: undefined,
-      state: "warning",
-      text: `the quorum survives ${failuresText(spare)}, but an earlier release counts no services`,
-    };
   const [parts, { isDevelopment }] = [partsOf(serviceCounts), serviceCounts];
   const failures = Math.max(
     0,
@@ -57,8 +54,7 @@ export function faultToleranceOf({ members, serviceCounts }: Overview): FaultTol
 }
 
 /** Returns a warning if the quorum would survive a failure, but a service is a single point of failure. */
-export function singleServiceProblem(overview: Overview): Problem | undefined {
-  const { members, serviceCounts } = overview;
+export function singleServiceProblem({ members, serviceCounts }: BasicOverview): Problem | undefined {
   if (serviceCounts === undefined || serviceCounts.isDevelopment || reserveOf(members).spare <= 0)
     return undefined;
   const single = partsOf(serviceCounts).filter(({ running }) => running <= 1);
@@ -70,7 +66,7 @@ export function singleServiceProblem(overview: Overview): Problem | undefined {
   return {
     subject: FAULT_TOLERANCE,
     state: "warning",
-    text: faultToleranceOf(overview).text,
+    text: faultToleranceOf({ members, serviceCounts }).text,
     remedy: run + spread,
   };
 }

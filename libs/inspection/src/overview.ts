@@ -15,8 +15,8 @@ import type { NamedWatchers } from "./watchers";
 /** The state of a whole cluster, as one gateway finds it. It needs no majority. Times are milliseconds since 1970. */
 export interface Overview {
   readonly time: number;
-  /** The name of the cluster. Missing from earlier builds. */
-  readonly cluster?: string | undefined;
+  /** The name of the cluster. */
+  readonly cluster: string;
   /** Empty if no member has answered yet. */
   readonly members: readonly MemberOverview[];
   readonly alarms: readonly { readonly type: string; readonly memberId: string }[];
@@ -24,13 +24,16 @@ export interface Overview {
   readonly healing?: string | undefined;
   /** Why watches get no events through this gateway. Missing while they work. */
   readonly watchFault?: string | undefined;
-  /** Missing from earlier builds. */
-  readonly serviceCounts?: ServiceCounts | undefined;
-  /** Missing until the gateway has heard a leader, and from earlier builds. */
+  readonly serviceCounts: ServiceCounts;
+  /** Missing until the gateway has heard a leader. */
   readonly lineage?: LineageFacts | undefined;
   /** Missing for users without the role root, because it names keys, users and clients. */
   readonly details?: OverviewDetails;
 }
+
+/** What the statuses of the members tell. `quorate doctor` has no more at etcd. */
+export type BasicOverview = Omit<Overview, "cluster" | "serviceCounts"> &
+  Partial<Pick<Overview, "serviceCounts">>;
 
 /** Where a cluster's data come from, as far as its cluster id doesn't tell. */
 export interface LineageFacts {
@@ -45,7 +48,7 @@ export interface LineageFacts {
         readonly revision: number;
       }
     | undefined;
-  /** An earlier build has made it from another cluster, and hasn't noted how. */
+  /** It was made from another cluster, but its data don't say how. */
   readonly hasUnknownSource?: boolean;
 }
 
@@ -53,21 +56,19 @@ export interface LineageFacts {
 export interface OverviewDetails {
   readonly activity: Activity;
   readonly gateways: readonly GatewayFacts[];
-  /** The watchers of NATS clients, which no gateway counts. Missing from earlier builds. */
-  readonly natsWatchers?: readonly NamedWatchers[] | undefined;
-  /** The names of the fan-outs that clients can't choose, because they are of an earlier release. Missing from earlier builds. */
-  readonly earlierFanouts?: readonly string[] | undefined;
-  /** Gateways, fan-outs, brokers and backup agents. Missing from earlier builds. */
-  readonly services?: readonly ServiceOverview[] | undefined;
-  /** The credentials of members and services that have an expiry. Missing from earlier builds. */
-  readonly credentials?: readonly OwnedCredential[] | undefined;
+  /** The watchers of NATS clients, which no gateway counts. */
+  readonly natsWatchers: readonly NamedWatchers[];
+  /** Gateways, fan-outs, brokers and backup agents. */
+  readonly services: readonly ServiceOverview[];
+  /** The credentials of members and services that have an expiry. */
+  readonly credentials: readonly OwnedCredential[];
   /** The prefix or key that has got most of the written bytes lately, if there is one. */
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
-  /** The limits of prefixes and users that are used most, fullest first. Missing from earlier builds. */
-  readonly quotas?: readonly QuotaGauge[] | undefined;
-  /** The work queues, by name. Missing if there are none, and from earlier builds. */
+  /** The limits of prefixes and users that are used most, fullest first. */
+  readonly quotas: readonly QuotaGauge[];
+  /** The work queues, by name. Missing if there are none. */
   readonly queues?: readonly QueueFacts[] | undefined;
 }
 
@@ -77,8 +78,8 @@ export interface MemberOverview {
   readonly id: string;
   readonly name: string;
   readonly clientUrls: readonly string[];
-  /** Empty for a raft-node that runs alone. Missing from earlier builds. */
-  readonly peerUrls?: readonly string[] | undefined;
+  /** Empty for a raft-node that runs alone. */
+  readonly peerUrls: readonly string[];
   readonly role: ShownRole;
   /** From `--site`. Missing if the member has none, or if no member that answers has heard it. */
   readonly site?: string | undefined;
@@ -90,7 +91,7 @@ export interface MemberOverview {
   readonly lag?: Lag | undefined;
   /** Set if the member was added, and has not published its name yet. */
   readonly isUnstarted?: boolean | undefined;
-  /** Set if the leader says that this member would acknowledge no write now. Earlier builds don't tell. */
+  /** Set if the leader says that this member would acknowledge no write now. */
   readonly absence?: Absence | undefined;
   /** Missing if the member doesn't answer. */
   readonly state?: MemberState | undefined;
@@ -115,7 +116,7 @@ export type Absence = "unheard" | "stalled" | "snapshot";
 
 /** What a member has answered. */
 export interface MemberState {
-  /** With the commit from 0.2 on: `0.2.0+1a2b3c4d`. */
+  /** With the commit: `0.4.0+1a2b3c4d`. */
   readonly version: string;
   readonly clusterVersion: number;
   readonly revision: number;
@@ -127,7 +128,7 @@ export interface MemberState {
   readonly quotaBytes: number;
   /** Why the member can't serve although it answers. */
   readonly fault?: string | undefined;
-  /** Missing for members of earlier builds. */
+  /** Missing if the member couldn't collect them. */
   readonly machine?: MachineFacts | undefined;
 }
 
@@ -144,39 +145,37 @@ export interface MemoryFacts {
 
 /** What a member knows about its process and its machine. */
 export interface MachineFacts {
-  /** Missing from earlier builds. */
-  readonly process?: ProcessFacts | undefined;
-  /** The time of its answer, by its own clock. Missing from earlier builds. */
-  readonly time?: number | undefined;
+  readonly process: ProcessFacts;
+  /** The time of its answer, by its own clock. */
+  readonly time: number;
   readonly memoryBytes: number;
-  /** Missing from earlier builds. */
+  /** Missing if the process has no memory limit. */
   readonly memory?: MemoryFacts | undefined;
   readonly disk?: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
   /** The median time of the last syncs of the log. Missing until there were enough of them. */
   readonly syncMs?: number | undefined;
-  /** Missing from earlier builds. */
-  readonly space?: SpaceFacts | undefined;
+  readonly space: SpaceFacts;
   /** The settings that should be equal on all members. */
   readonly settings: Readonly<Record<string, string>>;
   /** Set while this member meets another cluster of the same name. */
   readonly otherCluster?: OtherCluster | undefined;
-  /** Its `--data-dir`. Missing from earlier builds. */
-  readonly dataDir?: string | undefined;
-  /** The peer URLs that it advertises. Missing from earlier builds. */
-  readonly peerUrls?: readonly string[] | undefined;
-  /** The members that don't answer it, by their ids in hexadecimal. Missing from earlier builds. */
-  readonly unreached?: readonly string[] | undefined;
-  /** The round trips to the members that answer it, by their ids in hexadecimal. Missing from earlier builds. */
-  readonly roundTripsMs?: Readonly<Record<string, number>> | undefined;
-  /** The peer URLs that it or other members have left. Missing from earlier builds. */
+  /** Its `--data-dir`. */
+  readonly dataDir: string;
+  /** The peer URLs that it advertises. */
+  readonly peerUrls: readonly string[];
+  /** The members that don't answer it, by their ids in hexadecimal. */
+  readonly unreached: readonly string[];
+  /** The round trips to the members that answer it, by their ids in hexadecimal. */
+  readonly roundTripsMs: Readonly<Record<string, number>>;
+  /** The peer URLs that it or other members have left. */
   readonly vacated?: readonly string[] | undefined;
-  /** The last entry of its log, by which `quorate recover` ranks its copy. Missing from earlier builds. */
-  readonly lastEntry?: LogEnd | undefined;
-  /** The identity of its cluster and of those that it replaces, with the cluster ids in hexadecimal. Missing from earlier builds. */
-  readonly histories?: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[] | undefined;
-  /** Data that this member has quarantined, with writes that the cluster lacks. Missing from earlier builds. */
+  /** The last entry of its log, by which `quorate recover` ranks its copy. */
+  readonly lastEntry: LogEnd;
+  /** The identity of its cluster and of those that it replaces, with the cluster ids in hexadecimal. */
+  readonly histories: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[];
+  /** Data that this member has quarantined, with writes that the cluster lacks. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
-  /** At a recovered member: the former number of voters, while the cluster has fewer. Missing from earlier builds. */
+  /** At a recovered member: the former number of voters, while the cluster has fewer. */
   readonly expectedVoters?: number | undefined;
   /** Only at a voter of a cluster with a witness. */
   readonly witness?: WitnessFacts | undefined;
@@ -215,16 +214,11 @@ export interface SpaceFacts {
   readonly secondsLeft?: number | undefined;
 }
 
-/** True if the leader runs a build that can't compact by space. */
-export function hasOldLeader(members: readonly MemberOverview[]): boolean {
-  return members.some(({ role, state }) => role === "leader" && state?.machine?.space === undefined);
-}
-
 /** One of the `settings` of a member, and its value if it is off. */
 export const COMPACTION_SETTING = "automatic compaction";
 export const NO_COMPACTION = "none";
 
-/** One of the `settings` of a member: "on" or "off". Earlier builds lack it. */
+/** One of the `settings` of a member: "on" or "off". */
 export const HEALING_SETTING = "option --auto-heal";
 
 /** What a gateway knows about itself. */
@@ -238,12 +232,11 @@ export interface GatewayFacts {
     readonly path: string;
     readonly expiresAt: number;
   }[];
-  /** Missing for gateways of earlier builds. */
-  readonly security?: GatewaySecurity | undefined;
-  /** The addresses at which applications reach the broker that this gateway's member runs. Missing from earlier builds. */
+  readonly security: GatewaySecurity;
+  /** The addresses at which applications reach the broker that this gateway's member runs. Missing if it runs none. */
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  /** Some of the applications whose client library can't choose a gateway. Missing for a gateway that none can choose. */
-  readonly queueGroupClients?: readonly string[] | undefined;
+  /** Some of the applications whose client library can't choose a gateway. */
+  readonly queueGroupClients: readonly string[];
 }
 
 /** How the process of a gateway is protected. */
@@ -267,9 +260,8 @@ export interface OpenAddressFacts {
 export interface BackupFacts {
   readonly target: string;
   readonly late: boolean;
-  /** Missing from earlier builds, like `lagMs`. */
-  readonly continuous?: boolean;
-  /** The age of the oldest write that no backup has, in milliseconds; 0: there is none. */
+  readonly continuous: boolean;
+  /** The age of the oldest write that no backup has, in milliseconds; 0: there is none. Missing until a member has answered. */
   readonly lagMs?: number | undefined;
   readonly last?:
     | {
@@ -280,7 +272,7 @@ export interface BackupFacts {
       }
     | undefined;
   readonly lastFailure?: { readonly reason: string } | undefined;
-  /** Why the agent has no evidence that a restore would give the cluster's writes. Missing from earlier builds, like the next three. */
+  /** Why the agent has no evidence that a restore would give the cluster's writes. */
   readonly unconfirmed?: string | undefined;
   /** The last verification since the agent's start, with its time in milliseconds since 1970. */
   readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
@@ -294,30 +286,29 @@ export interface BackupFacts {
 export interface NoteContents {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
-      /** Missing from earlier builds. */
-      readonly credentials?: readonly CredentialFacts[];
-      /** The ids of the spares, in hexadecimal. Missing from earlier builds. */
-      readonly spares?: readonly string[];
-      /** By their ids, in hexadecimal. Only a leader tells them. Missing from earlier builds. */
-      readonly standbys?: Readonly<Record<string, Pick<MemberOverview, "lag">>>;
-      /** By the members' ids, in hexadecimal. Only a leader knows them. Missing from earlier builds. */
-      readonly absences?: Readonly<Record<string, Absence>>;
-      /** The sites that it knows, with its own, by id in hexadecimal. Missing from earlier builds. */
-      readonly sites?: Readonly<Record<string, string>>;
-      /** How long each silent member has not been heard, by id in hexadecimal. Missing from earlier builds. */
-      readonly silentMs?: Readonly<Record<string, number>>;
+      readonly credentials: readonly CredentialFacts[];
+      /** The ids of the spares, in hexadecimal. */
+      readonly spares: readonly string[];
+      /** By their ids, in hexadecimal. Only a leader tells them. */
+      readonly standbys: Readonly<Record<string, Pick<MemberOverview, "lag">>>;
+      /** By the members' ids, in hexadecimal. Only a leader knows them. */
+      readonly absences: Readonly<Record<string, Absence>>;
+      /** The sites that it knows, with its own, by id in hexadecimal. */
+      readonly sites: Readonly<Record<string, string>>;
+      /** How long each silent member has not been heard, by id in hexadecimal. */
+      readonly silentMs: Readonly<Record<string, number>>;
     };
   readonly gateway: GatewayFacts &
     Described & {
       readonly activity: Activity;
-      readonly clientUrls?: readonly string[];
+      readonly clientUrls: readonly string[];
     };
   readonly fanout: Described & {
     readonly name: string;
     readonly streams: number;
-    readonly natsWatchers?: readonly NamedWatchers[];
-    /** Set if clients can choose it, past its queue group. Missing from earlier builds. */
-    readonly canBeChosen?: true;
+    readonly natsWatchers: readonly NamedWatchers[];
+    /** Only gateways of 0.4.0 read it. Without it, their overview would call this fan-out outdated. */
+    readonly canBeChosen: true;
   };
   /** Each separate service leaves this small note with all members, which keep it long after the service has ended. */
   readonly presence: {
@@ -335,8 +326,7 @@ export interface NoteContents {
 }
 
 interface Described {
-  /** Missing from earlier builds. */
-  readonly process?: ProcessFacts | undefined;
+  readonly process: ProcessFacts;
 }
 
 interface AgentFacts {

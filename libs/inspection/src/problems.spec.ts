@@ -1,3 +1,4 @@
+import { sampleMachine } from "../testing/sample-machine";
 import {
   COMPACTION_SETTING,
   HEALING_SETTING,
@@ -14,7 +15,7 @@ const TEN_MINUTES = 600_000;
 /** @param roles A letter for each member: Leader, follower, down for ten minutes, absent from Raft, unstarted, or s for a learner. */
 function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
   const members = roles.split("").map((letter, at): MemberOverview => {
-    const machine = { memoryBytes: 1, settings: { quota: "8 GiB" }, ...(at === 0 && ofFirst) };
+    const machine = sampleMachine({ settings: { quota: "8 GiB" }, ...(at === 0 && ofFirst) });
     const state = {
       version: "1",
       clusterVersion: 1,
@@ -29,6 +30,7 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
       id: `${at}`,
       name: `m${at + 1}`,
       clientUrls: [],
+      peerUrls: [],
       role,
       isUnstarted: letter === "u",
       absence: letter === "a" ? "unheard" : undefined,
@@ -36,7 +38,13 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
       state: "du".includes(letter) ? undefined : state,
     };
   });
-  return { time: 0, members, alarms: [], serviceCounts: { gateways: 5, fanouts: 5, brokers: 5 } };
+  return {
+    time: 0,
+    cluster: "c",
+    members,
+    alarms: [],
+    serviceCounts: { gateways: 5, fanouts: 5, brokers: 5 },
+  };
 }
 
 describe("verdictOf", () => {
@@ -71,7 +79,10 @@ describe("problemsOf", () => {
     ],
     ["ffuu", /can't be removed without a majority.* greatest raft index once with --force-new-cluster/],
     ["Lfu", /^Start m3, .* remove it: quorate member remove 2\.$/],
-    ["fd", /^If m2 still has its data, start it.*empty disks.*`quorate recover` on the machine of m1\./],
+    [
+      "fd",
+      /^If m2 still has its data, start it.*empty disks.*`quorate recover --data-dir \/data` on the machine of m1\./,
+    ],
   ])("first tells the way out of %s", (roles, remedy) => {
     expect(problemsOf(cluster(roles))[0]?.remedy).toMatch(remedy);
   });
@@ -144,11 +155,8 @@ describe("problemsOf", () => {
     expect(verdictOf(overview).state).toBe("error");
   });
 
-  it.each([
-    ["Lf", "Automatic compaction is on", "keeps 5 s"],
-    ["fL", "The leader runs an earlier build", "from a backup."],
-  ])("promises compaction by space in %s only if the leader can do it", (roles, remedy, history) => {
-    const overview = cluster(roles, {
+  it("promises compaction by space", () => {
+    const overview = cluster("Lf", {
       space: { compaction: "space", keptBytes: 90 },
       settings: { [COMPACTION_SETTING]: "5 s" },
     });
@@ -157,8 +165,8 @@ describe("problemsOf", () => {
       state: { ...one.state!, usedBytes: 90, quotaBytes: 100 },
     }));
     const problem = problemsOf({ ...overview, members }).find(({ subject }) => subject === "space");
-    expect(problem?.remedy).toContain(remedy);
-    expect(historyText(overview).slice(-16)).toContain(history);
+    expect(problem?.remedy).toContain("Automatic compaction is on");
+    expect(historyText(overview).slice(-16)).toContain("keeps 5 s");
   });
 
   it.each([
@@ -167,7 +175,7 @@ describe("problemsOf", () => {
     [
       "fd",
       [
-        { kind: "restore-majority", silent: ["m2"], at: { name: "m1" } },
+        { kind: "restore-majority", silent: ["m2"], at: { name: "m1", dataDir: "/data" } },
         { kind: "start", members: ["m2"] },
       ],
     ],

@@ -17,13 +17,12 @@ import {
   watchProblem,
   type Problem,
   type Situation,
-  OLD_LEADER_REMEDY,
 } from "./advice";
 import { durationText, numberText, sizeText, minuteText } from "./amounts";
 import { faultToleranceOf, singleServiceProblem } from "./fault-tolerance";
 import {
-  hasOldLeader,
   HEALING_SETTING,
+  type BasicOverview,
   type GatewayFacts,
   type MemberOverview,
   type Overview,
@@ -85,7 +84,7 @@ export function verdictOf(overview: Overview): Verdict {
  *
  * @param situation Needed if the overview lists only some of the members.
  */
-export function problemsOf(overview: Overview, situation = situationOf(overview)): Problem[] {
+export function problemsOf(overview: BasicOverview, situation = situationOf(overview)): Problem[] {
   const { members, alarms, healing, details } = overview;
   const blocked = situation.hasLeader ? undefined : majorityProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
@@ -129,7 +128,7 @@ function errorsFirst(a: Problem, b: Problem): number {
 }
 
 /** A leader that has lost its majority takes a moment to notice, and can change nothing meanwhile. */
-export function situationOf({ members }: Overview): Situation {
+export function situationOf({ members }: BasicOverview): Situation {
   const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
     hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
@@ -148,7 +147,7 @@ function hasMajority(members: readonly MemberOverview[]): boolean {
 }
 
 /** Returns the way out if a voter that has never started costs the majority. */
-export function majorityProblem({ members }: Overview): Problem | undefined {
+export function majorityProblem({ members }: BasicOverview): Problem | undefined {
   return unstartedVoterProblem(
     members
       .filter(isShownAsVoter)
@@ -157,7 +156,7 @@ export function majorityProblem({ members }: Overview): Problem | undefined {
 }
 
 /** Returns the problems that don't depend on which members are up: space, disks, certificates, watch clients, settings and clocks. */
-export function machineProblems({ members, details, time, watchFault }: Overview): Problem[] {
+export function machineProblems({ members, details, time, watchFault }: BasicOverview): Problem[] {
   return [
     ...twoClustersProblems(members),
     ...members.flatMap((member) => addressProblem(member, members) ?? []),
@@ -197,16 +196,11 @@ function twoClustersProblems(members: readonly MemberOverview[]): Problem[] {
 /** All members have the same keys, so one warning is enough. A member with a forecast tells most, and of those the leader. */
 function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
   const rank = ({ role, state }: MemberOverview): number =>
-    (state?.machine?.space ? 2 : 0) + Number(role === "leader");
+    (state?.machine ? 2 : 0) + Number(role === "leader");
   return members
     .toSorted((a, b) => rank(b) - rank(a))
     .flatMap(({ state }) => {
-      const space = state?.machine?.space;
-      const problem = state && spaceProblem({ ...state, ...space }, growingPrefix);
-      if (problem === undefined) return [];
-      return space?.compaction === "space" && hasOldLeader(members)
-        ? { ...problem, remedy: OLD_LEADER_REMEDY }
-        : problem;
+      return (state && spaceProblem({ ...state, ...state.machine?.space }, growingPrefix)) ?? [];
     })
     .slice(0, 1);
 }
@@ -265,7 +259,7 @@ function gatewayProblems(
 ): Problem[] {
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
-    // `credentialProblem` judges this one by its lifetime, which a gateway of an earlier build doesn't tell.
+    // `credentialProblem` judges this one by its lifetime.
     if (credentials.some(({ source, owner }) => source === flag && [name, `gateway ${name}`].includes(owner)))
       continue;
     const seconds = (expiresAt - time) / 1000;

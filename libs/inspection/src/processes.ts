@@ -1,8 +1,7 @@
 /** What every process tells about itself. Times are milliseconds since 1970, by its own clock. */
 export interface ProcessFacts {
   readonly host: string;
-  /** Missing from earlier builds. */
-  readonly pid?: number | undefined;
+  readonly pid: number;
   readonly version: string;
   readonly startedAt: number;
   /** Missing while it is connected to none. */
@@ -17,7 +16,7 @@ export interface BrokerFacts {
   readonly address: string;
 }
 
-/** A part of the cluster that holds no data. Earlier builds tell only some of the fields. */
+/** A part of the cluster that holds no data. */
 export interface ServiceOverview {
   readonly kind: "gateway" | "fan-out" | "broker" | "backup agent";
   readonly name: string;

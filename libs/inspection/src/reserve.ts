@@ -28,10 +28,10 @@ export function isUp({ state, absence }: Participant): boolean {
   return state !== undefined && (state.fault ?? absence) === undefined;
 }
 
-/** A broken link fails the requests of both members. If only one complains, the other has just started, or runs an earlier build. */
+/** A broken link fails the requests of both members. If only one complains, the other has just started. */
 export function canTalk(one: Participant, other: Participant): boolean {
   const misses = ({ state }: Participant, { id = "" }: Participant): boolean =>
-    state?.machine?.unreached?.includes(id) === true;
+    state?.machine?.unreached.includes(id) === true;
   return !misses(one, other) || !misses(other, one);
 }
 

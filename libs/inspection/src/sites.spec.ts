@@ -1,9 +1,18 @@
-import type { MachineFacts, MemberOverview, MemberState } from "./overview";
+import { sampleState } from "../testing/sample-machine";
+import type { MachineFacts, MemberOverview } from "./overview";
 import { linkProblem, reserveOf } from "./reserve";
 import { sitesOf, siteText } from "./sites";
 
 function member(id: string, site?: string, machine: Partial<MachineFacts> = {}): MemberOverview {
-  return { id, name: `m${id}`, clientUrls: [], role: "follower", site, state: { machine } as MemberState };
+  return {
+    id,
+    name: `m${id}`,
+    clientUrls: [],
+    peerUrls: [],
+    role: "follower",
+    site,
+    state: sampleState(machine),
+  };
 }
 
 const survived = (members: MemberOverview[]): string[] =>

@@ -41,7 +41,7 @@ export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
       ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: fullest?.lag } }),
       roundTrips: names.flatMap((site) => {
         const times = at(name).flatMap(({ state }) =>
-          at(site).flatMap(({ id }) => state?.machine?.roundTripsMs?.[id] ?? []),
+          at(site).flatMap(({ id }) => state?.machine?.roundTripsMs[id] ?? []),
         );
         return site === name || times.length === 0
           ? []

@@ -1,5 +1,5 @@
 import { durationText, sizeText } from "./amounts";
-import { COMPACTION_SETTING, hasOldLeader, NO_COMPACTION, type Overview } from "./overview";
+import { COMPACTION_SETTING, NO_COMPACTION, type Overview } from "./overview";
 
 /** The size of a prefix, or of a single key. */
 export interface UsageEntry {
@@ -74,7 +74,7 @@ export function historyText({ members }: Overview): string {
   const retention = members.find(({ state }) => state?.machine)?.state?.machine?.settings[COMPACTION_SETTING];
   const text =
     "Every write adds to the history. A compaction frees it, and deleted keys can then come back only from a backup.";
-  if (retention === undefined || hasOldLeader(members)) return text;
+  if (retention === undefined) return text;
   return `${text} Automatic compaction ${retention === NO_COMPACTION ? "is off" : `keeps ${retention}`}.`;
 }
 

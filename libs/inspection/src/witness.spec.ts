@@ -1,4 +1,5 @@
-import type { MemberOverview, MemberState, WitnessFacts } from "./overview";
+import { sampleState } from "../testing/sample-machine";
+import type { MemberOverview, WitnessFacts } from "./overview";
 import { problemsOf } from "./problems";
 import { reserveOf } from "./reserve";
 import { sitesOf } from "./sites";
@@ -9,14 +10,20 @@ type Facts = Partial<WitnessFacts> | "down";
 /** m1 leads if it is up. The first half is in the west. */
 function voters(...all: Facts[]): MemberOverview[] {
   return all.map((facts, at) => ({
-    ...{ id: `${at + 1}`, name: `m${at + 1}`, clientUrls: [], site: at < all.length / 2 ? "west" : "east" },
+    ...{
+      id: `${at + 1}`,
+      name: `m${at + 1}`,
+      clientUrls: [],
+      peerUrls: [],
+      site: at < all.length / 2 ? "west" : "east",
+    },
     role: at === 0 && facts !== "down" ? "leader" : "follower",
     state:
       facts === "down"
         ? undefined
-        : ({
-            machine: { settings: {}, witness: { address: "s3://b", object: "new", state: "open", ...facts } },
-          } as MemberState),
+        : sampleState({
+            witness: { address: "s3://b", object: "new", state: "open", ...facts },
+          }),
   }));
 }
 

@@ -23,12 +23,11 @@ interface Link {
   /** The time that the sender needs for each answer. */
   readonly readingMs?: number;
   readonly isLost?: (now: number, request: number) => boolean;
-  readonly knowsParts?: boolean;
 }
 
 /** Fetches some chunks over a link with one queue, on virtual time. */
 function fetchOver(link: Link) {
-  const { chunks = 20, chunkBytes = CHUNK_BYTES, roundTripMs = 40, readingMs = 0, knowsParts = true } = link;
+  const { chunks = 20, chunkBytes = CHUNK_BYTES, roundTripMs = 40, readingMs = 0 } = link;
   const time = new VirtualTime();
   const summary = { rows: 0, bytes: 0, index: 1, term: 1, revision: 1, effectHash: 0 };
   const encoded = Array.from({ length: chunks }, (_, sequence) => {
@@ -42,7 +41,7 @@ function fetchOver(link: Link) {
     const { sequence, part } = decodeSnapshotChunkRequest(payload);
     const chunk = encoded[sequence];
     if (link.isLost?.(time.now(), (seen.requests += 1)) === true || chunk === undefined) return;
-    const answer = encodeChunkPart(chunk, knowsParts ? part : undefined, sequence === chunks - 1);
+    const answer = encodeChunkPart(chunk, part, sequence === chunks - 1);
     time.setTimer(readingMs, () => {
       freeAt = Math.max(freeAt, time.now()) + answer.length / (125 * link.megabits(time.now()));
       seen.sentBytes += answer.length;
@@ -127,9 +126,5 @@ describe("ChunkFetcher", () => {
     expect(seen.failure).toBe("silent");
     expect(seen.endedAt - 5000).toBeGreaterThanOrEqual(GIVE_UP_MS);
     expect(seen.endedAt - 5000).toBeLessThan(GIVE_UP_MS + 3000);
-  });
-
-  it("takes whole chunks from a member of an earlier build", () => {
-    expect(fetchOver({ megabits: () => 100, knowsParts: false })).toMatchObject({ arrived: 20, failure: "" });
   });
 });

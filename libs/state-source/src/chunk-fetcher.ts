@@ -53,7 +53,7 @@ const ROUND_TRIPS = 3;
 /**
  * Fetches the chunks of a snapshot or a backup over a link of any speed. It asks for parts of chunks, as many bytes at once as
  * {@link LinkWindow} allows. On a fast link a part is a whole chunk. It repeats only the parts that are lost, and fails only if nothing
- * arrives at all. A member of an earlier build knows no parts, and answers with whole chunks.
+ * arrives at all.
  */
 export class ChunkFetcher {
   readonly #window = new LinkWindow();

@@ -27,7 +27,13 @@ function build(changes: Readonly<Record<number, Partial<NodeStatus> & { readonly
     const transport = network.connect(`n${number}`);
     const { busy = false, ...fields } = changes[number] ?? {};
     transport.subscribe(SUBJECTS.leader, ({ payload }) => {
-      const notice = { sender: id(number), term: 1 as Term, leader: id(1), member: undefined };
+      const notice = {
+        sender: id(number),
+        term: 1 as Term,
+        leader: id(1),
+        member: undefined,
+        leaderLostAfterMs: 3000,
+      };
       if (payload.length === 0) transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice));
     });
     transport.subscribe(SUBJECTS.node(id(number), "status"), ({ reply }) =>

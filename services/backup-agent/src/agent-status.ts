@@ -45,8 +45,7 @@ export interface AgentStatus extends Pick<
   readonly bytesPerSecondMax?: number | undefined;
   readonly running: string | undefined;
   readonly late: boolean;
-  /** Missing from earlier builds, like `lagMs`. */
-  readonly continuous?: boolean;
+  readonly continuous: boolean;
   /** The age of the oldest write that no restorable backup has, in milliseconds; 0: there is none. Missing until a member has answered. */
   readonly lagMs?: number | undefined;
   readonly lastSuccessAt: number | undefined;

@@ -90,8 +90,6 @@ export class ScriptedNode {
   readonly largeAnswers = new Map<bigint, Uint8Array>();
   /** The bytes of the parts that it has sent. */
   sentPartBytes = 0;
-  /** False: like a member of an earlier release, it sends the first part when it is asked for the size. */
-  tellsSizeOnly = true;
   /** What each proposal has told of waiting calls, and the headers of the answers. */
   readonly backlogs: (string | undefined)[] = [];
   proposalHeaders: Headers | undefined;
@@ -165,16 +163,19 @@ export class ScriptedNode {
     const { term, leader } = this;
     transport.publish(
       subjects.leader,
-      encodeLeaderNotice({ sender: this.options.member, term, leader, member: undefined }),
+      encodeLeaderNotice({
+        sender: this.options.member,
+        term,
+        leader,
+        member: undefined,
+        leaderLostAfterMs: 0,
+      }),
     );
   }
 
   #partOf({ answer, index, isSizeOnly }: AnswerPartRequest): Uint8Array {
     const whole = this.largeAnswers.get(answer) ?? new Uint8Array(0);
-    const content = whole.subarray(
-      index * PART_BYTES,
-      isSizeOnly === true && this.tellsSizeOnly ? 0 : (index + 1) * PART_BYTES,
-    );
+    const content = whole.subarray(index * PART_BYTES, isSizeOnly === true ? 0 : (index + 1) * PART_BYTES);
     this.sentPartBytes += content.length;
     return encodeAnswerPart({ totalBytes: whole.length, content });
   }

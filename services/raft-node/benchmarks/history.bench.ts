@@ -57,7 +57,9 @@ async function measure(directory: string, { what, keys, valueBytes }: (typeof CA
     const times: number[] = [];
     for (let from: EventPosition = { main: revision, sub: 0 }; from.main <= revision;) {
       const request = { from, bytesMax: 2 ** 31, withPrevious };
-      const bytes = timed(times, () => encodeHistory(store, request, stateMachine.position));
+      const bytes = timed(times, () =>
+        encodeHistory(store, request, stateMachine.position, { authVersion: 2 }),
+      );
       const response = decodeHistoryResponse(bytes);
       if (response.kind === "compacted") throw new Error("nothing is compacted");
       from = response.next;
@@ -68,7 +70,13 @@ async function measure(directory: string, { what, keys, valueBytes }: (typeof CA
   while (!fitsFeed(store, fitting, -1 as Revision, FEED_BYTES_MAX))
     fitting = fitting.slice(0, Math.floor(fitting.length * 0.9));
   const times: number[] = [];
-  const head = { prevRevision: 0 as Revision, revision, compactRevision: -1 as Revision, term: 1 as Term };
+  const head = {
+    prevRevision: 0 as Revision,
+    revision,
+    compactRevision: -1 as Revision,
+    term: 1 as Term,
+    authVersion: 2,
+  };
   for (let turn = 0; turn < 20; turn += 1)
     timed(times, () =>
       encodeFeedBatch({ ...head, bare: false }, withPreviousOf(store, fitting, -1 as Revision)),

@@ -96,7 +96,12 @@ export interface RaftNodeDependencies
     >,
     Pick<SiteOrdersDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
-    Pick<NodeServerDependencies, "machine" | "waits" | "backupsReported"> {
+    Pick<NodeServerDependencies, "waits" | "backupsReported"> {
+  /** The facts that the process knows. The node adds its own. */
+  readonly machine: () => Omit<
+    ReturnType<NodeServerDependencies["machine"]>,
+    "space" | "spares" | "absences" | "sites" | "standbys"
+  >;
   /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
   /** This member was removed, and no election needs its vote: the process must end. May be called again before the end. */

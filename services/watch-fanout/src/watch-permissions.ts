@@ -24,8 +24,7 @@ export interface Application {
 
 /** A node's answer to the question for the users and roles. */
 export interface ToldUsers {
-  /** `undefined`: the node runs an earlier build. */
-  readonly users: Uint8Array | undefined;
+  readonly users: Uint8Array;
   /** True if the node had applied everything that the cluster had acknowledged. */
   readonly isCurrent: boolean;
 }
@@ -53,8 +52,8 @@ export class WatchPermissions {
   #row: Uint8Array | undefined;
   #access = new AccessControl(NO_AUTH);
   #isEnabledAtNode = false;
-  /** The version in the last message of the followed node. `undefined`: it runs an earlier build. */
-  #versionAtNode: number | undefined;
+  /** The version in the last message of the followed node. */
+  #versionAtNode = 0;
   #isDoubted = false;
 
   constructor(private readonly tokens: TokenProvider) {}
@@ -66,7 +65,7 @@ export class WatchPermissions {
 
   /** True if the followed node has newer users and roles. Its events must wait for them. */
   get areOutdated(): boolean {
-    return (this.#versionAtNode ?? 0) > authVersionOf(this.#access.state);
+    return this.#versionAtNode > authVersionOf(this.#access.state);
   }
 
   /** True if a linearizable read should tell whether the known users and roles are still right. */
@@ -80,7 +79,7 @@ export class WatchPermissions {
 
   /** Tells gateways which users and roles they must know before they pass on events. */
   get stamp(): AuthStamp {
-    return this.#versionAtNode === undefined ? {} : { authVersion: authVersionOf(this.#access.state) };
+    return { authVersion: authVersionOf(this.#access.state) };
   }
 
   /** Called with each message of the followed node that may have events. */
@@ -93,14 +92,13 @@ export class WatchPermissions {
     this.#isEnabledAtNode = isAuthEnabled;
     this.#versionAtNode = authVersion;
     // A node with an older version lags, or was restored from a backup.
-    this.#isDoubted =
-      authVersion === undefined ? this.areNeeded : authVersion < authVersionOf(this.#access.state);
+    this.#isDoubted = authVersion < authVersionOf(this.#access.state);
   }
 
   /** @returns Whether users or roles have changed. */
   learn({ users, isCurrent }: ToldUsers): boolean {
     this.#isDoubted = false;
-    if (users === undefined || (this.#row !== undefined && equalBytes(users, this.#row))) return false;
+    if (this.#row !== undefined && equalBytes(users, this.#row)) return false;
     const state = decodeAuth(users);
     if (!isCurrent && authVersionOf(state) < authVersionOf(this.#access.state)) return false;
     this.#row = users;
@@ -136,11 +134,10 @@ export class WatchPermissions {
 
   #rightsOf(application: Application): WatchRights {
     const { token } = application;
-    const rights =
-      this.#rights.get(application) ??
-      new WatchRights((access) => callerOfToken({ access, tokens: this.tokens }, token));
-    this.#rights.set(application, rights);
-    return rights;
+    return this.#rights.getOrInsertComputed(
+      application,
+      () => new WatchRights((access) => callerOfToken({ access, tokens: this.tokens }, token)),
+    );
   }
 }
 

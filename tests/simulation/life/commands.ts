@@ -3,6 +3,7 @@ import { problemsOf, reserveOf, type MemberOverview, type Problem } from "@quora
 import { etcdserverpb } from "@quorate/protocol";
 import { isStandby, roleIn } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
+import { sampleState } from "../../../libs/inspection/testing/sample-machine";
 import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
 import type { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
 import type { Node } from "./node";
@@ -16,8 +17,7 @@ export function doctor(asked: Node): Problem[] {
   const acknowledging = asked.leader?.acknowledging();
   const overviews = members.map(({ id, name, peerUrls, clientUrls, site, standing }): MemberOverview => {
     const node = [asked, ...asked.peers()].find((one) => one.id === id);
-    const machine = { settings: {}, otherCluster: node?.machine.otherCluster, witness: node?.witness?.facts };
-    const state = { version: "1", lagEntries: 0, usedBytes: 0, quotaBytes: 0, machine };
+    const state = sampleState({ otherCluster: node?.machine.otherCluster, witness: node?.witness?.facts });
     return {
       ...{
         id: hexId(id),
@@ -34,7 +34,7 @@ export function doctor(asked: Node): Problem[] {
             ? "stalled"
             : "unheard"
           : undefined,
-      state: node && (state as MemberOverview["state"]),
+      state: node && state,
     };
   });
   check(

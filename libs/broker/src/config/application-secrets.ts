@@ -3,7 +3,7 @@
  *
  * Deleting the secret of a removed application would not be enough: operators copy the directory over its older copy at each member, and
  * the file would stay there. So `quorate broker-config` keeps a list beside the secrets, which says of each file whether it is admitted or
- * removed. A file that the list doesn't name is admitted, because operators may add secrets by hand, and earlier releases wrote no list.
+ * removed. A file that the list doesn't name is admitted, because operators may add secrets by hand.
  *
  * An administrator's secret counts only if the list admits it, which only `quorate init` asks for. Operators have copied such files to
  * members before, without meaning to give them access there.
@@ -15,6 +15,7 @@ import { editedText, hasErrorCode, messageOf, printable } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { eventPrefixBytes } from "@quorate/protocol";
 import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
+import { leftOutWithoutList } from "../migrations/secrets-without-list";
 import type { BrokerLogin } from "./broker-users";
 import { notedPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
 
@@ -79,14 +80,14 @@ export function applicationLogins(
     throw new BrokerAccessError(
       `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
     );
-  const permissions = known === undefined ? permissionsBeside(folder) : undefined;
+  const leftOut = known === undefined ? leftOutWithoutList(folder, [...names]) : undefined;
   const admins = files.flatMap((file): BrokerLogin[] => {
     const name = list.get(file) === "admitted" ? ADMIN_SECRET.exec(file)?.[1] : undefined;
     return name === undefined ? [] : [{ name, roles: ["admin"], ...identityIn(join(folder, file)) }];
   });
   const applications = [...names].map((name): BrokerLogin => {
     const file = secretFilesOf(name).find((candidate) => files.includes(candidate))!;
-    const isUnlisted = known === undefined ? permissions?.includes(`# ${name}: `) === false : !list.has(file);
+    const isUnlisted = leftOut?.includes(name) ?? !list.has(file);
     if (isUnlisted) unlisted?.(join(folder, file));
     return {
       name,
@@ -138,15 +139,6 @@ function textOfList(folder: string): string | undefined {
   } catch (cause) {
     if (hasErrorCode(cause, ["ENOENT", "ENOTDIR"])) return undefined;
     throw new BrokerAccessError(`--nats-clients: cannot read ${path}: ${messageOf(cause)}`, { cause });
-  }
-}
-
-/** After a run of an earlier release, only this file shows who was left out. A member needn't have it. */
-function permissionsBeside(folder: string): string | undefined {
-  try {
-    return editedText(readSmallFile(join(folder, "..", "permissions.conf")));
-  } catch {
-    return undefined;
   }
 }
 

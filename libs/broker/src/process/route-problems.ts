@@ -6,8 +6,6 @@ const ABOUT_CLIENT = / - [cw]id:\d+ - /;
 const KNOCK = /cluster name .*"claim~/;
 /** Follows the line that names both clusters. */
 const CONFLICT = /cluster name from remote server conflicts|Cluster Name Conflict/;
-/** The broker of an earlier build has a pool of routes. It gets one route instead. */
-const REFUSED_POOL = /Not possible to have a dedicated route/;
 const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake error/;
 /** The parts of a line that differ between two attempts. */
 const ATTEMPT = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
@@ -37,8 +35,7 @@ export class RouteProblems {
     // A client chooses parts of the lines about it, and must not speak for a peer.
     if (ABOUT_CLIENT.test(line)) return undefined;
     for (const name of OTHER_CLUSTER.exec(line)?.slice(1) ?? []) this.#calledAt.set(name, now);
-    if (CONFLICT.test(line) || KNOCK.test(line) || REFUSED_POOL.test(line))
-      return { level: "debug", text: line };
+    if (CONFLICT.test(line) || KNOCK.test(line)) return { level: "debug", text: line };
     const problem = problemIn(line);
     if (problem === undefined) return undefined;
     if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < REPEAT_MS)

@@ -6,6 +6,7 @@ const NOW = 600 * MINUTE;
 const sound: BackupFacts = {
   target: "/backups",
   late: false,
+  continuous: false,
   lagMs: 0,
   last: { revision: 7, createdAt: NOW - 5 * MINUTE, bytes: 1 },
 };

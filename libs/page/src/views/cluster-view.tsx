@@ -98,8 +98,8 @@ export function ClusterView({
         </Card>
       )}
       {details && <Charts seconds={details.activity.seconds} time={time} events={events} />}
-      <div class={details?.services && "columns uneven"}>
-        {details?.services && (
+      <div class={details && "columns uneven"}>
+        {details && (
           <Card title="Services">
             <Table
               head={["Service", "Address or host", "Activity", "Uptime", "Version"]}
@@ -141,7 +141,7 @@ function memberCells(
       {trouble ?? (member.isSpare ? "spare" : member.isStandby ? "standby" : role)}
     </span>,
     address,
-    uptimeText(machine?.process?.startedAt, overview.time),
+    uptimeText(machine?.process.startedAt, overview.time),
     numberText(state.lagEntries),
     numberText(state.revision),
     sizeText(state.usedBytes),

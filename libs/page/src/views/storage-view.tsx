@@ -49,7 +49,7 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
           <Table {...queueTable(overview.details.queues)} numeric={[1, 2, 3, 4, 5]} empty="" />
         </Card>
       )}
-      {overview.details?.quotas && <Quotas gauges={overview.details.quotas} />}
+      {overview.details && <Quotas gauges={overview.details.quotas} />}
       <Prefixes />
       <Leases />
     </>

@@ -20,7 +20,7 @@ const TEXTS = {
 
 export type Refusal = keyof typeof TEXTS;
 
-/** @param name What the gateway has called the failure. Without it the text decides, as for gateways of 0.1. */
+/** @param name What the gateway has called the failure. Over gRPC there is none, and the text decides. */
 export function refusalOf(name: string | undefined, text: string): Refusal | undefined {
   const refusals = Object.keys(TEXTS) as Refusal[];
   return refusals.find((refusal) => (name === undefined ? text.includes(TEXTS[refusal]) : refusal === name));

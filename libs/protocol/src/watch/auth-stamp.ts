@@ -2,11 +2,10 @@ import { counterOf, type WireInt64 } from "../encoding/int64";
 
 /** Tells under which users and roles the events of a message were written at the latest. */
 export interface AuthStamp {
-  /** See `authVersionOf`. Missing: an earlier build has sent the message. */
-  readonly authVersion?: number;
+  /** See `authVersionOf`. */
+  readonly authVersion: number;
 }
 
 export function authStampOf(message: { readonly authVersion: WireInt64 }): AuthStamp {
-  const authVersion = counterOf(message.authVersion, "auth_version");
-  return authVersion === 0 ? {} : { authVersion };
+  return { authVersion: counterOf(message.authVersion, "auth_version") };
 }

@@ -16,7 +16,7 @@ describe("packDelivery", () => {
     const message = {
       kind: "delivery",
       source: 1n,
-      origin: { clusterId: 1n, memberId: 1n, term: 1 },
+      origin: { clusterId: 1n, memberId: 1n, term: 1, authVersion: 2 },
       delivery,
     };
     expect(isParcel(packDelivery(message as unknown as WatchDeliveryMessage))).toBe(isShared);

@@ -139,7 +139,7 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   }
   const { source, origin, delivery } = message;
   const { stream, sequence, commands, revision, behind } = delivery;
-  const { term, authVersion = 0, lineageMark = 0 } = origin;
+  const { term, authVersion, lineageMark = 0 } = origin;
   const cutOff = Number(origin.isCutOff === true);
   const items = delivery.items.map((item) =>
     item.kind === "events" ? item : wire.WatchItem.encode(wireItem(item)).finish(),

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import { systemClock, messageOf } from "@quorate/base";
 import { DirectConnections, isEveryAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
-import { hasOneReceiver, isReplySubject, mayAnswerNode } from "@quorate/wire";
+import { hasOneReceiver, isReplySubject } from "@quorate/wire";
 import { PROCESS_FILES } from "../metrics/open-files";
 import type { Logger } from "../telemetry/logger";
 
@@ -60,7 +60,7 @@ export function clientDirectWay(): DirectConnections {
 
 function over(options: TcpChannelsOptions, cannotListen: (error: Error) => void): DirectConnections {
   return new DirectConnections(
-    { hasOneReceiver, acceptsReply: isReplySubject, mayAnswer: mayAnswerNode },
+    { hasOneReceiver, acceptsReply: isReplySubject },
     {
       channels: new TcpChannels(options, {
         cannotListen,

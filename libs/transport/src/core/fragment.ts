@@ -10,8 +10,8 @@ export const IGNORED_HEADERS = { [FRAGMENT_HEADER]: "none" } as const;
 export const ECHO_ID = "echo-0";
 
 /**
- * A request with these headers shows whether answers arrive. It offers a message that is too large to be kept. The transport of every
- * release answers the offer, holds no memory for it, and tells its service nothing.
+ * A request with these headers shows whether answers arrive. It offers a message that is too large to be kept. The receiver's transport
+ * answers the offer, holds no memory for it, and tells its service nothing.
  */
 export const ECHO_HEADERS = { [FRAGMENT_HEADER]: `${ECHO_ID} 0 2 999999999999 0 offer` } as const;
 

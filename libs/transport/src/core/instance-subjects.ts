@@ -63,7 +63,7 @@ export function newProbe(): Probe {
   };
 }
 
-/** Returns the mask of a probe, or `undefined` for any other message. The probes of earlier releases have none. */
+/** Returns the mask of a probe, or `undefined` for any other message. */
 function maskOf({ headers }: LinkMessage): string | undefined {
   return isEcho(headers) ? SECRET.exec(headers?.[MASK_HEADER] ?? "")?.[0] : undefined;
 }

@@ -18,14 +18,13 @@ class Place {
   /** What the node heard on its own subject. */
   readonly heard: string[] = [];
 
-  constructor(addressed = true, mayAnswer = false) {
+  constructor(addressed = true) {
     this.network = new MemoryNetwork(
       {
         fragmentBytes: 1000,
         direct: {
           hasOneReceiver: (subject) => addressed && subject.startsWith("own."),
           acceptsReply: (reply) => reply.startsWith("_INBOX."),
-          mayAnswer: () => mayAnswer,
         },
       },
       { clock: this.time, scheduler: this.time, prng: seededPrng(1) },
@@ -87,17 +86,10 @@ describe("DirectLink", () => {
     expect(new Place().askBack()).toEqual(["answer"]);
   });
 
-  it.each([
-    ["takes", "may answer any request", true, "answer"],
-    ["drops", "only sends requests", false, "no-answer"],
-  ])(
-    "%s an answer on a connection that carries no requests to the answerer, if that %s",
-    (_, __, mayAnswer, result) => {
-      // Commit 10c51d1d answers on any connection.
-      jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
-      expect(new Place(true, mayAnswer).askBack()).toEqual([result]);
-    },
-  );
+  it("drops an answer on a connection that carries no requests to the answerer", () => {
+    jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
+    expect(new Place().askBack()).toEqual(["no-answer"]);
+  });
 
   it.each(["at the same time", "one after the other"])(
     "opens one connection for both directions if two clients greet each other %s",

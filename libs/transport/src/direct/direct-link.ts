@@ -24,11 +24,6 @@ export interface DirectLinkOptions {
   readonly hasOneReceiver: (subject: string) => boolean;
   /** See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string) => boolean;
-  /**
-   * True if the broker lets the owner of the inbox `from` answer any request of the inbox `to`. Two raft-nodes may have two connections.
-   * A node of commit 10c51d1d then answers on the newest connection, even if it gets no requests there.
-   */
-  readonly mayAnswer?: (from: string, to: string) => boolean;
 }
 
 export interface DirectLinkDependencies {
@@ -83,7 +78,6 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       (inbox, channel) => {
         const session = this.#open(inbox, channel);
         session.ownsInbox = true; // it got the offer there
-        session.mayAnswer = options.mayAnswer?.(inbox, this.inbox) === true;
         const way = this.#takeAwaited(inbox);
         if (way !== undefined) take(session, way);
         return session;

@@ -52,8 +52,6 @@ export class DirectSession {
   readonly subjects = new Set<string>();
   /** True if the other side has proved that `peer` is its inbox. */
   ownsInbox = false;
-  /** True if the other side may send answers on this connection, even if it gets no requests there. */
-  mayAnswer = false;
   /** Goes to that inbox through the broker. The other side sends it back here, to prove that it receives there. */
   ownerSecret: string | undefined;
   readonly brokerProbes: BrokerProbes;
@@ -175,9 +173,9 @@ export class DirectSession {
     }
     const granted = this.#granted.get(subject);
     if (granted !== undefined) return granted(message);
-    // As a rule, only who answers a subject may send answers. The broker has the same rule for applications.
+    // Only who answers a subject may send answers. The broker has the same rule for applications.
     const isOpen = subject.startsWith(this.#parts) || subject.startsWith(this.#inboxes);
-    if (subject.startsWith(this.#answers) ? this.mayAnswer || this.subjects.size > 0 : isOpen)
+    if (subject.startsWith(this.#answers) ? this.subjects.size > 0 : isOpen)
       return this.dependencies.receivePrivate(message);
     const [first = "", proof = ""] = textOf(message.payload).split(" ");
     if (subject === TAKE) this.dependencies.takes(first, proof);

@@ -11,7 +11,7 @@ function build(names = ["a", "b"]) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   /** It answers with its name. */
-  const serve = (name: string, isReleased = false) => {
+  const serve = (name: string, isPlain = false) => {
     const transport = network.connect(name);
     const server = {
       name,
@@ -20,7 +20,7 @@ function build(names = ["a", "b"]) {
       received: [] as string[],
       stop: () => {},
     };
-    const instance = isReleased ? undefined : { subjects: [SUBJECT], state: () => server.state };
+    const instance = isPlain ? undefined : { subjects: [SUBJECT], state: () => server.state };
     const subscription = transport.subscribe(
       SUBJECT,
       ({ reply, payload }) => {
@@ -267,7 +267,7 @@ describe("InstanceChoice", () => {
     },
   );
 
-  it("uses the queue group for instances of earlier releases", () => {
+  it("uses the queue group for services that name no subject of their own", () => {
     const { serve, answerer } = build([]);
     for (const name of ["a", "b"]) serve(name, true);
     expect(new Set(Array.from({ length: 50 }, answerer))).toEqual(new Set(["a", "b"]));

@@ -60,7 +60,7 @@ describe("messages of a watch stream", () => {
       { kind: "progress", revision: revision(8), watchers: [] },
     ];
     const delivery = { stream, sequence: 1, commands: 2, items, revision: revision(8), behind: [watcher] };
-    const origin = { clusterId: 1n, memberId: 2n ** 63n, term: 3 };
+    const origin = { clusterId: 1n, memberId: 2n ** 63n, term: 3, authVersion: 2 };
     const message = { kind: "delivery" as const, source, origin, delivery };
     expect(decodeWatchDelivery(encodeWatchDelivery(message))).toEqual(message);
     const unknown = { kind: "unknown" as const, source, stream };
@@ -94,7 +94,7 @@ describe("etcd's Watch messages", () => {
   });
 
   it("writes what the generated code can read", () => {
-    const origin = { clusterId: 2n ** 63n, memberId: 5n, term: 6 };
+    const origin = { clusterId: 2n ** 63n, memberId: 5n, term: 6, authVersion: 2 };
     const event = etcdserverpb.WatchResponse.decode(
       encodeWatchResponse({
         origin,
@@ -120,7 +120,7 @@ describe("etcd's Watch messages", () => {
   });
 
   it("accepts a watch id in front of a response that is shared with other watchers", () => {
-    const origin = { clusterId: 2n ** 63n, memberId: 5n, term: 6 };
+    const origin = { clusterId: 2n ** 63n, memberId: 5n, term: 6, authVersion: 2 };
     const events = [etcdserverpb.WatchResponse.encode({ watchId: 1 }).finish()];
     const shared = encodeWatchResponse({ origin, revision: 7, watchId: 0n, events });
     for (const watchId of [5n, 0n, 127n, 128n, 2n ** 62n, -1n]) {

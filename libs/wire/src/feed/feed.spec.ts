@@ -67,6 +67,7 @@ describe("a feed batch", () => {
     revision: revision(302),
     compactRevision: revision(-1),
     term: 4 as Term,
+    authVersion: 2,
     bare: false,
   };
   const decoded = decodeFeedBatch(encodeFeedBatch(head, fed));
@@ -112,6 +113,8 @@ describe("messages between nodes and fan-outs", () => {
       compactRevision: revision(-1),
       isAuthEnabled: true,
       atOwnSubject: true,
+      authVersion: 3,
+      leaderLostAfterMs: 3000,
     };
     expect(decodeFeedPosition(encodeFeedPosition(position))).toEqual(position);
     const request = {
@@ -130,6 +133,7 @@ describe("messages between nodes and fan-outs", () => {
       revision: revision(310),
       compactRevision: revision(5),
       fromSub: 7,
+      authVersion: 2,
       next: { main: revision(303), sub: 9 },
       users: Uint8Array.of(1, 2),
     };

@@ -47,7 +47,7 @@ export interface FeedBatchHead extends FeedSpan {
    * then reads them as history.
    */
   readonly bare: boolean;
-  /** Set if the events are too large: each changed key starts with one of these. Earlier builds leave it out. */
+  /** Set if the events are too large: each changed key starts with one of these. */
   readonly changedPrefixes?: readonly Uint8Array[];
   /** The events lack their previous key-values, because no fan-out has asked for them. */
   readonly withoutPrevious?: boolean;
@@ -72,8 +72,8 @@ export interface FeedPosition extends AuthStamp {
   readonly isAuthEnabled: boolean;
   /** The feed goes to the subject that the fan-out has named. Otherwise it is on the subject for all fan-outs. */
   readonly atOwnSubject: boolean;
-  /** See `leaderLostAfterMs`. Missing from earlier builds. */
-  readonly leaderLostAfterMs?: number | undefined;
+  /** See `leaderLostAfterMs`. */
+  readonly leaderLostAfterMs: number;
 }
 
 export interface FeedRequest {
@@ -118,14 +118,14 @@ export type HistoryResponse =
       readonly events: readonly WatchEvent[];
       /** The users and roles, if they were requested and the node knows of them. */
       readonly users?: Uint8Array;
-      readonly authVersion?: number;
+      readonly authVersion: number;
       /** Set if no majority has confirmed a linearizable read. */
       readonly isUnconfirmed?: true;
     };
 
 /** Copies each value once, into memory that can move to another thread. */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly FedEvent[]): Uint8Array {
-  const { prevRevision, revision, compactRevision, term, authVersion = 0, changedPrefixes = [] } = head;
+  const { prevRevision, revision, compactRevision, term, authVersion, changedPrefixes = [] } = head;
   const bare = Number(head.bare);
   const withoutPrevious = Number(head.withoutPrevious === true);
   const numbers = [prevRevision, revision, compactRevision, term, bare, authVersion, withoutPrevious];
@@ -205,7 +205,7 @@ export function encodeFeedPosition(position: FeedPosition): Uint8Array {
     leader: wireId(leader ?? 0n),
     authEnabled: isAuthEnabled,
     ownSubject: atOwnSubject,
-    leaderLostAfterMs: position.leaderLostAfterMs ?? null,
+    leaderLostAfterMs: position.leaderLostAfterMs,
   }).finish();
 }
 
@@ -221,7 +221,7 @@ export function decodeFeedPosition(bytes: Uint8Array): FeedPosition {
     compactRevision: saturatingNumber(message.compactRevision) as Revision,
     isAuthEnabled: message.authEnabled,
     atOwnSubject: message.ownSubject,
-    ...(message.leaderLostAfterMs > 0 && { leaderLostAfterMs: message.leaderLostAfterMs }),
+    leaderLostAfterMs: message.leaderLostAfterMs,
     ...authStampOf(message),
   };
 }

@@ -11,7 +11,7 @@ export interface AnswerPartRequest {
   readonly index: number;
   /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole answer. */
   readonly neededFrom: number;
-  /** Asks only for the size of the answer. A member of an earlier release sends the part too. */
+  /** Asks only for the size of the answer. */
   readonly isSizeOnly?: boolean;
 }
 

@@ -7,7 +7,6 @@ const mayHaveEffect = (sent: quorate.internal.v1.Failure.$Properties): boolean =
 
 describe("a request that has failed", () => {
   const voided = failureOf({ code: "voided", index: 7 });
-  const EARLIER_TEXT = "no member could apply this request, so it changed nothing";
 
   it("may have taken effect after an internal error", () => {
     expect(mayHaveEffect(wireFailure({ code: "internal", detail: "disk on fire" }))).toBe(true);
@@ -18,10 +17,7 @@ describe("a request that has failed", () => {
     expect(mayHaveEffect(wireFailure({ ...voided, detail: "other words" }))).toBe(false);
   });
 
-  it("is known as voided to and from earlier builds, which have only the text", () => {
-    expect(mayHaveEffect({ code: Failure.Code.INTERNAL, detail: `${EARLIER_TEXT}; see entry 7` })).toBe(
-      false,
-    );
-    expect(voided.detail.slice(0, EARLIER_TEXT.length)).toBe(EARLIER_TEXT);
+  it("may have taken effect if only its text says that it was voided", () => {
+    expect(mayHaveEffect({ code: Failure.Code.INTERNAL, detail: voided.detail })).toBe(true);
   });
 });

@@ -44,11 +44,8 @@ export function failureOf(error: StateError | RangeTooLargeError): Failure {
   }
 }
 
-/** Earlier builds have no `isVoided`. Their members send only this text, and their gateways look for it, so it must not change. */
-const VOIDED = "no member could apply this request, so it changed nothing";
-
 function voidedText(index: number): string {
-  return `${VOIDED}; the members' logs tell why, at entry ${index}`;
+  return `no member could apply this request, so it changed nothing; the members' logs tell why, at entry ${index}`;
 }
 
 /** Whether the request may have taken effect. A member may fail to encode the answer of a write that it has applied. */
@@ -66,8 +63,7 @@ export function failureFromWire(wire: quorate.internal.v1.Failure.$Properties): 
   if (code === undefined)
     return { code: "internal", detail: `unknown failure code ${wire.code}: ${wire.detail ?? ""}` };
   const detail = wire.detail ?? "";
-  const isVoided = wire.isVoided === true || detail.startsWith(VOIDED);
-  return { code, detail, ...(isVoided && { isVoided }) };
+  return { code, detail, ...(wire.isVoided === true && { isVoided: true }) };
 }
 
 const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.Code>> = {

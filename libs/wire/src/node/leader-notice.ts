@@ -24,9 +24,9 @@ export interface LeaderNotice extends Surroundings {
   readonly member: NodeMember | undefined;
   readonly room?: Room | undefined;
   readonly isFullOfLeases?: boolean;
-  /** See `leaderLostAfterMs`. Missing from earlier builds. */
-  readonly leaderLostAfterMs?: number | undefined;
-  /** The sender's cluster. Missing from earlier builds. */
+  /** See `leaderLostAfterMs`. */
+  readonly leaderLostAfterMs: number;
+  /** The sender's cluster. */
   readonly lineage?: Lineage | undefined;
 }
 
@@ -39,7 +39,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     member: member === undefined ? null : wireMember(member),
     room: room ?? null,
     isFullOfLeases: notice.isFullOfLeases || null,
-    leaderLostAfterMs: notice.leaderLostAfterMs ?? null,
+    leaderLostAfterMs: notice.leaderLostAfterMs,
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(wireIdentity),
     vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
     rival: rival === undefined ? null : { ...rival, isUnrelated: rival.isUnrelated === true },
@@ -65,7 +65,7 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
     member: message.member ? memberOf(message.member) : undefined,
     ...(message.room && { room: roomOf(message.room) }),
     ...(message.isFullOfLeases && { isFullOfLeases: true }),
-    ...(message.leaderLostAfterMs > 0 && { leaderLostAfterMs: message.leaderLostAfterMs }),
+    leaderLostAfterMs: message.leaderLostAfterMs,
     ...(message.lineage.length > 0 && { lineage: lineageIn(message) }),
     ...(message.vacated.length > 0 && {
       vacated: message.vacated.map(({ memberId, url }) => ({

@@ -1,6 +1,6 @@
 /**
  * What a process may ask a raft-node beside its status. Each question has its own answer here. In the protocol they are fields of the
- * request for a status and of its answer, because members of 0.1 know them there.
+ * request for a status and of its answer, where members of 0.4.0 expect them.
  */
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";

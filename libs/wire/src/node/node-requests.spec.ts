@@ -80,16 +80,6 @@ describe("reads", () => {
     expect(decoded).toMatchObject({ serializable: true, answerAs: leader });
     expect(decoded.reads.map(({ kind, bytes }) => [kind, ...bytes])).toEqual([["range", 1], ["txn"]]);
   });
-
-  it("tell members of the last release that the gateway takes parts", () => {
-    const { ProposeRequest, ReadRequest, LeaseRequest } = quorate.internal.v1;
-    const proposal = { batch: new Uint8Array(0), expectedTerm: 1 as Term, gateway: 1n, sequence: 1 };
-    expect([
-      ProposeRequest.decode(encodeProposeRequest(proposal)).takesParts,
-      ReadRequest.decode(encodeReadRequest({ reads: [], serializable: false })).takesParts,
-      LeaseRequest.decode(encodeLeaseRequest({ queries: [] })).takesParts,
-    ]).toEqual([true, true, true]);
-  });
 });
 
 describe("the answers of a node", () => {
@@ -210,7 +200,13 @@ describe("the status of a node", () => {
       clusterVersionMax: 4,
     };
     expect(decodeNodeStatus(encodeNodeStatus(status))).toEqual(status);
-    const notice = { sender: 5n as MemberId, term, leader, member: status.members[0] };
+    const notice = {
+      sender: 5n as MemberId,
+      term,
+      leader,
+      member: status.members[0],
+      leaderLostAfterMs: 3000,
+    };
     expect(decodeLeaderNotice(encodeLeaderNotice(notice))).toEqual(notice);
     expect(
       decodeLeaderNotice(encodeLeaderNotice({ ...notice, leader: undefined, member: undefined })),

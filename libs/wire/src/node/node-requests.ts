@@ -40,9 +40,6 @@ export interface ProposeRequest {
   readonly traces?: readonly CommandTrace[] | undefined;
 }
 
-/** Every gateway fetches large answers in parts. Members of the last release still want to be told so. */
-const TAKES_PARTS = true;
-
 /**
  * The member to name in response headers, whichever member answers. So clients of a gateway always see the same
  * member, as with an etcd endpoint. `undefined`: the answering member.
@@ -146,7 +143,6 @@ export function encodeProposeRequest(request: ProposeRequest): Uint8Array {
     gateway: wireId(gateway),
     sequence,
     answerAs: wireId(request.answerAs ?? 0n),
-    takesParts: TAKES_PARTS,
     leavesUnread: request.leavesUnread === true ? true : null,
     traces: request.traces === undefined ? null : [...request.traces],
   }).finish();
@@ -234,7 +230,6 @@ export function encodeReadRequest({
     serializable,
     minRevision: minRevision > 0 ? minRevision : null,
     answerAs: wireId(answerAs ?? 0n),
-    takesParts: TAKES_PARTS,
     takesLarge,
     isLong: length === "long",
     needsSteps: length === "steps",
@@ -301,7 +296,6 @@ export function encodeLeaseRequest({ queries, answerAs }: LeaseRequest): Uint8Ar
   return wire.LeaseRequest.encode({
     queries: queries.map(wireQuery),
     answerAs: wireId(answerAs ?? 0n),
-    takesParts: TAKES_PARTS,
   }).finish();
 }
 

@@ -31,7 +31,7 @@ export interface NodeStatus {
   readonly term: Term;
   readonly leader: MemberId | undefined;
   readonly lastIndex: LogIndex;
-  /** The term of that entry. Missing from earlier builds. */
+  /** The term of that entry. Missing while the log is empty. */
   readonly lastTerm?: Term;
   /** Set during a joint configuration, which needs a majority of each of the two. */
   readonly joint?: VoterSets<bigint> | undefined;
@@ -53,7 +53,7 @@ export interface NodeStatus {
   readonly quotaBytes: number;
   /** The active alarms. */
   readonly alarms: readonly Alarm[];
-  /** The removed members that one of them still names. Missing from earlier builds. */
+  /** The removed members that one of them still names. Missing if there are none. */
   readonly removedWithAlarm?: readonly bigint[];
   /** True if the log has lost entries. Until it has them again, the member serves no requests and can't lead. */
   readonly repairing: boolean;

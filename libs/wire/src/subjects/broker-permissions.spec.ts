@@ -3,7 +3,6 @@ import {
   BROKER_ROLES,
   brokerUserOptions,
   brokerPermissions,
-  mayAnswerNode,
   type BrokerPermissions,
   type BrokerRole,
   type BrokerUser,
@@ -51,19 +50,6 @@ describe("brokerPermissions", () => {
       }
     },
   );
-
-  it.each(BROKER_ROLES)("lets the role %s answer a node directly only if the broker lets it", (role) => {
-    const inboxOf = (user: BrokerUser): string => `${brokerUserOptions(CLUSTER, user).inboxPrefix}.id`;
-    const [from, to] = [inboxOf(userOf(role)), inboxOf(userOf("node"))];
-    expect(mayAnswerNode(from, to)).toBe(mayPublish(brokerPermissions(CLUSTER, userOf(role)), `${to}.r.1`));
-    expect(mayAnswerNode(inboxOf({ roles: [role], user: undefined }), to)).toBe(false);
-    expect(
-      mayAnswerNode(
-        inboxOf({ roles: [role], user: undefined }),
-        inboxOf({ roles: ["node"], user: undefined }),
-      ),
-    ).toBe(true);
-  });
 
   it("needs every pattern: each one covers a subject that somebody uses", () => {
     const covered = (patterns: readonly string[]): string[] =>
@@ -128,20 +114,25 @@ describe("brokerUserOptions", () => {
     expect(brokerUserOptions(CLUSTER, { roles: ["client"], user: undefined }).inboxPrefix).toBe("_INBOX");
   });
 
-  it("lets gateways and fan-outs run with permissions from before they shared the uses of tokens", () => {
-    for (const role of ["gateway", "fanout"] as const) {
-      const { publish, subscribe } = brokerUserOptions(CLUSTER, userOf(role)).needs;
-      expect([...publish, ...subscribe]).toContain("q.c.leader");
-      expect([...publish, ...subscribe]).not.toContain("q.c.tokens");
-      expect(publish).not.toContain("_R_.>");
-    }
+  it.each([
+    ["node", ["q.c.node.0.status", "q.c.ext.peer.a.0.0", "q.c.ext.all.0"]],
+    ["gateway", ["q.c.ext.node.0.0", "_R_.0"]],
+    ["backup", ["q.c.ext.node.0.0", "_R_.0"]],
+  ] as const)("lets the role %s start only with all of its permissions", (role, probes) => {
+    expect(brokerUserOptions(CLUSTER, userOf(role)).needs.probes).toEqual(
+      expect.arrayContaining([...probes]),
+    );
   });
 
-  it("lets a raft-node ask for the leader's status, but start with earlier permissions that deny it", () => {
-    expect(mayPublish(brokerPermissions(CLUSTER, userOf("node")), "q.c.node.b.status")).toBe(true);
-    const { publish, probes } = brokerUserOptions(CLUSTER, userOf("node")).needs;
-    expect([...publish, ...probes].join()).not.toContain(".status");
-  });
+  it.each(["gateway", "fanout"] as const)(
+    "ends a %s that may not share the uses of tokens, but not for a reply subject that a client has chosen",
+    (role) => {
+      const { publish, subscribe } = brokerUserOptions(CLUSTER, userOf(role)).needs;
+      expect(publish).toContain("q.c.tokens");
+      expect(subscribe).toContain("q.c.tokens");
+      expect(publish).not.toContain("_R_.>");
+    },
+  );
 
   it("probes allowed subjects that have no subscribers", () => {
     const permissions = brokerPermissions(CLUSTER, userOf("node"));

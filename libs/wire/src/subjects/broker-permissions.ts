@@ -267,21 +267,14 @@ export interface BrokerUserOptions {
 }
 
 /** Clients choose inboxes, and their keys name the subjects of events. So a denial there must not end a process. The probes still check inboxes. */
-const CHOSEN_BY_CLIENTS = new RegExp(`^(?:${ANONYMOUS_INBOX}|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`);
+const CHOSEN_BY_CLIENTS = new RegExp(
+  `^(?:${ANONYMOUS_INBOX}|_R_|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`,
+);
 
 export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerUserOptions {
   const { publish: publishing, subscribe: subscribing } = brokerPermissions(cluster, of);
   const subjects = new Subjects(cluster);
   const isNode = of.roles.includes("node");
-  // With the permissions of earlier builds, a separate raft-node can't ask for the leader's status. It serves all the same, but isn't ready as a follower.
-  const isOptionalStatus = (subject: string): boolean =>
-    isNode && of.roles.length === 1 && subject === `q.${cluster}.node.*.status`;
-  // The permissions of earlier builds lack these subjects. Without the first, tokens end earlier, and each process counts quotas alone.
-  const isNeeded = (subject: string): boolean =>
-    subject !== subjects.tokenUses &&
-    subject !== IMPORTED_REPLIES &&
-    !subject.startsWith(`q.${cluster}.ext.`);
-  const needed = publishing.filter((subject) => isNeeded(subject) && !isOptionalStatus(subject));
   return {
     inboxPrefix:
       of.user === undefined
@@ -292,19 +285,11 @@ export function brokerUserOptions(cluster: ClusterName, of: BrokerUser): BrokerU
     acceptsReply: (reply, subject) =>
       isReplySubject(reply) && (subject.startsWith("q.") || !isServiceInbox(reply)),
     needs: {
-      publish: needed.filter((subject) => !CHOSEN_BY_CLIENTS.test(subject)),
-      subscribe: subscribing.map(({ subject }) => subject).filter(isNeeded),
-      probes: probesOf(needed),
+      publish: publishing.filter((subject) => !CHOSEN_BY_CLIENTS.test(subject)),
+      subscribe: subscribing.map(({ subject }) => subject),
+      probes: probesOf(publishing),
     },
   };
-}
-
-/**
- * True if the owner of the inbox `from` may answer any request of the raft-node with the inbox `to`. Another raft-node may do that.
- * On a broker without logins, every client may.
- */
-export function mayAnswerNode(from: string, to: string): boolean {
-  return /^q\.[^.]+\.inbox\./.test(from) || to.startsWith(`${ANONYMOUS_INBOX}.`);
 }
 
 /**

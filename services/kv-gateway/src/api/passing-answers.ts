@@ -21,8 +21,10 @@ export class PassingAnswers {
   /** @param admitted Called once, possibly at once. The place must be released. */
   enter(share: Share, admitted: (place: Pick<AnswerClaim, "release">) => void): void {
     const connection = connectionOf(share);
-    const own = this.#byConnection.get(connection) ?? new AnswerBudget({ bytesMax: this.bytesMax / 2 });
-    this.#byConnection.set(connection, own);
+    const own = this.#byConnection.getOrInsertComputed(
+      connection,
+      () => new AnswerBudget({ bytesMax: this.bytesMax / 2 }),
+    );
     const [ofConnection, ofAll] = [own.open(share), this.#all.open(share)];
     const release = (): void => {
       ofAll.release();

@@ -6,8 +6,8 @@ const NAMES_MAX = 10;
 const KEPT_MS = 5 * 60_000;
 
 /**
- * Remembers the applications whose client library can't choose a gateway, for `quorate doctor`. Their library is of an earlier release, or
- * the broker keeps their messages from the gateway's inbox. Only the library sends batches, so plain NATS clients don't count.
+ * Remembers the applications whose client library can't choose a gateway, for `quorate doctor`. The broker keeps
+ * their messages from the gateway's inbox. Only the library sends batches, so plain NATS clients don't count.
  */
 export class QueueGroupClients {
   readonly #seenAt = new Map<string, Instant>();

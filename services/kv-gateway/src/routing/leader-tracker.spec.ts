@@ -31,7 +31,7 @@ describe("LeaderTracker", () => {
   });
 
   it.each([
-    ["an earlier build", undefined, 3000],
+    ["a node without a witness", leaderLostAfterMs(1000, false), 3000],
     ["a node with a witness", leaderLostAfterMs(1000, true), 6000],
   ])(
     "reports the loss of the leader once, as late as %s says, and not after a failover",

@@ -146,7 +146,7 @@ export class LeaderTracker {
     if (payload.length === 0) return; // a request of another gateway
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
-    this.#toldLostAfterMs = notice.leaderLostAfterMs ?? 0;
+    this.#toldLostAfterMs = notice.leaderLostAfterMs;
     this.learn(notice);
     if (notice.sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
     this.lineage = notice.lineage;

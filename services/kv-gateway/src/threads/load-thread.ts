@@ -12,8 +12,9 @@ const sources = new Map<string, string>();
  */
 export function loadThread(name: "password" | "audit", logger: Logger): () => Worker {
   // In a bundle, `__dirname` is the folder of the program.
-  const source = sources.get(name) ?? readFileSync(join(__dirname, "threads", `${name}-thread.js`), "utf8");
-  sources.set(name, source);
+  const source = sources.getOrInsertComputed(name, () =>
+    readFileSync(join(__dirname, "threads", `${name}-thread.js`), "utf8"),
+  );
   return () => {
     const worker = new Worker(source, { eval: true, name });
     worker.unref();

@@ -22,7 +22,7 @@ const VERSIONS_MS = 500;
 const WITHOUT_LEADER =
   "Without a leader, this member answers only `get --consistency s`, and that only to clients that need no password.";
 
-/** Returns why a member sees no leader, as far as the cluster tells. etcd and earlier builds have no overview. */
+/** Returns why a member sees no leader, as far as the cluster tells. etcd has no overview. */
 export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
   const overview = await client.inspection.overview({ timeoutMs: OVERVIEW_MS }).catch(() => undefined);
   if (overview !== undefined && situationOf(overview).hasLeader)

@@ -175,7 +175,7 @@ export class ReadAnswers {
       // The other reads must not wait for this one. It gets an empty answer, and the gateway asks again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
-      // A gateway of an earlier build doesn't ask again for a transaction.
+      // A transaction of single keys comes as a short read, and for those the gateway doesn't ask again.
       return length === "long"
         ? PUT_OFF
         : this.#read(read, job, { bytes: this.options.sliceBytesMax, rows: Infinity });

@@ -19,7 +19,7 @@ function build(startedIn: number) {
   });
   const notices = new LeaderNotices(
     { self: SELF, members: [SELF], startedIn: startedIn as Term, lineage: { clusterId: 1n, ancestors: [] } },
-    { transport: network.connect("member"), subjects },
+    { transport: network.connect("member"), subjects, leaderLostAfterMs: () => 3000 },
   );
   const run = (): LeaderNotice[] => {
     time.advance(100);

@@ -22,7 +22,7 @@ export interface LeaderNoticesOptions {
 export interface LeaderNoticesDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
-  readonly leaderLostAfterMs?: () => number;
+  readonly leaderLostAfterMs: () => number;
   readonly surroundings?: (() => Surroundings & { readonly lineage?: Lineage }) | undefined;
 }
 
@@ -109,7 +109,7 @@ export class LeaderNotices {
       member: this.options.self,
       room: leader === this.options.self.id ? this.#room?.() : undefined,
       isFullOfLeases: this.#isFullOfLeases,
-      leaderLostAfterMs: this.dependencies.leaderLostAfterMs?.(),
+      leaderLostAfterMs: this.dependencies.leaderLostAfterMs(),
     });
     this.dependencies.transport.publish(subject, notice);
   }

@@ -14,7 +14,7 @@ export function machineFacts(
   options: NodeOptions,
   meters: ThreadMeters,
   disk: MachineFacts["disk"],
-): MachineFacts {
+): Pick<MachineFacts, "time" | "memoryBytes" | "memory" | "disk" | "syncMs" | "settings"> {
   const { quotaBytes, electionTimeoutMs, autoCompaction, alarmClear } = options;
   return {
     time: Date.now(),

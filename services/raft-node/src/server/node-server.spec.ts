@@ -3,6 +3,7 @@ import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import { bytesKeptBy, useUpPool } from "@quorate/testing";
+import { sampleMachine } from "../../../../libs/inspection/testing/sample-machine";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   backlogHeaders,
@@ -45,7 +46,7 @@ function build(startedIn = 2) {
       directPeers: () => [],
       clock: time,
       waits: waitHistograms(),
-      machine: () => ({ memoryBytes: 0, settings: {} }),
+      machine: sampleMachine,
       metrics: () => "",
       expiredLeases: new ExpiredLeases(),
       clusterVersion: () => 1,

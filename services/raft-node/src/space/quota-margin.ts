@@ -25,7 +25,7 @@ export interface LeaderState {
  * writes. The client library marks their requests.
  *
  * The leader rewrites the proposal: it deactivates the alarm before each marked request, and activates the alarm again after it. An entry
- * is applied as a whole, so no client sees the alarm missing, and members of earlier builds need no new rule.
+ * is applied as a whole, so no client sees the alarm missing, and the state machine needs no rule for it.
  */
 export class QuotaMargin {
   #term: Term | undefined;

@@ -150,7 +150,7 @@ export class SpaceCompactor {
 
   /**
    * Checks a proposal of a gateway. Gateways refuse the clients that fill the store with history. But each gateway knows only its own
-   * writes, and gateways of earlier builds refuse nobody. So the leader refuses a whole proposal before history would raise NOSPACE.
+   * writes. So the leader refuses a whole proposal before history would raise NOSPACE.
    *
    * @returns The proposal to go on with; `undefined` if it must be refused.
    */

@@ -213,7 +213,7 @@ function writeReadAnswer({ id, index, bytes }: Report<"read-answer">, record: Re
 }
 
 function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, record: RecordWriter): boolean {
-  if (span.authVersion === undefined || (batch?.length ?? 0) > COPIED_BYTES_MAX) return false;
+  if ((batch?.length ?? 0) > COPIED_BYTES_MAX) return false;
   record.number(FEED);
   record.number(span.prevRevision);
   record.number(span.revision);

@@ -17,8 +17,6 @@ interface Peer {
   cursor: TimelineCursor;
   /** `undefined`: not known yet. */
   answers?: boolean;
-  /** It runs an earlier build. */
-  lacksTimeline?: boolean;
 }
 
 const ANSWER_MS = 1000;
@@ -41,8 +39,9 @@ export class TimelineExchange {
     this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? unasked()]));
   }
 
-  peer(member: MemberId): Readonly<Pick<Peer, "answers" | "lacksTimeline">> {
-    return this.#peers.get(member) ?? {};
+  /** Whether the member has answered the last question. `undefined`: not known yet. */
+  answers(member: MemberId): boolean | undefined {
+    return this.#peers.get(member)?.answers;
   }
 
   /** Keeps what this member has seen, and tells the others. */
@@ -69,7 +68,6 @@ export class TimelineExchange {
       peer.answers = result.kind === "answer";
       if (result.kind !== "answer") return;
       const answer = tryDecode(decodeNodeAnswer, result.payload);
-      peer.lacksTimeline = answer?.kind !== "results";
       const [first] = answer?.kind === "results" ? answer.results : [];
       const news = first?.ok === true ? parsed<TimelineAnswer>(textOf(first.bytes)) : {};
       this.store.add(news);

@@ -29,8 +29,6 @@ function membershipOf(voters: readonly number[], learners: readonly number[] = [
 class Bench {
   readonly time = new VirtualTime();
   readonly members = new Map<number, { readonly timeline: Timeline; readonly store: TimelineStore }>();
-  /** These answer like an earlier build. */
-  readonly old = new Set<number>();
   membership = membershipOf([1, 2, 3]);
   position = { index: 10, revision: 1, compactRevision: -1 } as AppliedPosition;
   alarms: Alarm[] = [];
@@ -49,10 +47,7 @@ class Bench {
       this.members.get(Number(subject))?.timeline.answer(decodeTimelineRequest(payload)!);
     const request: Transport["request"] = (subject, payload, _options, done) => {
       const json = send(subject, payload);
-      const refusal = { reason: "malformed", term: this.term, leader: undefined } as const;
-      if (this.old.has(Number(subject)))
-        done({ kind: "answer", payload: encodeNodeAnswer({ kind: "refused", refusal }) } as never);
-      else if (json === undefined) done({ kind: "no-responders" });
+      if (json === undefined) done({ kind: "no-responders" });
       else
         done({
           kind: "answer",
@@ -271,25 +266,6 @@ describe("Timeline", () => {
       "the history was compacted up to revision 300 (300 times)",
       ...told.slice(-EVENTS_PER_KIND_MAX).map(({ text }) => text),
     ]);
-  });
-
-  it("is kept by the followers of a leader of an earlier build", () => {
-    const bench = new Bench([2, 3]);
-    bench.old.add(1);
-    bench.elect(1);
-    bench.run(3);
-    bench.apply({ revision: 5, compactRevision: 4 });
-    bench.time.advance(1);
-    bench.apply({}, NO_SPACE);
-    bench.members.delete(3);
-    bench.run(4);
-    expect(bench.story(2)).toEqual([
-      "m1 is the leader of term 2",
-      "the history was compacted up to revision 4",
-      "alarm NOSPACE was raised for m1: the store is full",
-      "m3 doesn't answer m2",
-    ]);
-    expect(bench.times(2, 5)).toEqual([]);
   });
 
   it.each([

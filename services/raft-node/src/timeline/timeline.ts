@@ -43,7 +43,7 @@ const ALARM_EFFECTS: Readonly<Record<Alarm["type"], string>> = {
 
 /**
  * Writes down what this member sees. The leader is the witness of most events, because a follower may be late. Followers stand in while
- * there is no leader, or one of an earlier build. All witnesses give an event the same id, so it appears once.
+ * there is no leader. All witnesses give an event the same id, so it appears once.
  */
 export class Timeline {
   readonly #exchange: TimelineExchange;
@@ -150,7 +150,7 @@ export class Timeline {
     if (this.#leading !== undefined && !isWitness) this.#noteRevision();
     const isCompacted = position.compactRevision > before.position.compactRevision;
     const isAlarmed = condition.alarms.length !== before.condition.alarms.length;
-    if (!(isCompacted || isAlarmed) || !(isWitness || (this.#hasCaughtUp && this.#hasOldLeader))) return;
+    if (!(isCompacted || isAlarmed) || !isWitness) return;
     if (isCompacted)
       this.#sum(
         "compaction",
@@ -230,23 +230,17 @@ export class Timeline {
     if (raft.leader !== undefined && raft.commit > 0 && raft.applied >= raft.commit && isAtEnd)
       this.#hasCaughtUp = true;
     this.#lastTick = { at, commit: raft.commit };
-    const standsIn = this.#leaderless !== undefined || this.#hasOldLeader;
+    const standsIn = this.#leaderless !== undefined;
     this.#exchange.tick(standsIn);
     this.#noteRevision();
     if (at - this.#steadySince < SILENCE_MS) return this.#presence.clear();
     this.#noteLeaderless();
-    if (this.#hasOldLeader && raft.leader !== undefined) this.#noteLeader(raft.term, raft.leader);
     if (this.#leading?.seen !== undefined) this.#noteAlarms();
     if (this.#leading !== undefined)
       for (const peer of raft.peers) this.#notePresence(peer.member, answersLeader(peer));
     else if (standsIn)
-      for (const { id } of this.#membership.members) this.#notePresence(id, this.#exchange.peer(id).answers);
+      for (const { id } of this.#membership.members) this.#notePresence(id, this.#exchange.answers(id));
     if (this.#leading !== undefined || standsIn) this.#notePresence(this.options.memberId, true);
-  }
-
-  get #hasOldLeader(): boolean {
-    const leader = this.#leadership?.leader;
-    return leader !== undefined && this.#exchange.peer(leader).lacksTimeline === true;
   }
 
   #name(member: MemberId): string {

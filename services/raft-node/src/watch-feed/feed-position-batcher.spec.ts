@@ -8,6 +8,7 @@ function span(from: number, to: number): FeedSpan {
   return {
     prevRevision: from as Revision,
     revision: to as Revision,
+    authVersion: 2,
     compactRevision: (to - 10) as Revision,
     term: to as Term,
   };

@@ -1,8 +1,11 @@
 import { FeedReaders } from "./feed-readers";
 
 describe("FeedReaders", () => {
-  it("never leaves out previous key-values on the shared subject", () => {
+  it("leaves out previous key-values on the shared subject until one of its fan-outs wants them", () => {
     const readers = new FeedReaders("shared");
+    readers.renew("", true, 0, 10, false);
+    expect([readers.wanted(0).mode, readers.wantsPrevious("shared", 0)]).toEqual(["events", false]);
+    readers.renew("", true, 0, 10, true);
     readers.renew("", true, 0, 10, false);
     expect([readers.wanted(0).mode, readers.wantsPrevious("shared", 0)]).toEqual(["full", true]);
   });

@@ -50,8 +50,7 @@ export class FeedReaders {
     this.#interests.set(subject, {
       until,
       eventsUntil: wantsEvents ? until : eventsUntil,
-      // Fan-outs of earlier builds may hear the shared subject, and wouldn't notice that previous key-values are missing.
-      previousUntil: wantsEvents && (wantsPrevious || !isOwn) ? until : previousUntil,
+      previousUntil: wantsEvents && wantsPrevious ? until : previousUntil,
     });
     return isOwn;
   }

@@ -41,6 +41,7 @@ function start() {
       clock: time,
       logger: SILENT_LOGGER,
       tracer: NO_TRACER,
+      leaderLostAfterMs: () => 3000,
       applier: { tell: (message: ApplierMessage) => void modes.push(message) },
       raft: { tell: (message) => void (message.kind === "read" && reads.push(message)) },
       view: () => view,
@@ -66,6 +67,7 @@ function start() {
   const apply = (isEncoded: boolean, withoutPrevious = false): void => {
     const span: FeedSpan = {
       prevRevision: revision as Revision,
+      authVersion: 2,
       revision: (revision += 1) as Revision,
       compactRevision: -1 as Revision,
       term: 1 as Term,
@@ -103,7 +105,7 @@ describe("FeedServer", () => {
       expect([modes, reads]).toMatchObject([[], [{ serializable: false }]]);
       reads[0]!.requester.answer(encodeNodeAnswer(read));
       expect(modes).toMatchObject([{ kind: "history", id: 1 }]);
-      const response = encodeHistoryEvents({ ...view.position, fromSub: 0, next: from }, []);
+      const response = encodeHistoryEvents({ ...view.position, fromSub: 0, next: from, authVersion: 2 }, []);
       server.report({ kind: "history-answer", id: 1, bytes: response });
       time.advance(1);
       expect(answers).toEqual([isUnconfirmed]);

@@ -66,7 +66,7 @@ export interface FeedServerDependencies {
   readonly applier: ActorRef<ApplierMessage>;
   readonly raft: ActorRef<RaftMessage>;
   readonly view: () => NodeView;
-  readonly leaderLostAfterMs?: () => number;
+  readonly leaderLostAfterMs: () => number;
   /** Keeps what a fan-out tells about itself. */
   readonly keepNote?: (note: Note) => void;
 }
@@ -195,7 +195,7 @@ export class FeedServer {
         isAuthEnabled: condition.isAuthEnabled,
         authVersion: condition.authVersion,
         atOwnSubject,
-        leaderLostAfterMs: this.dependencies.leaderLostAfterMs?.(),
+        leaderLostAfterMs: this.dependencies.leaderLostAfterMs(),
       }),
     );
   }

@@ -70,7 +70,7 @@ export class FeedSource {
   /** Encodes the batch with its events. Returns `undefined` if they are too large, so that fan-outs must read them as history. */
   #whole(span: FeedSpan, applied: AppliedEvents, traces: RevisionTraces | undefined): Uint8Array | undefined {
     const { store } = this.dependencies.state;
-    const { prevRevision, revision, compactRevision, term, authVersion = 0 } = span;
+    const { prevRevision, revision, compactRevision, term, authVersion } = span;
     const withoutPrevious = this.mode === "events";
     if (applied.hasSteps || applied.counts.puts + applied.counts.deletes > FED_EVENTS_MAX) return undefined;
     try {

@@ -53,7 +53,9 @@ function read(
   more: Partial<HistoryRequest> = {},
 ): HistoryResponse {
   const request = { from: place(from), bytesMax, withPrevious: true, ...more };
-  return decodeHistoryResponse(encodeHistory(state.view, request, state.machine.position));
+  return decodeHistoryResponse(
+    encodeHistory(state.view, request, state.machine.position, { authVersion: 2 }),
+  );
 }
 
 function place(main: number, sub = 0): EventPosition {

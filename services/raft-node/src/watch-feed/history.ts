@@ -30,7 +30,7 @@ export function encodeHistory(
   view: StateView,
   request: HistoryRequest,
   position: AppliedPosition,
-  auth?: Pick<HistoryHead, "users" | "authVersion">,
+  auth: Pick<HistoryHead, "users" | "authVersion">,
 ): Uint8Array {
   const { revision, compactRevision } = position;
   const { from, withPrevious } = request;
@@ -111,7 +111,7 @@ class EventMeter {
     this.#microseconds += EVENT_MICROSECONDS;
     if (this.compactRevision === undefined || supersededRevision === 0) return;
     this.#microseconds += LOOKUP_MICROSECONDS;
-    // The size is missing in events of earlier builds, and in the second change of a key within a revision.
+    // A stored event may lack the size. The second change of a key within a revision always does.
     this.#bytes +=
       historyBytes || (previousKeyValue(this.view, event, this.compactRevision)?.value.length ?? 0);
   }

@@ -25,7 +25,10 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
   const nodes = network.connect("nodes");
   const term = 1 as LeaderNotice["term"];
   const leader = { isSilent: false, names: LEADER };
-  const other: { names: () => MemberId | undefined; leaderLostAfterMs?: number } = { names: () => LEADER };
+  const other: { names: () => MemberId | undefined; leaderLostAfterMs: number } = {
+    names: () => LEADER,
+    leaderLostAfterMs: 3000,
+  };
   const cutOff: boolean[] = [];
   const events: Uint8Array[] = [];
   const revisions = new Map<MemberId, number>();
@@ -55,6 +58,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
         ...{
           leader: memberId === LEADER ? leader.names : other.names(),
           isAuthEnabled: false,
+          authVersion: 2,
           atOwnSubject: true,
           leaderLostAfterMs: other.leaderLostAfterMs,
         },
@@ -63,7 +67,10 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
     });
   time.advance(10);
   for (const sender of senders)
-    nodes.publish(subjects.leader, encodeLeaderNotice({ sender, term, leader: LEADER, member: undefined }));
+    nodes.publish(
+      subjects.leader,
+      encodeLeaderNotice({ sender, term, leader: LEADER, member: undefined, leaderLostAfterMs: 0 }),
+    );
   /** Returns the nodes that are followed in the next seconds, in turn. */
   const followedWithin = (seconds: number): (MemberId | undefined)[] => {
     const all = Array.from({ length: seconds * 10 }, () => (time.advance(100), follower.followed));
@@ -75,6 +82,7 @@ function start(senders: readonly MemberId[], nearMember?: () => MemberId | undef
       revision,
       compactRevision: 1 as Revision,
       term,
+      authVersion: 2,
       bare: false,
     };
     const kv = {

@@ -30,7 +30,7 @@ const SEARCH_MS = 200;
 const AVOID_MS = 3000;
 /** After this long without any feed, "feed-lost" is reported. */
 const LOST_AFTER_MS = 5000;
-/** The node says after how long without a leader the fan-out is cut off. But it is asked only once a second, and earlier builds don't say. */
+/** The node says after how long without a leader the fan-out is cut off. But it is asked only once a second. */
 const CUT_OFF_MS_MIN = 3000;
 /** A node must name a leader for this long until its times without one are forgotten. One that flaps names a leader now and then. */
 const STEADY_MS = 3000;
@@ -291,7 +291,7 @@ export class FeedFollower {
     this.#heardAt = this.#positionAt = this.dependencies.clock.now();
     if (position.atOwnSubject) this.#endShared();
     else if (this.#feed === undefined) return this.#share(followed);
-    const isCutOff = this.#leaderlessMs >= Math.max(CUT_OFF_MS_MIN, position.leaderLostAfterMs ?? 0);
+    const isCutOff = this.#leaderlessMs >= Math.max(CUT_OFF_MS_MIN, position.leaderLostAfterMs);
     this.dependencies.fanout.tell({ kind: "position", position, isCutOff });
     if (position.leader === undefined) this.#leaderless += 1;
     const { leader } = this.#directory;

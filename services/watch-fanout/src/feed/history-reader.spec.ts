@@ -62,7 +62,7 @@ function read(
 
 /** Revision 5 changes the keys a to d, and revision 6 changes e. */
 const EVENTS = ["a", "b", "c", "d"].map((key, sub) => put(key, 5, sub)).concat(put("e", 6, 0));
-const head = { revision: 6 as Revision, compactRevision: -1 as Revision };
+const head = { revision: 6 as Revision, compactRevision: -1 as Revision, authVersion: 2 };
 
 describe("HistoryReader", () => {
   const query = { from: place(5, 2), withPrevious: false };

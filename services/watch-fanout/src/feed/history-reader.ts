@@ -15,10 +15,12 @@ const ANSWER_MS = { min: 2000, max: 60_000 };
 /** The home member gets about five seconds to catch up. Reads are counted, not time, because this process may have stood still. */
 const EMPTY_HOME_READS_MAX = 50;
 
-export interface HistoryMessage extends AuthStamp {
+type Compacted = HistoryQuery & { readonly compactRevision: Revision };
+
+export interface HistoryMessage {
   readonly kind: "history";
   /** The events, or the first revision that is not compacted. */
-  readonly read: HistoryChunk | (HistoryQuery & { readonly compactRevision: Revision });
+  readonly read: (HistoryChunk & AuthStamp) | Compacted;
 }
 
 export interface HistoryReaderDependencies {
@@ -42,7 +44,7 @@ export class HistoryReader {
   readonly #requests: HistoryRequests;
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
   /** Set while the next read, or the running one, goes to the home member: what the followed node has answered. */
-  #compacted: Extract<HistoryMessage["read"], { readonly compactRevision: Revision }> | undefined;
+  #compacted: Compacted | undefined;
   #emptyHomeReads = 0;
 
   constructor(
@@ -93,13 +95,8 @@ export class HistoryReader {
       const read =
         answer.kind === "compacted"
           ? { ...query, compactRevision: answer.compactRevision }
-          : { ...query, next: answer.next, events: answer.events };
-      const authVersion = answer.kind === "events" ? answer.authVersion : undefined;
-      this.dependencies.fanout.tell({
-        kind: "history",
-        read,
-        ...(authVersion !== undefined && { authVersion }),
-      });
+          : { ...query, next: answer.next, events: answer.events, authVersion: answer.authVersion };
+      this.dependencies.fanout.tell({ kind: "history", read });
       if ("next" in read && !isBehind(read.next, query.from)) this.#requests.pause(); // the node lags
     });
   }

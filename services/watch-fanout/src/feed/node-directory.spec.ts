@@ -20,6 +20,7 @@ function start() {
       term: term as LeaderNotice["term"],
       leader: leader === undefined ? undefined : memberId(leader),
       member: undefined,
+      leaderLostAfterMs: 3000,
     };
     nodes.publish(subjects.leader, encodeLeaderNotice(notice));
     time.advance(10);

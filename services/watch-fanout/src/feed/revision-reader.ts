@@ -64,7 +64,7 @@ export class RevisionReader {
       const isCurrent = answer?.kind === "events" && answer.isUnconfirmed !== true;
       this.#hasLeaderFailed = !isCurrent && !this.#hasLeaderFailed;
       if (!isCurrent) this.#requests.pause();
-      if (answer?.kind !== "events") return;
+      if (answer?.kind !== "events" || answer.users === undefined) return;
       const { revision, users } = answer;
       fanout.tell({ kind: "revision", revision, users, isCurrent: linearizable && isCurrent, requested });
     });

@@ -5,7 +5,7 @@ import type { WatcherNumber, WatchItem } from "@quorate/watch";
 import { JsonWatch } from "./json-watch";
 import { JsonRequestError, readJsonRequest } from "./json-request";
 
-const origin = { clusterId: 1n, memberId: 2n, term: 3 };
+const origin = { clusterId: 1n, memberId: 2n, term: 3, authVersion: 2 };
 const watchers = [1 as WatcherNumber];
 
 function put(key: string, revision: number): Uint8Array {

@@ -5,7 +5,7 @@ import { WatchHub, type SourceId, type StreamId, type WatchEvent } from "@quorat
 import { readJsonRequest } from "./json-request";
 import { JsonWatches, type JsonWatchesMessage } from "./json-watches";
 
-const origin = { clusterId: 1n, memberId: 2n, term: 3 };
+const origin = { clusterId: 1n, memberId: 2n, term: 3, authVersion: 2 };
 
 interface Message {
   readonly sequence?: number;

@@ -134,7 +134,10 @@ function start(clientMemory = new ClientMemory()) {
   );
   const position = { clusterId: 1n, memberId: 1n, term: 1, leader: 1n, revision, compactRevision };
   const follow = (changes: Partial<FeedPosition> = {}): void =>
-    actor.receive({ kind: "position", position: { ...position, ...changes } as unknown as FeedPosition });
+    actor.receive({
+      kind: "position",
+      position: { ...position, authVersion: authVersionOf(NO_AUTH), ...changes } as unknown as FeedPosition,
+    });
   const open = (id: number, command: WatchCommand | null = create, application?: Application): void => {
     const stream = BigInt(id) as StreamId;
     const request = { stream, deliver: `to${id}`, windowBytes: 1000, parts: true, commands: [command!] };
@@ -152,12 +155,12 @@ function start(clientMemory = new ClientMemory()) {
     actor.receive({ kind: "control", control, application, reply: "answer", trace: undefined });
   };
   /** The leader answers all questions so far. */
-  const lead = (state: AuthState | undefined, at = revision, isCurrent = true): void => {
+  const lead = (state: AuthState, at = revision, isCurrent = true): void => {
     const requested = actor.question?.requested ?? 0;
     actor.receive({
       kind: "revision",
       revision: at,
-      users: state && encodeAuth(state),
+      users: encodeAuth(state),
       requested,
       isCurrent,
     });
@@ -206,9 +209,9 @@ describe("FanoutActor", () => {
     const spec = { ...create.spec, range: { key: new Uint8Array(3_000_000), rangeEnd: undefined } };
     for (const id of [1, 2, 3]) open(id, { ...create, spec }, ANYBODY);
     expect(told()).toEqual(["refused opened3: 14 too many watches: ask again in a moment"]);
-    lead(undefined);
+    lead(NO_AUTH);
     open(3, create, ANYBODY);
-    lead(undefined);
+    lead(NO_AUTH);
     expect(told()).toEqual(expect.arrayContaining(["opened1", "opened2", "opened3"]));
   });
 
@@ -268,11 +271,11 @@ describe("FanoutActor", () => {
     actor.receive({
       kind: "revision",
       revision: 15 as Revision,
-      users: undefined,
+      users: encodeAuth(NO_AUTH),
       requested,
       isCurrent: true,
     });
-    expect(told()).toEqual(["opened1", "to1"]);
+    expect(told()).toEqual(["to2", "opened1", "to1"]); // the gateway hears of the users, too
     expect(actor.question?.requested).toBeGreaterThan(requested);
   });
 
@@ -421,15 +424,15 @@ describe("FanoutActor", () => {
         lead(on);
         const revoked = changed(on, { action: "user-revoke-role", name: "ann", role: "reader" });
         const authVersion = authVersionOf(revoked);
-        const read = { ...historyOf(11), withPrevious: false };
+        const read = { ...historyOf(11), withPrevious: false, authVersion };
         if (way === "history") actor.receive(feedOf(11, authVersionOf(on), true));
-        actor.receive(way === "feed" ? feedOf(11, authVersion) : { kind: "history", read, authVersion });
+        actor.receive(way === "feed" ? feedOf(11, authVersion) : { kind: "history", read });
         told();
         expect([delivered, actor.nextHistoryQuery()]).toEqual([[], undefined]);
         expect(actor.question).toEqual({ requested: 0, linearizable: false });
         lead(revoked, revision, false);
         expect(actor.nextHistoryQuery()?.from).toEqual(read.from);
-        actor.receive({ kind: "history", read, authVersion });
+        actor.receive({ kind: "history", read });
         told();
         expect(delivered.sort()).toEqual([`to2 ${authVersion}`, `to3 ${authVersion}`]);
       },
@@ -445,7 +448,7 @@ describe("FanoutActor", () => {
       actor.receive(feedOf(12, authVersion));
       expect(told()).toEqual([]);
       lead(on, 12 as Revision, false);
-      actor.receive({ kind: "history", read: { ...historyOf(12), withPrevious: false }, authVersion });
+      actor.receive({ kind: "history", read: { ...historyOf(12), withPrevious: false, authVersion } });
       expect(told()).toEqual([]);
     });
 
@@ -491,14 +494,6 @@ describe("FanoutActor", () => {
       lead(more);
       ask(1, ann);
       expect(told()).toEqual(["unknown"]);
-    });
-
-    it("serves no application while the leader runs an earlier build, which doesn't tell the users", () => {
-      const { follow, lead, login, open, told } = start();
-      follow({ isAuthEnabled: true });
-      open(1, create, login(on, "ann"));
-      lead(undefined);
-      expect(told()).toEqual([expect.stringMatching(/^refused opened1: 14 authentication is on/)]);
     });
 
     it("goes on checking while the followed node lags behind the leader", () => {
@@ -662,8 +657,8 @@ describe("a fan-out that is cut off", () => {
     actor.nextHistoryQuery();
     actor.receive({
       kind: "history",
-      read: { ...historyOf(revision), withPrevious: false },
-    } as FanoutMessage);
+      read: { ...historyOf(revision), withPrevious: false, authVersion: authVersionOf(NO_AUTH) },
+    });
     told();
     expect(delivered).toHaveLength(1);
     cutOff();

@@ -90,7 +90,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
   readonly #spans: FanoutSpans;
   readonly #pace: DeliveryPace;
   #hub: WatchHub | undefined;
-  #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0 };
+  #origin: Omit<WatchOrigin, "authVersion"> = { clusterId: 0n, memberId: 0n, term: 0 };
   /** The revision in the last position from the followed node. */
   #toldRevision = 0 as Revision;
   /** This fan-out would publish event subjects if authentication was off. */
@@ -108,7 +108,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       ...dependencies,
       permissions: this.#permissions,
       hub: () => this.#hub,
-      origin: () => this.#origin,
+      origin: () => ({ ...this.#origin, ...this.#permissions.stamp }),
       guard: (id, work) => this.#guard(id, work),
     });
     this.#eventPublisher = new EventPublisher(
@@ -337,7 +337,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { read } = message;
     this.#pace.historyRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
-    this.#permissions.note(message);
+    this.#permissions.note(read);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }
 

@@ -356,7 +356,7 @@ export class SubscriberStreams {
     const refusal = this.#refusalOfStream(id); // the request may have waited
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
-    // Only a gateway may name the client. One of an earlier build doesn't, so each of its streams takes turns.
+    // Only a gateway may name the client. A stream without a client's name takes turns of its own.
     const share = application === undefined ? open.share : permissions.shareOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, share ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, whole, application, heardAt: clock.now() });
@@ -393,7 +393,6 @@ export class SubscriberStreams {
     const lineageMark = this.options.lineageMark?.();
     return {
       ...this.dependencies.origin(),
-      ...this.dependencies.permissions.stamp,
       ...(lineageMark && { lineageMark }),
       ...(this.isStarved && { isCutOff: true }),
     };

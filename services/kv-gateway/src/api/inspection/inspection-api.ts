@@ -38,7 +38,7 @@ import { lineageFactsOf } from "./lineage-facts";
 import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
-  readonly clusterName: string | undefined;
+  readonly clusterName: string;
   readonly lineage: () => LeaderNotice["lineage"];
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;

@@ -4,18 +4,36 @@ import { overviewOf } from "./overview";
 import { LastSeenServices } from "./last-seen-services";
 
 const T = 1_000_000;
-const up: MemberOverview = { id: "1", name: "m1", clientUrls: [], role: "leader", state: {} as MemberState };
+const up: MemberOverview = {
+  id: "1",
+  name: "m1",
+  clientUrls: [],
+  peerUrls: [],
+  role: "leader",
+  state: {} as MemberState,
+};
 const down = { ...up, state: undefined };
 
 function fanout(name: string, ageMs = 0, startedAt = 0): AgedNote {
   const broker = { name: "m1-private", version: "2.11", address: "127.0.0.1:4222" };
-  const process = { host: "north", version: "1.0", startedAt, broker };
-  const json = JSON.stringify({ name, streams: 1, process } satisfies NoteContents["fanout"]);
+  const process = { host: "north", pid: 1, version: "1.0", startedAt, broker };
+  const json = JSON.stringify({
+    name,
+    streams: 1,
+    natsWatchers: [],
+    canBeChosen: true,
+    process,
+  } satisfies NoteContents["fanout"]);
   return { sender: `${name} ${startedAt}`, kind: "fanout", json, ageMs };
 }
 
 function note(kind: AgedNote["kind"], contents: object): AgedNote {
-  return { sender: kind, kind, json: JSON.stringify({ name: "m1", watchers: 0, ...contents }), ageMs: 0 };
+  return {
+    sender: kind,
+    kind,
+    json: JSON.stringify({ name: "m1", watchers: 0, clientUrls: [], sites: {}, process: {}, ...contents }),
+    ageMs: 0,
+  };
 }
 
 describe("LastSeenServices", () => {
@@ -39,7 +57,14 @@ describe("LastSeenServices", () => {
   it("lists a silent service for ten minutes, and doesn't call its unused broker silent", () => {
     const calls = new LastSeenServices();
     expect(calls.services([fanout("a")], [up], T)).toEqual([
-      { kind: "fan-out", name: "a", address: "north", version: "1.0", startedAt: 0, work: "1 stream" },
+      {
+        kind: "fan-out",
+        name: "a",
+        address: "north",
+        version: "1.0",
+        startedAt: 0,
+        work: "1 stream, 0 NATS watchers",
+      },
       { kind: "broker", name: "m1", version: "2.11", work: "used by 1 service" },
     ]);
     const silences = (time: number): unknown[] =>
@@ -103,7 +128,7 @@ describe("LastSeenServices", () => {
       "tls://north:4222",
     ],
     ["a member that admits no applications", "m1-private", "127.0.0.1:41234", [], undefined],
-    ["a member of an earlier build", "m1-private", "127.0.0.1:41234", undefined, undefined],
+    ["a member whose gateway has not reported yet", "m1-private", "127.0.0.1:41234", undefined, undefined],
     ["an operator", "hub", "127.0.0.1:4222", undefined, "127.0.0.1:4222"],
     ["an operator who trusts all clients", "hub-private", "hub:4222", undefined, "hub:4222"],
   ])("gives the broker of %s only an address for applications", (_, name, address, ownBrokerUrls, shown) => {
@@ -111,12 +136,5 @@ describe("LastSeenServices", () => {
     const notes = [note("machine", { process }), note("gateway", { process, ownBrokerUrls })];
     const services = new LastSeenServices().services(notes, [up], T);
     expect(services.filter(({ kind }) => kind === "broker").map((each) => each.address)).toEqual([shown]);
-  });
-
-  it("lists a gateway of an earlier build", () => {
-    const note = { sender: "g", kind: "gateway", json: '{"name":"old","watchers":2}', ageMs: 0 };
-    expect(new LastSeenServices().services([note], [up], T)).toEqual([
-      { kind: "gateway", name: "old", work: "2 gRPC or HTTP watchers" },
-    ]);
   });
 });

@@ -60,15 +60,12 @@ export class LastSeenServices {
   activity(notes: readonly AgedNote[], time: number): Activity {
     const current = contentsOf("gateway", notes);
     const reports = new Map(
-      current.flatMap(({ name, process, activity, ageSeconds }) =>
-        process
-          ? [
-              [
-                [name, process.host, process.startedAt].join(),
-                { activity, at: time - 1000 * ageSeconds },
-              ] as const,
-            ]
-          : [],
+      current.map(
+        ({ name, process, activity, ageSeconds }) =>
+          [
+            [name, process.host, process.startedAt].join(),
+            { activity, at: time - 1000 * ageSeconds },
+          ] as const,
       ),
     );
     const ended = [...this.#reports]
@@ -166,27 +163,24 @@ function heardIn(notes: readonly AgedNote[], running: readonly Presence[], time:
     ({ process }) => !running.some((each) => isSameProcess(each.process, process)),
   );
   const connected = [...nodes, ...running, ...others]
-    .flatMap(({ process, ageSeconds }) => (process?.broker ? [{ ...process.broker, ageSeconds }] : []))
+    .flatMap(({ process, ageSeconds }) => (process.broker ? [{ ...process.broker, ageSeconds }] : []))
     .sort((a, b) => a.ageSeconds - b.ageSeconds);
   return [
     ...gateways.map((note) =>
       heard(note, {
         kind: "gateway",
         name: note.name,
-        ...(note.clientUrls?.length && { address: onHost(note.clientUrls, note.process?.host) }),
+        ...(note.clientUrls.length && { address: onHost(note.clientUrls, note.process.host) }),
         work: counted(note.watchers, "gRPC or HTTP watcher"),
       }),
     ),
-    ...fanouts.map((note) => {
-      const watchers = note.natsWatchers
-        ? `, ${counted(watcherCountOf(note.natsWatchers), "NATS watcher")}`
-        : "";
-      return heard(note, {
+    ...fanouts.map((note) =>
+      heard(note, {
         kind: "fan-out",
         name: note.name,
-        work: counted(note.streams, "stream") + watchers,
-      });
-    }),
+        work: `${counted(note.streams, "stream")}, ${counted(watcherCountOf(note.natsWatchers), "NATS watcher")}`,
+      }),
+    ),
     ...[...Map.groupBy(connected, ({ name }) => name).values()].map((same) => {
       const { name, version, ageSeconds } = same[0]!;
       const address = applicationAddressOf(same[0]!, gateways);
@@ -225,10 +219,8 @@ function applicationAddressOf(
   { name, address }: BrokerFacts,
   gateways: readonly NoteContents["gateway"][],
 ): string | undefined {
-  const owner = gateways.find(
-    ({ process, ownBrokerUrls }) => ownBrokerUrls && process?.broker?.name === name,
-  );
-  if (owner?.ownBrokerUrls) return onHost(owner.ownBrokerUrls, owner.process?.host) || undefined;
+  const owner = gateways.find(({ process, ownBrokerUrls }) => ownBrokerUrls && process.broker?.name === name);
+  if (owner?.ownBrokerUrls) return onHost(owner.ownBrokerUrls, owner.process.host) || undefined;
   const mayBeInternal = name.endsWith(PRIVATE_BROKER_SUFFIX) && address.startsWith("127.0.0.1:");
   return mayBeInternal ? undefined : address;
 }
@@ -251,6 +243,6 @@ function counted(count: number, thing: string): string {
 }
 
 /** An address that stands for all of a host says nothing without the host. */
-function onHost(urls: readonly string[], host: string | undefined): string {
-  return urls.join(", ").replaceAll(/(?<=\/\/)(0\.0\.0\.0|\[::\])/g, (all) => host ?? all);
+function onHost(urls: readonly string[], host: string): string {
+  return urls.join(", ").replaceAll(/(?<=\/\/)(0\.0\.0\.0|\[::\])/g, () => host);
 }

@@ -27,10 +27,9 @@ const WATCHERS_SECONDS = 3;
 /** Adds up the watchers of NATS clients at the fan-outs that have left these notes. */
 export function natsWatchersIn(notes: readonly AgedNote[]): NamedWatchers[] {
   const current = contentsOf("fanout", notes).filter(({ ageSeconds }) => ageSeconds <= WATCHERS_SECONDS);
-  return mostWatching(current.flatMap(({ natsWatchers = [] }) => natsWatchers));
+  return mostWatching(current.flatMap(({ natsWatchers }) => natsWatchers));
 }
 
 function parsed(note: AgedNote): unknown {
-  if (!PARSED.has(note)) PARSED.set(note, JSON.parse(note.json));
-  return PARSED.get(note);
+  return PARSED.getOrInsertComputed(note, () => JSON.parse(note.json) as unknown);
 }

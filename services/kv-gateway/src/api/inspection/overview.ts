@@ -7,6 +7,8 @@ import { SeparateServices } from "./separate-services";
 import { serviceCountsOf } from "./service-counts";
 import { contentsOf, natsWatchersIn } from "./note-contents";
 
+type NotedDetails = Pick<OverviewDetails, "gateways" | "natsWatchers" | "growingPrefix" | "backups">;
+
 /** Returns the status of the member that knows most. */
 export function newestOf(statuses: readonly StatusWithNotes[]): StatusWithNotes | undefined {
   return statuses.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
@@ -17,7 +19,9 @@ export function overviewOf(
   members: readonly NodeMember[],
   statuses: readonly StatusWithNotes[],
   time: number,
-): Omit<Overview, "details"> & { readonly details: Omit<OverviewDetails, "activity"> } {
+): Omit<Overview, "cluster" | "details"> & {
+  readonly details: NotedDetails & Pick<OverviewDetails, "credentials">;
+} {
   const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
@@ -28,7 +32,7 @@ export function overviewOf(
     const unheardMs = status ? undefined : silentMs[hexId(id)];
     // A member that answers knows its site best.
     const [site] = (status ? [status] : statuses).flatMap(
-      ({ notes }) => contentsOf("machine", notes)[0]?.sites?.[hexId(id)] ?? [],
+      ({ notes }) => contentsOf("machine", notes)[0]?.sites[hexId(id)] ?? [],
     );
     return {
       id: hexId(id),
@@ -90,7 +94,7 @@ function stateOf(status: StatusWithNotes, committed: number): MemberState {
       }) => ({
         ...facts,
         // The brokers are listed for root alone.
-        process: process && { ...process, broker: undefined },
+        process: { ...process, broker: undefined },
       }),
     )[0],
   };
@@ -101,12 +105,11 @@ function faultOf({ repairing, heldIndex }: StatusWithNotes): string | undefined 
   return heldIndex > 0 ? `it can't apply entry ${heldIndex}` : undefined;
 }
 
-function detailsOf(notes: readonly AgedNote[]): Omit<OverviewDetails, "activity"> {
+function detailsOf(notes: readonly AgedNote[]): NotedDetails {
   const gateways = contentsOf("gateway", notes);
   return {
     gateways: gateways.map(({ activity: _, process: _listedInServices, ...facts }) => facts).sort(byName),
     natsWatchers: natsWatchersIn(notes),
-    earlierFanouts: contentsOf("fanout", notes).flatMap(({ name, canBeChosen }) => (canBeChosen ? [] : name)),
     growingPrefix: contentsOf("machine", notes).find((each) => each.growingPrefix)?.growingPrefix,
     backups: contentsOf("backups", notes)[0],
   };

@@ -11,7 +11,7 @@ function ran(name: string, from: number, to: number, more: Partial<NoteContents[
   const json = JSON.stringify({
     kind: "gateway",
     name,
-    process: { host: "north", version: "1", startedAt: from },
+    process: { host: "north", pid: 1, version: "1", startedAt: from },
     credentials: [],
     uptimeMs: (from - to) * MINUTE,
     hasStopped: false,
@@ -28,6 +28,7 @@ function problems(...notes: AgedNote[]): string[] {
     ...overview.details,
     services: seen.services(notes, [], NOW),
     activity: seen.activity([], NOW),
+    quotas: [],
   };
   return problemsOf({ ...overview, details }).map(
     ({ subject, state, text }) => `${subject}: ${state}: ${text}`,
@@ -62,7 +63,12 @@ describe("a separate service", () => {
   });
 
   it("leaves the list when it stops, although its last report is still kept", () => {
-    const json = JSON.stringify({ name: "a", watchers: 1, process: { host: "north", startedAt: 9 } });
+    const json = JSON.stringify({
+      name: "a",
+      watchers: 1,
+      clientUrls: [],
+      process: { host: "north", pid: 1, startedAt: 9 },
+    });
     const report = { sender: "g", kind: "gateway", json, ageMs: 0 };
     const seen = new LastSeenServices();
     expect(seen.services([report], [], NOW)).toHaveLength(1);

@@ -4,7 +4,13 @@ import { SeparateServices } from "./separate-services";
 import { serviceCountsOf } from "./service-counts";
 
 function processAt(host: string, broker = "b1"): ProcessFacts {
-  return { host, version: "1", startedAt: 1, broker: { name: broker, version: "2.15.1", address: "" } };
+  return {
+    host,
+    pid: 1,
+    version: "1",
+    startedAt: 1,
+    broker: { name: broker, version: "2.15.1", address: "" },
+  };
 }
 
 function note(kind: AgedNote["kind"], process: ProcessFacts, ageMs = 0, more: object = {}): AgedNote {
@@ -57,10 +63,10 @@ describe("the counts of services", () => {
     expect(count(member("m1"), member("m2", 4000).slice(1))).toEqual({ gateways: 1, fanouts: 1, brokers: 1 });
   });
 
-  it("have a service of an earlier release while its note is new, or its member answers", () => {
+  it("have a service without a presence note while its note is new, or its member answers", () => {
     const gateways = (notes: AgedNote[]): number => count(g1, notes).gateways;
-    const earlier = (ageMs: number): AgedNote[] => [note("gateway", processAt("g2"), ageMs)];
-    expect([earlier(1000), earlier(9000), member("m1", 9000)].map(gateways)).toEqual([2, 1, 2]);
+    const unannounced = (ageMs: number): AgedNote[] => [note("gateway", processAt("g2"), ageMs)];
+    expect([unannounced(1000), unannounced(9000), member("m1", 9000)].map(gateways)).toEqual([2, 1, 2]);
   });
 
   it("tell a development cluster by its broker", () => {

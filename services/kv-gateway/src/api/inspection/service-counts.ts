@@ -12,8 +12,8 @@ export function serviceCountsOf({ running, all, currentNotes }: SeparateServices
   const present = running.filter(({ ageMs }) => ageMs <= OVERDUE_MS);
   // Each member that has answered has made this note for its answer.
   const members = currentNotes.flatMap((note) => contentsOf("machine", [note])[0]?.process ?? []);
-  /** The services of members, and separate ones of earlier releases, leave no presence note. The earliest don't describe their process. */
-  const withoutPresence = (kind: "gateway" | "fanout"): (ProcessFacts | undefined)[] =>
+  /** The services of members leave no presence note, and that of a separate one may not have arrived yet. */
+  const withoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>
     newestNotes(kind, currentNotes)
       .map((note) => ({ ageMs: note.ageMs, process: contentsOf(kind, [note])[0]!.process }))
       .filter(({ process }) => !all.some((each) => isSameProcess(each.process, process)))
@@ -23,7 +23,7 @@ export function serviceCountsOf({ running, all, currentNotes }: SeparateServices
       .map(({ process }) => process);
   const [gateways, fanouts] = [withoutPresence("gateway"), withoutPresence("fanout")];
   const processes = [...members, ...present.map(({ process }) => process), ...gateways, ...fanouts];
-  const brokers = new Set(processes.flatMap((process) => process?.broker?.name ?? []));
+  const brokers = new Set(processes.flatMap((process) => process.broker?.name ?? []));
   const isDevelopment = brokers.size === 1 && brokers.has(DEVELOPMENT_BROKER + PRIVATE_BROKER_SUFFIX);
   return {
     // The gateway that counts is alive, even if no member has its note yet.

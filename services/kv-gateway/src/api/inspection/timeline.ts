@@ -21,7 +21,6 @@ export function timesIn(statuses: readonly StatusWithTimeline[]): RevisionTime[]
     .filter(({ revision }, at, all) => all[at - 1]?.revision !== revision);
 }
 
-/** Members of earlier builds keep no timeline. */
 function answersOf(statuses: readonly StatusWithTimeline[]): TimelineAnswer[] {
   return statuses.map(({ timeline = "{}" }) => JSON.parse(timeline) as TimelineAnswer);
 }

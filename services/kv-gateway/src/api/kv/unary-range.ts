@@ -56,7 +56,7 @@ export class UnaryRange implements Abandonable {
   #deadline: Timer | undefined;
   /** True after a node has put off a sorted range, because it takes several steps. */
   #needsSteps = false;
-  /** True while the answer may still be requested in parts. That is tried only once, because a member of an earlier build sends none. */
+  /** True while the answer may still be requested in parts. That is tried only once. */
   #takesParts: boolean;
   #standstill: Timer | undefined;
   #isAbandoned = false;
@@ -163,11 +163,7 @@ export class UnaryRange implements Abandonable {
   /** True if the answer is large, and would wait in the memory of a batch while that is full. */
   #isBetterUnread({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
     if (next === undefined && bytes.length <= KEPT_BYTES_MAX) return false;
-    return (
-      this.#call.context.batch?.isFull === true &&
-      this.#inParts === undefined &&
-      !this.#call.request.countOnly
-    );
+    return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
   }
 
   /** Each slice has a deadline of its own, but a wait for memory has none. */
@@ -206,9 +202,7 @@ export class UnaryRange implements Abandonable {
     this.#inParts = kv.slice(bytes, options, context, (outcome) => {
       // An answer in parts may have waited for its turn beyond the deadline.
       if (this.#isAbandoned) return outcome.kind === "ok" ? outcome.parts?.close() : undefined;
-      if (outcome.kind === "failed" || outcome.parts !== undefined) return this.#done(outcome);
-      // A member of an earlier build sends no parts, so the answer must be joined after all.
-      this.#running = this.#ask();
+      this.#done(outcome);
     });
   }
 

@@ -63,7 +63,14 @@ describe("LeaseApi", () => {
   it("refuses grants while the leader says that it is full", () => {
     const grant = () => call(parts.gateway.lease.grant, LeaseGrantRequest.encode({ TTL: 9 }).finish());
     const { member: leader, term } = parts.gateway.tracker.leader!;
-    const notice = { sender: leader, term, leader, member: undefined, isFullOfLeases: true };
+    const notice = {
+      sender: leader,
+      term,
+      leader,
+      member: undefined,
+      isFullOfLeases: true,
+      leaderLostAfterMs: 3000,
+    };
     parts.network.connect("leader").publish(parts.subjects.leader, encodeLeaderNotice(notice));
     time.advance(10);
     expect(grant()).toMatchObject({ failure: { code: "too-many-leases", unknownOutcome: false } });

@@ -57,7 +57,7 @@ export class MaintenanceApi {
 
   /**
    * Refuses every target version, since no etcd can use this cluster's data. The errors are those of etcd for an unknown
-   * target. Returning to an earlier build of Quorate doesn't need this call: see docs/tasks/upgrade.md.
+   * target. This call has no part in a downgrade of Quorate: see docs/tasks/upgrade.md.
    */
   readonly downgrade: ApiMethod = (request, context, done) => {
     if (!isReadable(etcdserverpb.DowngradeRequest, request, done)) return undefined;

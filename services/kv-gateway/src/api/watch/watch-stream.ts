@@ -190,7 +190,7 @@ export class WatchStream {
   readonly #outgoing = new Deque<Outgoing>();
   /** For each delivery in `#outgoing`: the revision up to which the client has its events when it is written. */
   readonly #unwritten = new Deque<number>();
-  #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0 };
+  #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0, authVersion: 0 };
   #nextId = 0n;
   #isBlocked = false;
   /** The revision whose next part waits for memory. The output queue waits with it. */
@@ -475,7 +475,7 @@ export class WatchStream {
     if (this.#waiting === large) this.#waiting = undefined;
   }
 
-  /** A fan-out of an earlier build tells no version. Its events wait for a linearizable read. */
+  /** A delivery waits until this gateway knows the users and roles under which its events were written. */
   #admit(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     const wasCutOff = this.#isCutOff;
     this.#isCutOff = origin.isCutOff === true;
@@ -484,9 +484,7 @@ export class WatchStream {
     if (delivery === this.#lastDelivery && this.#deliveries.size > 0) return;
     this.#lastDelivery = delivery;
     const { authVersion } = origin;
-    const mayPass =
-      this.dependencies.watchable?.knows(authVersion) === true ||
-      (authVersion === undefined && !items.some(({ kind }) => kind === "events"));
+    const mayPass = this.dependencies.watchable?.knows(authVersion) === true;
     const turn =
       items.length === 0
         ? undefined

@@ -193,7 +193,7 @@ function groupByAddress(urls: readonly string[]): string[][] {
   const groups = new Map<string, string[]>();
   for (const url of urls) {
     const address = url.replace(/^\w+:\/\//, "");
-    groups.set(address, [...(groups.get(address) ?? []), url]);
+    groups.getOrInsert(address, []).push(url);
   }
   return [...groups.values()];
 }

@@ -120,12 +120,6 @@ describe("batches of small calls with large answers", () => {
     expect(revisions).toEqual(Array.from({ length: calls }, (_, at) => at + 1));
   });
 
-  it("are answered with a member that sends a part when it is asked for the size", async () => {
-    const bench = new Bench();
-    bench.leader.tellsSizeOnly = false;
-    expect((await bench.ask([puts(3)]))[0]!.map(hasPrevious)).toEqual([true, true, true]);
-  });
-
   it("are read at once if a physical compaction in their batch waits for that", async () => {
     const bench = new Bench();
     bench.leader.maintenance = () => undefined;

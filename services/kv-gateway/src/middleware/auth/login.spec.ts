@@ -228,27 +228,27 @@ describe("a batch of the client library", () => {
 });
 
 describe("an open watch", () => {
-  it.each([
-    ["tells the version of the users", authVersionOf(REVOKED)],
-    ["runs an earlier build", 0],
-  ])(
-    "gets no event from after a revocation at a gateway that lags, if the fan-out %s",
-    (_what, authVersion) => {
-      const bench = new Bench(ON);
-      const [ann, root] = [bench.watch(ANN), bench.watch({ ...NOBODY, certifiedName: "root" })];
-      expect([ann.got(), root.got()]).toEqual([["created"], ["created"]]);
-      bench.acknowledged = undefined;
-      bench.fanout.authVersion = authVersion;
-      bench.fanout.put("a", 11);
-      expect([ann.got(20_000), root.got()]).toEqual([[], []]);
-      bench.acknowledged = REVOKED;
-      expect([ann.got(8000), root.got()]).toEqual([["permission denied"], ["1 event"]]);
-    },
-  );
+  it("gets no event from after a revocation at a gateway that lags", () => {
+    const bench = new Bench(ON);
+    const [ann, root] = [bench.watch(ANN), bench.watch({ ...NOBODY, certifiedName: "root" })];
+    expect([ann.got(), root.got()]).toEqual([["created"], ["created"]]);
+    bench.acknowledged = undefined;
+    bench.fanout.authVersion = authVersionOf(REVOKED);
+    bench.fanout.put("a", 11);
+    expect([ann.got(20_000), root.got()]).toEqual([[], []]);
+    bench.acknowledged = REVOKED;
+    expect([ann.got(8000), root.got()]).toEqual([["permission denied"], ["1 event"]]);
+  });
 });
 
 describe("a gateway", () => {
-  const checkedByMembers: readonly Permission[] = ["anyone", "keys", "recipe", "user-at-member"];
+  const checkedByMembers: readonly Permission[] = [
+    "anyone",
+    "keys",
+    "lease-keys",
+    "recipe",
+    "user-at-member",
+  ];
   const others = [...new Set(Object.values(OPERATIONS).map(({ permission }) => permission))].filter(
     (permission) => permission !== "watch" && !checkedByMembers.includes(permission),
   );
@@ -257,7 +257,7 @@ describe("a gateway", () => {
     expect(new Bench(undefined).call(permission, NOBODY)).toBe("timeout");
   });
 
-  it.each(others.filter((permission) => permission !== "lease-keys"))(
+  it.each(others)(
     "asks for the permission %s as soon as a majority has turned authentication on",
     (permission) => {
       const bench = new Bench(NO_AUTH);

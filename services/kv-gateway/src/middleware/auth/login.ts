@@ -21,9 +21,7 @@ export class Login {
   isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
     if (token !== undefined || certifiedName !== undefined || freshnessOf(permission) !== "known")
       return true;
-    const { access } = this.view;
-    // A leader of an earlier build checks no query about a lease.
-    return access === undefined ? permission === "lease-keys" : access.state.isEnabled;
+    return this.view.access?.state.isEnabled === true;
   }
 
   /** True if the caller has a valid token for health. */

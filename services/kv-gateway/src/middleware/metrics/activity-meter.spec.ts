@@ -161,12 +161,6 @@ describe("ActivityMeter", () => {
     expect(meter.totals("prefixes")[0]).toMatchObject({ requests: 10, writes: 8 });
   });
 
-  it("takes the failures at a gateway of an earlier build for writes first", () => {
-    const seconds = [{ secondsAgo: 1, requests: 10, writes: 4, failed: 5, totalMs: 5, longestMs: 1 }];
-    const activity = mergeActivity([{ activity: { ...mergeActivity([]), seconds }, ageSeconds: 0 }]);
-    expect(activity.seconds.map(outcomesOf)).toEqual([{ reads: 5, writes: 0, failed: 5 }]);
-  });
-
   it("adds up with other gateways, without the rankings of one that has ended", () => {
     const { clock, meter, put } = build();
     put("a/b", "host:1");

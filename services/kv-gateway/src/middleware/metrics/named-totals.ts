@@ -21,7 +21,7 @@ export class NamedTotals {
       this.#byName.set(load.name, { load: before ? totalOf([before, load]) : load, second });
       named.push(load);
     }
-    const { requests, writes, failedWrites = 0, bytes } = totalOf(named);
+    const { requests, writes, failedWrites, bytes } = totalOf(named);
     this.#other = totalOf([
       this.#other,
       total,

@@ -1,6 +1,6 @@
 import type { NamedLoad } from "@quorate/inspection";
 
-type Counted = { -readonly [field in keyof NamedLoad]: NamedLoad[field] } & { failedWrites: number };
+type Counted = { -readonly [field in keyof NamedLoad]: NamedLoad[field] };
 
 const NAMES_MAX = 1000;
 

@@ -70,6 +70,7 @@ describe("the status of agents", () => {
       active: { id: "a1", name: "first", startedAt: NOON },
       standby: [{ id: "b2", name: "second", startedAt: NOON }],
       ...{ target: "/backups", running: undefined, late: true, lastSuccessAt: undefined, last: undefined },
+      continuous: false,
       lastFailure: { at: NOON, reason: "the disk is full" },
       next: { full: NOON + 15 * HOUR, incremental: NOON + 90_000, verify: undefined },
     };

@@ -29,12 +29,12 @@ export async function brokerPingFindings(
   if (old !== undefined) return [old];
   // A member configures its own broker.
   if (gateways.some(({ ownBrokerUrls }) => ownBrokerUrls !== undefined)) return [];
-  return [intervalFinding(await measure(), serviceCounts?.brokers ?? 1)];
+  return [intervalFinding(await measure(), serviceCounts.brokers)];
 }
 
 function oldBrokerFinding(gateways: readonly GatewayFacts[]): Finding | undefined {
   const names = gateways.flatMap(({ name, security }) =>
-    SKIPS_PINGS.test(security?.brokerVersion ?? "") ? name : [],
+    SKIPS_PINGS.test(security.brokerVersion ?? "") ? name : [],
   );
   if (names.length === 0) return undefined;
   return warning(SUBJECT, {

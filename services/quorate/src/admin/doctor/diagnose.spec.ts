@@ -53,7 +53,14 @@ function withOverview(
   more: Partial<Overview> = {},
 ): ClusterFacts {
   const listed = changes.map((change, at): MemberOverview => ({
-    ...{ id: `${at + 1}`, name: `m${at + 1}`, clientUrls: [], role: at === 0 ? "leader" : "follower", state },
+    ...{
+      id: `${at + 1}`,
+      name: `m${at + 1}`,
+      clientUrls: [],
+      peerUrls: [],
+      role: at === 0 ? "leader" : "follower",
+      state,
+    },
     ...change,
   }));
   const members = listed.map((seen, at) => ({ ...member(at + 1, {}, seen.role === "learner"), seen }));
@@ -61,7 +68,7 @@ function withOverview(
   return {
     ...sound,
     members,
-    overview: { time: 600_000, members: listed, alarms: [], serviceCounts, ...more },
+    overview: { time: 600_000, cluster: "c", members: listed, alarms: [], serviceCounts, ...more },
   };
 }
 
@@ -74,7 +81,6 @@ describe("quorate doctor on fault tolerance", () => {
       "warning",
       "only 1 gateway is known to run",
     ],
-    ["warns if the services aren't counted", { serviceCounts: undefined }, "warning", "an earlier release"],
   ])("%s", (_what, more, state, text) => {
     const findings = diagnose(withOverview([{}, {}, {}], more));
     expect(findings.filter(({ subject }) => subject === "fault tolerance")).toMatchObject([
@@ -203,14 +209,6 @@ describe("quorate doctor", () => {
     ]);
   });
 
-  it("tells of a member that has never started, although the overview of an earlier build doesn't", () => {
-    const facts = withOverview([{}, {}, {}, { name: "member 4", state: undefined }]);
-    const added = { ...facts.members[3]!, member: { ...facts.members[3]!.member, name: "" } };
-    expect(troubles({ ...facts, members: facts.members.with(3, added) })).toContain(
-      "warning member 4: it was added, and has never started",
-    );
-  });
-
   it("puts what stops writes first", () => {
     const members = [member(1), member(2, "no route"), member(3, "no route"), member(4, {}, true)];
     const findings = troubles({ members, alarms: [{ type: "NOSPACE", memberId: 1n }] });
@@ -289,7 +287,7 @@ describe.each<[string, (backups: BackupFacts) => ClusterFacts]>([
 ])("quorate doctor on the backups in %s", (_source, factsWith) => {
   const last = { revision: 7, createdAt: 0, bytes: 1 };
   const findings = (more: Partial<BackupFacts>): string[] =>
-    diagnose(factsWith({ target: "/backups", late: false, last, lagMs: 0, ...more }))
+    diagnose(factsWith({ target: "/backups", late: false, continuous: false, last, lagMs: 0, ...more }))
       .filter(({ subject }) => subject === "backups")
       .map(({ state, text }) => `${state}: ${text}`);
 

@@ -14,6 +14,7 @@ import {
   siteText,
   sizeText,
   type BackupFacts,
+  type BasicOverview,
   type MemberOverview,
   type Overview,
   shownRole,
@@ -33,12 +34,12 @@ export interface ExaminedMember {
   readonly status: MemberStatus | undefined;
   /** Why there is no answer. */
   readonly silence: string | undefined;
-  /** The member in the cluster's own overview. etcd and earlier builds have none. */
+  /** The member in the cluster's own overview. etcd has none. */
   readonly seen?: MemberOverview | undefined;
 }
 
 export interface ClusterFacts {
-  /** etcd and earlier builds have no overview. */
+  /** etcd has no overview. */
   readonly overview: Overview | undefined;
   readonly members: readonly ExaminedMember[];
   /** Only read without an overview. */
@@ -60,13 +61,8 @@ const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning
  * file adds only what is well, and what doctor alone has found out.
  */
 export function diagnose(facts: ClusterFacts): Finding[] {
-  const told = facts.overview ?? overviewFromStatuses(facts);
-  // The overview of an earlier build doesn't mark the members that have never started.
-  const unstarted = facts.members.flatMap(({ member }) => (member.name === "" ? hexId(member.id) : []));
-  const members = told.members.map((each) =>
-    unstarted.includes(each.id) ? { ...each, isUnstarted: true } : each,
-  );
-  const overview = { ...told, members };
+  const overview = facts.overview ?? overviewFromStatuses(facts);
+  const { members } = overview;
   // Without an overview, a member that doctor can't ask may well be running.
   const judged = members.filter(({ state, isUnstarted }) => state !== undefined || isUnstarted);
   const witness = witnessOf(members);
@@ -74,8 +70,9 @@ export function diagnose(facts: ClusterFacts): Finding[] {
   const standbySites = sites.filter(({ standby }) => standby).map(({ name }) => name);
   const findings = [
     majorityFinding(overview, facts),
-    ...(facts.overview ? faultToleranceFindings(overview) : []),
-    ...gatewayChoiceFindings(overview),
+    ...(facts.overview
+      ? [...faultToleranceFindings(facts.overview), ...gatewayChoiceFindings(facts.overview)]
+      : []),
     ...(facts.overview
       ? problemsOf(overview)
       : problemsOf({ ...overview, members: judged }, { hasLeader: true, heals: undefined })),
@@ -96,15 +93,17 @@ export function diagnose(facts: ClusterFacts): Finding[] {
 }
 
 /** Makes an overview for a cluster that gives none, from the answers at the client addresses. */
-function overviewFromStatuses({ members, alarms }: ClusterFacts): Overview {
+function overviewFromStatuses({ members, alarms }: ClusterFacts): BasicOverview {
   const committed = maxOf(members.map(({ status }) => status?.raftIndex ?? 0));
   return {
     time: Date.now(),
     alarms: alarms.map(({ type, memberId }) => ({ type, memberId: hexId(memberId) })),
-    members: members.map(({ member: { id, name, clientUrls, isLearner }, status }) => ({
+    members: members.map(({ member: { id, name, clientUrls, peerUrls, isLearner }, status }) => ({
       id: hexId(id),
       name: name || `member ${hexId(id)}`,
       clientUrls,
+      peerUrls,
+      ...(name === "" && { isUnstarted: true }),
       role: shownRole(roleOfLearnerFlag(isLearner), status?.leaderId === id),
       state: status && {
         ...{ usedBytes: 0, quotaBytes: 0, clusterVersion: 0, ...status },
@@ -116,7 +115,7 @@ function overviewFromStatuses({ members, alarms }: ClusterFacts): Overview {
   };
 }
 
-function majorityFinding(overview: Overview, facts: ClusterFacts): Finding {
+function majorityFinding(overview: BasicOverview, facts: ClusterFacts): Finding {
   const { voters, up, spare, state } = reserveOf(overview.members);
   const examined = facts.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
@@ -151,14 +150,7 @@ function majorityFinding(overview: Overview, facts: ClusterFacts): Finding {
 /** Returns the fault tolerance of the whole cluster, unless the finding about the majority or `problemsOf` has the answer. */
 function faultToleranceFindings(overview: Overview): Finding[] {
   if (reserveOf(overview.members).spare <= 0 || singleServiceProblem(overview)) return [];
-  const { failures, text } = faultToleranceOf(overview);
-  if (failures === undefined)
-    return [
-      warning(FAULT_TOLERANCE, {
-        text,
-        remedy: "Upgrade the gateway that has answered, or ask another one.",
-      }),
-    ];
+  const { text } = faultToleranceOf(overview);
   // If a voter is down, the finding about the majority warns of it.
   return [ok(FAULT_TOLERANCE, text)];
 }
@@ -184,7 +176,7 @@ function clientAddressFindings(examined: ExaminedMember): Finding[] {
   const advice = seen
     ? {
         text: `it runs, but can't be asked at its client address: ${silence}`,
-        remedy: seen.peerUrls?.length === 0 ? `Check that a gateway runs at this address. ${remedy}` : remedy,
+        remedy: seen.peerUrls.length === 0 ? `Check that a gateway runs at this address. ${remedy}` : remedy,
       }
     : {
         text: `it can't be asked from here: ${silence}`,
@@ -216,7 +208,7 @@ function wellFindings(
 }
 
 /** Returns what runs of each kind that has separate services, and the expiries that are no problem yet. */
-function serviceFindings({ details, time }: Overview): Finding[] {
+function serviceFindings({ details, time }: BasicOverview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
   const kinds = new Set(services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind));
   const running = services.filter(({ kind, silentSince }) => kinds.has(kind) && silentSince === undefined);

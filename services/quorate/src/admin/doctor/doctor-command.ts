@@ -41,7 +41,7 @@ import { securityFindings, checkServedCertificates } from "./security";
 interface Survey {
   /** Missing while the home member of a separate gateway is down. */
   readonly status: MemberStatus | undefined;
-  /** etcd and earlier builds have none. */
+  /** etcd has none. */
   readonly overview: Overview | undefined;
   readonly answers: readonly Answer[];
 }
@@ -148,7 +148,7 @@ async function examine(
       Date.now(),
     ),
     // `quorate dev` configures its broker itself.
-    overview === undefined || reached.isDevelopment || overview.serviceCounts?.isDevelopment
+    overview === undefined || reached.isDevelopment || overview.serviceCounts.isDevelopment
       ? []
       : brokerPingFindings(overview, async () => (reached.servers.length === 0 ? [] : measurePings(flags))),
   ]);
@@ -160,7 +160,7 @@ async function examine(
     // Only `quorate member` has peer URLs of this kind, and a gateway of its own name.
     // A member that is down has its own finding. A raft-node reports no peer URL, even if `member add` has listed one for it.
     memberNames: members
-      .filter(({ seen }) => seen === undefined || (seen.state !== undefined && seen.peerUrls?.length !== 0))
+      .filter(({ seen }) => seen === undefined || (seen.state !== undefined && seen.peerUrls.length !== 0))
       .map(({ member }) => member)
       .filter(({ name, peerUrls }) => name !== "" && /^(?:http|unix)/.test(peerUrls.join()))
       .map(({ name }) => name),

@@ -8,14 +8,6 @@ function textsOf(...facts: Partial<GatewayFacts>[]): string[] {
 }
 
 describe("quorate doctor on the failover between gateways", () => {
-  it("names the gateways and fan-outs of earlier releases", () => {
-    const gateways = [{ name: "g1", queueGroupClients: [] }, { name: "g2" }];
-    const overview = { details: { gateways, earlierFanouts: ["f1"] } } as unknown as Overview;
-    expect(gatewayChoiceFindings(overview)).toMatchObject([
-      { state: "warning", text: expect.stringMatching(/: gateway g2, fan-out f1$/) as string },
-    ]);
-  });
-
   it("names each application that can't choose once", () => {
     const gateways = [{ queueGroupClients: ["shop", "mail"] }, { queueGroupClients: ["shop"] }];
     expect(textsOf(...gateways)).toEqual(["warning: mail, shop"]);

@@ -8,24 +8,13 @@ export function gatewayChoiceFindings({ details }: Overview): Finding[] {
   // The clients of a member's own broker use that member's gateway, and leave both together.
   const gateways = (details?.gateways ?? []).filter(({ ownBrokerUrls }) => ownBrokerUrls === undefined);
   if (gateways.length < 2) return [];
-  const earlier = [
-    ...gateways.flatMap(({ name, queueGroupClients }) => (queueGroupClients ? [] : `gateway ${name}`)),
-    ...(details?.earlierFanouts ?? []).map((name) => `fan-out ${name}`),
-  ];
-  if (earlier.length > 0)
-    return [
-      warning(SUBJECT, {
-        text: `applications can't leave these services of an earlier release while they hang: ${earlier.join(", ")}`,
-        remedy: "Upgrade all gateways and fan-outs.",
-      }),
-    ];
-  const clients = [...new Set(gateways.flatMap(({ queueGroupClients = [] }) => queueGroupClients))].sort();
+  const clients = [...new Set(gateways.flatMap(({ queueGroupClients }) => queueGroupClients))].sort();
   if (clients.length === 0) return [];
   return [
     warning(SUBJECT, {
       text: `these applications can't choose a gateway, so some of their calls time out while one hangs: ${clients.join(", ")}`,
       remedy:
-        "Upgrade their client library. If it is up to date, let their NATS user or account publish to quorate.CLUSTER.inbox.*.*.s.*, as quorate broker-config does.",
+        "Let their NATS user or account publish to quorate.CLUSTER.inbox.*.*.s.*, as quorate broker-config does.",
     }),
   ];
 }

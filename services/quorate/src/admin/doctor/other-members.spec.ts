@@ -1,5 +1,6 @@
 import type { MemberStatus, QuorateClient } from "@quorate/client";
 import type { MemberOverview, MemberState, Overview } from "@quorate/inspection";
+import { sampleState } from "../../../../../libs/inspection/testing/sample-machine";
 import { keptBySilentMembers, secondClusterProblem } from "./other-members";
 
 type Histories = NonNullable<MemberState["machine"]>["histories"];
@@ -11,10 +12,16 @@ function statusOf(leaderId: bigint, clusterId = 9n): MemberStatus {
 /** @param ids The leader comes first. A dash is a member that doesn't answer. */
 function overview(ids: string, histories?: Histories): Overview {
   const members = ids.split("").map((id, at): MemberOverview => ({
-    ...{ id, name: id, clientUrls: [], role: at === 0 ? "leader" : "follower" },
-    state: id === "-" ? undefined : ({ machine: { histories } } as MemberState),
+    ...{ id, name: id, clientUrls: [], peerUrls: [], role: at === 0 ? "leader" : "follower" },
+    state: id === "-" ? undefined : sampleState({ histories: histories ?? [] }),
   }));
-  return { time: 0, members, alarms: [] };
+  return {
+    time: 0,
+    cluster: "c",
+    members,
+    alarms: [],
+    serviceCounts: { gateways: 1, fanouts: 1, brokers: 1 },
+  };
 }
 
 describe("an answer at a member's client address", () => {

@@ -99,7 +99,7 @@ export async function secondClusterProblem(
     const copy = runningCopy(status, overview);
     if (!isSameCluster(copy.lineage, ownCopy.lineage))
       return `${url} answers for cluster ${hexId(status.clusterId)}, ${OTHER_CLUSTER[compareCopies(copy, ownCopy)]}`;
-    // Earlier builds and copies of all disks repeat a cluster's identity. A second leader proves nothing without a majority, because a deposed one
+    // Copies of all disks repeat a cluster's identity, and so do clusters without a mark. A second leader proves nothing without a majority, because a deposed one
     // takes a moment to notice.
     const leader = leaderWithMajority(overview);
     if (ownLeader === undefined || leader === undefined || leader === ownLeader) return undefined;

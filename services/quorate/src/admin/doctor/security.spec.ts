@@ -55,7 +55,11 @@ describe("the part of quorate doctor on security", () => {
       ["m1, m2: node 24.9.0 is old", "m1, m2: nats-server 2.9.10 is old"],
     ],
     ["a caller who isn't root", { gateways: undefined }, ["were not examined"]],
-    ["members that tell nothing", { gateways: [{ name: "m2" }] }, ["were not examined on m2, m1"]],
+    [
+      "members that tell nothing",
+      { gateways: [{ name: "m2", security: CLOSED }] },
+      ["were not examined on m1"],
+    ],
   ])("judges %s", (_what, facts, warnings) => {
     const findings = securityFindings({
       hasUsers: true,

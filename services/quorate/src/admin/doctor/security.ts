@@ -18,7 +18,7 @@ const SUBJECT = "security";
 
 /** Returns the part of `quorate doctor` on security. What it can't find out is a warning, too. */
 export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityFacts): Finding[] {
-  const known = (gateways ?? []).flatMap(({ name, security }) => (security ? [{ name, ...security }] : []));
+  const known = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
   // If every client needs a certificate, users are optional. Kubernetes works this way, and keeps its own audit log.
   const trustsCertificates =
     hasUsers === false &&
@@ -126,15 +126,11 @@ function unknownAdvice(
       text: what,
       remedy: "Quorate tells them only to a user with the role root: give such a --user.",
     };
-  const silent = [
-    ...gateways.filter(({ security }) => security === undefined).map(({ name }) => name),
-    ...memberNames.filter((member) => gateways.every(({ name }) => name !== member)),
-  ];
+  const silent = memberNames.filter((member) => gateways.every(({ name }) => name !== member));
   if (silent.length === 0 && gateways.length > 0) return undefined;
   return {
     text: silent.length === 0 ? what : `${what} on ${silent.join(", ")}`,
-    remedy:
-      "Gateways tell them a second after their start, unless they run an earlier build. A raft-node without a gateway tells none.",
+    remedy: "Gateways tell them a second after their start. A raft-node without a gateway tells none.",
   };
 }
 

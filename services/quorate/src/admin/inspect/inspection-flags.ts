@@ -13,13 +13,13 @@ export function sinceTime(text: string, now: number): number {
   return time;
 }
 
-/** True if the cluster is an etcd, or an earlier build. */
+/** True if the cluster is an etcd. */
 export function lacksInspection(error: unknown): boolean {
   return error instanceof QuorateError && error.code === "UNIMPLEMENTED";
 }
 
 export function explainLack(error: unknown): never {
   if (!lacksInspection(error)) throw error;
-  const text = "This cluster can't answer that: it runs etcd, or an earlier build of Quorate.";
+  const text = "This cluster can't answer that: it runs etcd.";
   throw new CommandError(text, 1, { cause: error });
 }

@@ -3,7 +3,7 @@ import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspe
 
 const WITHOUT_QUOTAS: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
 
-/** Returns the limits that the user may see, fullest first. etcd and earlier builds have none. */
+/** Returns the limits that the user may see, fullest first. etcd has none. */
 export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
   try {
     const quotas = await client.quotas.list();

@@ -78,7 +78,7 @@ function topLines(overview: Overview, details: OverviewDetails, rowsMax: number)
     loadText(activity),
     ...aligned(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax))),
     ...aligned([{ head, rows: rows.filter(([, watchers]) => watchers !== "0").slice(0, rowsMax) }]),
-    ...aligned([slowedTable(activity, rowsMax), quotaTable(details.quotas ?? [], rowsMax)]),
+    ...aligned([slowedTable(activity, rowsMax), quotaTable(details.quotas, rowsMax)]),
     ...aligned([slowTable(activity, rowsMax)]),
   ].map(printable);
 }

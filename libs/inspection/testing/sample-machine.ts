@@ -1,0 +1,33 @@
+import type { MemberState, NoteContents } from "../src/overview";
+
+type Machine = NoteContents["machine"];
+
+/** Returns the note of a member about its machine, with nothing wrong. */
+export function sampleMachine(facts: Partial<Machine> = {}): Machine {
+  return {
+    process: { host: "north", pid: 1, version: "1", startedAt: 0 },
+    time: 0,
+    memoryBytes: 1,
+    space: { compaction: "off", keptBytes: 0 },
+    settings: {},
+    dataDir: "/data",
+    peerUrls: [],
+    unreached: [],
+    roundTripsMs: {},
+    lastEntry: { term: 1, index: 1 },
+    histories: [],
+    credentials: [],
+    spares: [],
+    standbys: {},
+    absences: {},
+    sites: {},
+    silentMs: {},
+    ...facts,
+  };
+}
+
+/** Returns the answer of a member that is well, apart from these facts about its machine. */
+export function sampleState(facts: Partial<Machine> = {}): MemberState {
+  const store = { clusterVersion: 12, revision: 1, lagEntries: 0, usedBytes: 0, quotaBytes: 0 };
+  return { version: "1", ...store, machine: sampleMachine(facts) };
+}
