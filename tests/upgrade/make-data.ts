@@ -9,6 +9,7 @@ import type { QuorateCluster, QuorateOptions } from "../harness/quorate-cluster"
 import { temporaryFolder } from "../harness/temporary-folder";
 import { pack } from "./archives";
 import { addUsers, observe, playScene } from "./data-scene";
+import { writeRecoveredMember } from "./recovered-scene";
 import { backUpRecovered, writeRecords } from "./records-scene";
 import { AS_STANDBY, letOneServeAlone, ownSite, startIn, switchTo } from "./topology-scenes";
 
@@ -41,6 +42,7 @@ async function makeData(commit: string, built: string | undefined): Promise<void
         cpSync(join(cluster.dataDir, part), join(kept, "data", part), { recursive: true });
       return expected;
     });
+  await archive("recovered", (kept) => writeRecoveredMember(build, kept));
   await archive("lineage", (kept) => backUpRecovered(build, kept));
   await archiveCluster("standby", { members: 1, environment: AS_STANDBY }, async (cluster) => {
     await using voter = new OtherBuild(build, cluster, ownSite);
@@ -76,11 +78,11 @@ function dropReports(folder: string): void {
   }
 }
 
-/** The timeline names the store of each backup. Its path becomes relative, so that the archive has no path of this machine. */
+/** The timeline and the sources name the store of the backups. Its path becomes relative, so that the archive has no path of this machine. */
 function dropPath(folder: string): void {
   for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
     const path = join(folder, name);
-    if (/(?:timeline|expected)\.json$/.test(name))
+    if (/(?:timeline|sources|expected)\.json$/.test(name))
       writeFileSync(path, readFileSync(path, "utf8").replaceAll(`${folder}/`, ""));
   }
 }
